@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use cluster::action::ChannelBatch;
 use cluster::command::{
-    Activate, ChannelAcked, Command, Deliver, DoorHeader, DoorSequence, Install, SendRequest,
+    Activate, ChannelAcked, Command, Deliver, GatewayHeader, GatewaySequence, Install, SendRequest,
 };
 use cluster::engine::script::ScriptEngine;
 use cluster::limits::ShardLimits;
@@ -26,8 +26,8 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::store::{GroupId, StoreProvider};
 use cluster::{Action, Body, Entry, EntryStamp, ProgramId, Shard, ShardIdentity};
 use transport::{
-    Address, ClusterId, DoorOrigin, HybridTime, Incarnation, MessageId, Namespace, NodeId, ShardId,
-    Stamp,
+    Address, ClusterId, GatewayOrigin, HybridTime, Incarnation, MessageId, Namespace, NodeId,
+    ShardId, Stamp,
 };
 
 const SCRIPT: &str = "
@@ -50,7 +50,7 @@ export const Account = act(() => withState(() => ({ owner: { name: 'Ada', countr
   { daemon: true, key: m => m.account });
 ";
 /// The incarnation of all shards.
-const LIFE: Incarnation = Incarnation(1);
+const INCARNATION: Incarnation = Incarnation(1);
 /// Rounds between two acknowledgements of a channel.
 const ACKNOWLEDGE_EVERY: u64 = 100;
 
@@ -82,12 +82,12 @@ impl Bench {
 
     fn send(&mut self, to: &str, json: &str) -> Command {
         self.sequence += 1;
-        let origin = DoorSequence {
+        let origin = GatewaySequence {
             node: NodeId(1),
-            incarnation: LIFE,
+            incarnation: INCARNATION,
             sequence: self.sequence,
         };
-        let id = MessageId::root(&DoorOrigin {
+        let id = MessageId::root(&GatewayOrigin {
             cluster: ClusterId([1; 16]),
             node: origin.node,
             node_incarnation: origin.incarnation,
@@ -95,7 +95,7 @@ impl Bench {
         });
         let data = vm::Data::from_json(json, &vm::Limits::default()).unwrap();
         Command::Send(SendRequest {
-            door: DoorHeader {
+            gateway: GatewayHeader {
                 origin,
                 stamp: Stamp::root(id, HybridTime::new(1000, 0), None),
                 idempotency: None,
@@ -118,7 +118,7 @@ fn bench(shard: u32, shard_count: u32) -> Bench {
     let identity = ShardIdentity {
         cluster: ClusterId([1; 16]),
         shard: ShardId(shard),
-        incarnation: LIFE,
+        incarnation: INCARNATION,
         shard_count,
     };
     let stores = MemoryStores::new(FlushMode::OnDemand);
@@ -129,7 +129,7 @@ fn bench(shard: u32, shard_count: u32) -> Bench {
         sequence: 0,
     };
     // As in a new cluster.
-    bench.apply(vec![Command::Follow(vm::semantics::LATEST)]);
+    bench.apply(vec![Command::SetSemantics(vm::semantics::LATEST)]);
     let (id, program) = program();
     let names = ["Ring", "Counter", "Account"].map(|name| (name.to_owned(), id));
     bench.apply(vec![
@@ -155,7 +155,7 @@ fn inside(workers: u64, tokens: u64, hops: u64) {
     let start: Vec<Command> = (0..tokens)
         .map(|number| token(&mut bench, number * workers / tokens, workers, hops))
         .collect();
-    let began = Instant::now();
+    let started = Instant::now();
     let mut actions = bench.apply(start);
     let mut entries = 1;
     while actions.contains(&Action::Continue) {
@@ -163,7 +163,7 @@ fn inside(workers: u64, tokens: u64, hops: u64) {
         entries += 1;
     }
     let turns = tokens * hops;
-    let rate = turns as f64 / began.elapsed().as_secs_f64();
+    let rate = turns as f64 / started.elapsed().as_secs_f64();
     let bytes = bench.written() / turns;
     println!(
         "ring of {workers}, {tokens} tokens: {rate:.0} hops/s ({turns} hops, {entries} entries), {bytes} bytes \
@@ -182,12 +182,12 @@ fn across(shards: u32, workers: u64, tokens: u64, hops: u64) {
         let command = token(&mut benches[home], at, workers, hops);
         waiting[home].push(command);
     }
-    let began = Instant::now();
+    let started = Instant::now();
     let (mut entries, mut round) = (0, 0);
     while waiting.iter().any(|commands| !commands.is_empty()) {
         round += 1;
-        let taken: Vec<_> = waiting.iter_mut().map(std::mem::take).collect();
-        for (source, commands) in taken.into_iter().enumerate() {
+        let batches: Vec<_> = waiting.iter_mut().map(std::mem::take).collect();
+        for (source, commands) in batches.into_iter().enumerate() {
             if commands.is_empty() {
                 continue;
             }
@@ -204,7 +204,7 @@ fn across(shards: u32, workers: u64, tokens: u64, hops: u64) {
         }
     }
     let turns = tokens * hops;
-    let rate = turns as f64 / began.elapsed().as_secs_f64();
+    let rate = turns as f64 / started.elapsed().as_secs_f64();
     let bytes = benches.iter().map(Bench::written).sum::<u64>() / turns;
     println!(
         "ring of {workers} over {shards} shards, {tokens} tokens: {rate:.0} hops/s ({turns} hops, {entries} entries), \
@@ -215,7 +215,7 @@ fn across(shards: u32, workers: u64, tokens: u64, hops: u64) {
 fn deliver(source: ShardId, batch: ChannelBatch) -> Command {
     Command::Deliver(Deliver {
         source,
-        source_incarnation: LIFE,
+        source_incarnation: INCARNATION,
         target_incarnation: batch.target_incarnation,
         first: batch.first,
         parcels: batch.parcels,
@@ -239,11 +239,11 @@ fn adds(batch: u64, keys: u64, count: u64) {
             (0..batch).map(send).collect()
         })
         .collect();
-    let began = Instant::now();
+    let started = Instant::now();
     for commands in entries {
         bench.apply(commands);
     }
-    let rate = count as f64 / began.elapsed().as_secs_f64();
+    let rate = count as f64 / started.elapsed().as_secs_f64();
     let bytes = bench.written() / count;
     println!("{keys} counters, {batch} adds per entry: {rate:.0} adds/s, {bytes} bytes per add");
 }
@@ -268,19 +268,19 @@ fn replay(count: u64) {
     let mut replay = Replay::new(&ScriptEngine, address.clone(), vm::Limits::default());
     let (program, bytes) = program();
     replay.add_program(program, &bytes).unwrap();
-    let began = Instant::now();
+    let started = Instant::now();
     let (mut from, mut reading) = (0, Duration::ZERO);
     loop {
-        let page_began = Instant::now();
+        let page_started = Instant::now();
         let page = query::history(bench.shard.store(), &address, from, PAGE).unwrap();
-        reading += page_began.elapsed();
+        reading += page_started.elapsed();
         let Some((last, _)) = page.last() else { break };
         from = last + 1;
         for (step, record) in &page {
             replay.step(*step, record).unwrap();
         }
     }
-    let took = began.elapsed();
+    let took = started.elapsed();
     let replayed = replay.replayed();
     assert_eq!(replayed.first_difference, None);
     let rate = replayed.turns as f64 / took.as_secs_f64();

@@ -4,7 +4,7 @@
 //! regardless of their worker.
 
 use transport::{Address, ShardId};
-use vm::worker::GATE_PREFIX;
+use vm::worker::LIMITER_PREFIX;
 
 use crate::hash;
 
@@ -27,9 +27,9 @@ pub fn shard_of(address: &Address, shard_count: u32) -> ShardId {
 }
 
 /// Returns whether the address is a limiter, at which the runs of a worker with `limit` wait to start.
-pub(crate) fn is_gate(address: &Address) -> bool {
+pub(crate) fn is_limiter(address: &Address) -> bool {
     let key = address.key();
-    key.and_then(|key| key.strip_prefix(GATE_PREFIX)) == Some(address.name())
+    key.and_then(|key| key.strip_prefix(LIMITER_PREFIX)) == Some(address.name())
 }
 
 /// Returns the part of a key that determines its shard.
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_with_a_group_is_where_the_group_is() {
+    fn a_key_with_a_group_maps_to_the_shard_of_the_group() {
         assert_eq!(at("Order/{customer-7}/3"), at("Account/customer-7"));
         assert_eq!(at("Order/{customer-7}/3"), at("Order/{customer-7}/4"));
         // A group must be a non-empty prefix.
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_its_kind_is_at_home() {
+    fn the_default_instance_is_in_the_home_shard() {
         assert_eq!(at("Report/default"), at("Report"));
         assert_ne!(at("Report/default"), at("Monitor/default"));
         assert_ne!(at("Report"), at("Monitor/Report"));

@@ -19,7 +19,7 @@ pub enum Node {
     /// The current run of an instance.
     Instance(Address),
     /// The limiter of a worker, for one key group.
-    Gate(Address, u64),
+    Limiter(Address, u64),
 }
 
 impl Node {
@@ -27,7 +27,7 @@ impl Node {
     #[must_use]
     pub fn address(&self) -> &Address {
         match self {
-            Node::Instance(address) | Node::Gate(address, _) => address,
+            Node::Instance(address) | Node::Limiter(address, _) => address,
         }
     }
 }
@@ -42,7 +42,7 @@ pub struct Blocked {
     /// The node can continue if any of these can.
     waits: Vec<Wait>,
     /// The calls that a run has received and not answered.
-    owes: Vec<CallId>,
+    unanswered: Vec<CallId>,
     /// Nodes that may have received a call from a blocked run. Runs queued at a limiter come with their story.
     neighbours: Vec<(Node, Option<MessageId>)>,
 }

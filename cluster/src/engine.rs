@@ -54,10 +54,10 @@ pub trait Program: Send + Sync {
     ) -> Result<String, Failure>;
 
     /// Returns the backoff in milliseconds before restart number `failures`, or `None` if the worker stays failed.
-    fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64>;
+    fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64>;
 
     /// Returns whether this error prevents a restart, regardless of the worker's backoff.
-    fn gives_up(
+    fn is_fatal(
         &self,
         _worker: &str,
         _thrown: &Thrown,
@@ -108,11 +108,11 @@ pub trait Migration: Send {
         run: &dyn Run,
         unconverted: Option<&[u8]>,
         context: &Context<'_>,
-    ) -> Result<Moved, String>;
+    ) -> Result<MigratedRun, String>;
 }
 
 /// A run after migration.
-pub struct Moved {
+pub struct MigratedRun {
     /// The run.
     pub run: Box<dyn Run>,
     /// The effects that its waits require in the new program.
@@ -159,7 +159,7 @@ impl WorkerFacts {
 /// One run of a worker between two turns.
 pub trait Run: Send {
     /// Processes one input until the worker waits again. A trap or panic leaves the run unchanged.
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran;
+    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult;
 
     /// Returns whether the run can accept a message now.
     fn accepts_messages(&self) -> bool;
@@ -204,13 +204,18 @@ pub trait Run: Send {
     fn copy(&self) -> Box<dyn Run>;
 
     /// Rolls back to `before`, except for the counters that ids derive from, which must never repeat.
-    fn go_back_to(&mut self, before: &dyn Run);
+    fn roll_back_to(&mut self, before: &dyn Run);
 
     /// Returns the values of the open states, which the next run inherits after a failure.
     fn kept_states(&self) -> Vec<KeptState>;
 
     /// Returns the value that readers of `part` receive, or `None` if the run is not readable.
-    fn told(&self, _part: &Part, _limits: &vm::limits::Limits, _semantics: u32) -> Option<Body> {
+    fn read_part(
+        &self,
+        _part: &Part,
+        _limits: &vm::limits::Limits,
+        _semantics: u32,
+    ) -> Option<Body> {
         None
     }
 
@@ -267,7 +272,7 @@ pub enum Input<'a> {
         timer: u64,
     },
     /// A new value from a subscribed source.
-    Told {
+    SourceUpdate {
         /// The subscription.
         watch: CallId,
         /// The value.
@@ -321,12 +326,12 @@ impl Input<'_> {
                 from: from.as_ref(),
             },
             TurnInput::Timer { timer } => Input::Timer { timer: *timer },
-            TurnInput::Told {
+            TurnInput::SourceUpdate {
                 from,
                 body,
                 watch,
                 version,
-            } => Input::Told {
+            } => Input::SourceUpdate {
                 watch: *watch,
                 body,
                 version: *version,
@@ -341,7 +346,7 @@ impl Input<'_> {
             TurnInput::Idle
             | TurnInput::Kill { .. }
             | TurnInput::Attempt { .. }
-            | TurnInput::Moved { .. } => return None,
+            | TurnInput::Migrated { .. } => return None,
         })
     }
 }
@@ -363,7 +368,7 @@ pub struct Context<'a> {
 
 /// The result of a turn.
 #[derive(Clone, Debug)]
-pub struct Ran {
+pub struct TurnResult {
     /// How the turn ended.
     pub end: End,
     /// The effects, in order. Empty after a trap.
@@ -388,22 +393,22 @@ pub struct Remarks {
     /// The side effects that the turn left unresolved.
     pub unresolved: Vec<String>,
     /// Whether semantics before version 4 would have produced a different state.
-    pub needs_fourth: bool,
+    pub needs_version_4: bool,
 }
 
 impl Remarks {
     /// Returns the effects hash to store in history. The hash is altered if only the newer semantics produce the turn's
     /// state, so that a replay, which tries each version, picks the right one.
     pub(crate) const fn mark(&self, mut effects_hash: [u8; 16]) -> [u8; 16] {
-        effects_hash[0] ^= self.needs_fourth as u8;
+        effects_hash[0] ^= self.needs_version_4 as u8;
         effects_hash
     }
 }
 
-impl Ran {
+impl TurnResult {
     /// Returns the result of a turn that failed before it had any effect.
-    pub(crate) fn trapped(failure: Failure) -> Ran {
-        Ran {
+    pub(crate) fn trapped(failure: Failure) -> TurnResult {
+        TurnResult {
             end: End::Trapped(failure.into()),
             effects: Vec::new(),
             dropped: false,
@@ -447,20 +452,20 @@ pub enum End {
     KilledSelf,
     /// The run deferred the message. Nothing changed, and the message stays in the mailbox until a later turn asks for
     /// messages to be offered again.
-    Kept,
+    Deferred,
 }
 
 impl End {
     /// Truncates the failure message to the stored maximum.
-    pub(crate) fn bound_text(&mut self) {
+    pub(crate) fn truncate_message(&mut self) {
         if let End::Failed(thrown) | End::Trapped(thrown) = self {
-            bound_text(&mut thrown.failure.message);
+            truncate_message(&mut thrown.failure.message);
         }
     }
 }
 
 /// Truncates a failure message, because the store limits the size of values.
-fn bound_text(text: &mut String) {
+fn truncate_message(text: &mut String) {
     text.truncate(text.floor_char_boundary(FAILURE_TEXT_BYTES_MAX));
 }
 

@@ -11,10 +11,10 @@ pub(crate) fn record(bytes: &[u8]) -> u128 {
 }
 
 /// Extends a hash chain.
-pub(crate) fn linked(chain: &[u8; 16], what: u8, bytes: &[u8]) -> [u8; 16] {
+pub(crate) fn linked(chain: &[u8; 16], tag: u8, bytes: &[u8]) -> [u8; 16] {
     let mut link = [0; 33];
     link[..16].copy_from_slice(chain);
-    link[16] = what;
+    link[16] = tag;
     link[17..].copy_from_slice(&xxh3_128(bytes).to_le_bytes());
     xxh3_128(&link).to_le_bytes()
 }
@@ -27,16 +27,16 @@ pub(crate) fn address(address: &Address) -> u64 {
 
 /// Hashes an instance key for placement, independently of its worker.
 pub(crate) fn key(namespace: &Namespace, key: &str) -> u64 {
-    xxh3_64_with_seed(key.as_bytes(), within(namespace))
+    xxh3_64_with_seed(key.as_bytes(), namespace_seed(namespace))
 }
 
 /// Hashes a name to find its home shard.
 pub(crate) fn name(namespace: &Namespace, name: &str) -> u64 {
     // Invert the seed, so that a name and an equal key are placed independently.
-    xxh3_64_with_seed(name.as_bytes(), !within(namespace))
+    xxh3_64_with_seed(name.as_bytes(), !namespace_seed(namespace))
 }
 
-fn within(namespace: &Namespace) -> u64 {
+fn namespace_seed(namespace: &Namespace) -> u64 {
     xxh3_64_with_seed(namespace.as_str().as_bytes(), 0)
 }
 
@@ -66,7 +66,7 @@ mod tests {
 
     /// Logs, stores and shard maps depend on these values. Changing one requires a new format version.
     #[test]
-    fn hashes_stay_as_they_are() {
+    fn hashes_are_stable() {
         let mut parts = Parts::new();
         parts.part(1, b"part");
         let hashes = [
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn where_a_part_ends_matters() {
+    fn part_boundaries_affect_the_hash() {
         let (ab, a) = (Namespace::new("ab").unwrap(), Namespace::new("a").unwrap());
         assert_ne!(key(&ab, "c"), key(&a, "bc"));
         assert_ne!(key(&a, "b"), name(&a, "b"));

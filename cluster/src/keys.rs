@@ -15,7 +15,7 @@ use transport::{
 use vm::reactive::Part;
 
 use crate::message::ProgramId;
-use crate::record::{HistoryRecord, Standing};
+use crate::record::{DisplayStatus, HistoryRecord};
 use crate::store::VALUE_BYTES_MAX;
 
 pub use reading::QueryError;
@@ -35,10 +35,10 @@ pub(crate) const QUEUE: u8 = b'q';
 pub(crate) const OUTBOUND: u8 = b'c';
 pub(crate) const PARCEL: u8 = b'o';
 pub(crate) const INBOUND: u8 = b'd';
-pub(crate) const LIVES: u8 = b'I';
+pub(crate) const INCARNATIONS: u8 = b'I';
 pub(crate) const CUT: u8 = b'K';
 pub(crate) const SEMANTICS: u8 = b's';
-pub(crate) const DOOR: u8 = b'w';
+pub(crate) const GATEWAY: u8 = b'w';
 pub(crate) const IDEMPOTENCY: u8 = b'k';
 pub(crate) const IDEMPOTENCY_EXPIRY: u8 = b'l';
 pub(crate) const TIMER: u8 = b't';
@@ -56,23 +56,23 @@ pub(crate) const REQUEST: u8 = b'y';
 pub(crate) const REQUEST_INDEX: u8 = b'z';
 pub(crate) const FRAME: u8 = b'F';
 pub(crate) const REPLY: u8 = b'R';
-pub(crate) const CENSUS: u8 = b'S';
+pub(crate) const INSTANCE_COUNTS: u8 = b'S';
 pub(crate) const LIMITS_SINCE: u8 = b'P';
 pub(crate) const SERVING_SINCE: u8 = b'N';
 pub(crate) const CALLER: u8 = b'W';
-pub(crate) const GATE: u8 = b'G';
-pub(crate) const AT_GATE: u8 = b'H';
-pub(crate) const GATE_STARTS: u8 = b'5';
+pub(crate) const LIMITER: u8 = b'G';
+pub(crate) const LIMITER_QUEUE: u8 = b'H';
+pub(crate) const LIMITER_STARTS: u8 = b'5';
 pub(crate) const SLOT_HOLDER: u8 = b'6';
 pub(crate) const DUE_RUN: u8 = b'7';
 pub(crate) const MISSED_TIMES: u8 = b'8';
 pub(crate) const REPLY_INDEX: u8 = b'9';
-pub(crate) const PLACE: u8 = b'J';
+pub(crate) const SLOT_REQUEST: u8 = b'J';
 pub(crate) const SCHEDULED: u8 = b'T';
 pub(crate) const PAUSED_SCHEDULE: u8 = b'U';
 pub(crate) const LABELS: u8 = b'X';
 pub(crate) const LABELLED: u8 = b'Y';
-pub(crate) const ANSWERS: u8 = b'Q';
+pub(crate) const WEBHOOK_SECRET: u8 = b'Q';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].
@@ -101,12 +101,12 @@ pub(crate) fn decode_record<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Deco
 }
 
 /// Encodes a history step, followed by the delay between its input and its execution if that is known. Such a step
-/// omits the client's call id ([`TurnInput::leave_client_out`](crate::record::TurnInput::leave_client_out)).
-pub(crate) fn encode_step(step: &HistoryRecord, taken: Option<HybridTime>) -> Bytes {
-    match taken {
-        Some(taken) => {
+/// omits the client's call id ([`TurnInput::omit_client_call`](crate::record::TurnInput::leave_client_out)).
+pub(crate) fn encode_step(step: &HistoryRecord, executed: Option<HybridTime>) -> Bytes {
+    match executed {
+        Some(executed) => {
             let sent = step.stamp.time.packed();
-            encode_record(&(step, taken.packed().saturating_sub(sent)))
+            encode_record(&(step, executed.packed().saturating_sub(sent)))
         }
         None => encode_record(step),
     }
@@ -122,9 +122,9 @@ pub(crate) fn decode_step(
         return Ok((step, None));
     }
     let (mut step, later) = codec::decode::<(HistoryRecord, u64)>(bytes, max)?;
-    step.input.put_client_back();
-    let taken = step.stamp.time.packed().saturating_add(later);
-    Ok((step, Some(HybridTime::from_packed(taken))))
+    step.input.restore_client_call();
+    let executed = step.stamp.time.packed().saturating_add(later);
+    Ok((step, Some(HybridTime::from_packed(executed))))
 }
 
 /// A key builder.
@@ -212,24 +212,24 @@ pub(crate) fn instances_of(namespace: &Namespace) -> Vec<u8> {
 }
 
 /// The key of a name's instance counts.
-pub(crate) fn census(address: &Address) -> Vec<u8> {
-    let key = Key(censuses_of(address.namespace()));
+pub(crate) fn instance_counts(address: &Address) -> Vec<u8> {
+    let key = Key(instance_counts_of(address.namespace()));
     key.text(address.name()).0
 }
 
 /// The prefix of the counts of a namespace.
-pub(crate) fn censuses_of(namespace: &Namespace) -> Vec<u8> {
-    Key(censuses()).namespace(namespace).0
+pub(crate) fn instance_counts_of(namespace: &Namespace) -> Vec<u8> {
+    Key(all_instance_counts()).namespace(namespace).0
 }
 
 /// The prefix of all instance counts.
-pub(crate) fn censuses() -> Vec<u8> {
-    Key::new(CENSUS).bytes(&[0]).0
+pub(crate) fn all_instance_counts() -> Vec<u8> {
+    Key::new(INSTANCE_COUNTS).bytes(&[0]).0
 }
 
 /// The end of the range of instance counts. No status has the number 0.
-pub(crate) fn censuses_end() -> Vec<u8> {
-    Key::new(CENSUS).bytes(&[1]).0
+pub(crate) fn instance_counts_end() -> Vec<u8> {
+    Key::new(INSTANCE_COUNTS).bytes(&[1]).0
 }
 
 /// The key of the number of mailbox messages for a name.
@@ -240,18 +240,18 @@ pub(crate) fn backlog(address: &Address) -> Vec<u8> {
 
 /// The prefix of all mailbox counts. No status has this number.
 pub(crate) fn backlogs() -> Vec<u8> {
-    Key::new(CENSUS).bytes(&[u8::MAX]).0
+    Key::new(INSTANCE_COUNTS).bytes(&[u8::MAX]).0
 }
 
 /// The index key of an instance with this status. For a bare name, the prefix of all such instances.
-pub(crate) fn standing(status: Standing, address: &Address) -> Vec<u8> {
-    let key = Key::new(CENSUS).bytes(&[status as u8]);
+pub(crate) fn by_status(status: DisplayStatus, address: &Address) -> Vec<u8> {
+    let key = Key::new(INSTANCE_COUNTS).bytes(&[status as u8]);
     key.address(address).0
 }
 
 /// The index prefix of a namespace's instances with this status.
-pub(crate) fn standing_in(status: Standing, namespace: &Namespace) -> Vec<u8> {
-    let key = Key::new(CENSUS).bytes(&[status as u8]);
+pub(crate) fn by_status_in(status: DisplayStatus, namespace: &Namespace) -> Vec<u8> {
+    let key = Key::new(INSTANCE_COUNTS).bytes(&[status as u8]);
     key.namespace(namespace).0
 }
 
@@ -271,19 +271,19 @@ pub(crate) fn caller(slot: u64) -> Vec<u8> {
 }
 
 /// The key of a limiter's state for one key group.
-pub(crate) fn gate(address: &Address, group: u64) -> Vec<u8> {
-    Key::new(GATE).address(address).number(group).0
+pub(crate) fn limiter(address: &Address, group: u64) -> Vec<u8> {
+    Key::new(LIMITER).address(address).number(group).0
 }
 
 /// The key of a run queued at a limiter.
-pub(crate) fn at_gate(address: &Address, group: u64, number: u64) -> Vec<u8> {
-    let key = Key::new(AT_GATE).address(address);
+pub(crate) fn limiter_queue(address: &Address, group: u64, number: u64) -> Vec<u8> {
+    let key = Key::new(LIMITER_QUEUE).address(address);
     key.number(group).number(number).0
 }
 
 /// The recent starts of a rate limit, for a group of keys.
-pub(crate) fn gate_starts(address: &Address, group: u64) -> Vec<u8> {
-    Key::new(GATE_STARTS).address(address).number(group).0
+pub(crate) fn limiter_starts(address: &Address, group: u64) -> Vec<u8> {
+    Key::new(LIMITER_STARTS).address(address).number(group).0
 }
 
 /// The address of a run that holds a slot of a limit.
@@ -309,8 +309,8 @@ pub(crate) fn reply_index(slot: u64, time_ms: u64, message: MessageId) -> Vec<u8
 }
 
 /// The key of a run's request for a limiter slot.
-pub(crate) fn place(slot: u64) -> Vec<u8> {
-    Key::new(PLACE).number(slot).0
+pub(crate) fn slot_request(slot: u64) -> Vec<u8> {
+    Key::new(SLOT_REQUEST).number(slot).0
 }
 
 /// The key of an active run that a schedule started.
@@ -325,8 +325,8 @@ pub(crate) fn paused_schedule(name: &Address) -> Vec<u8> {
 }
 
 /// The key of the secret from which the shard derives webhook tokens.
-pub(crate) fn answers() -> Vec<u8> {
-    Key::new(ANSWERS).0
+pub(crate) fn webhook_secret() -> Vec<u8> {
+    Key::new(WEBHOOK_SECRET).0
 }
 
 /// The labels of an instance.
@@ -385,8 +385,8 @@ pub(crate) fn inbound(source: ShardId, incarnation: Incarnation) -> Vec<u8> {
     Key::new(INBOUND).short(source.0).short(incarnation.0).0
 }
 
-pub(crate) fn door(node: NodeId, sequence: u64) -> Vec<u8> {
-    Key::new(DOOR).number(node.0).number(sequence).0
+pub(crate) fn gateway(node: NodeId, sequence: u64) -> Vec<u8> {
+    Key::new(GATEWAY).number(node.0).number(sequence).0
 }
 
 pub(crate) fn idempotency(scope: &[u8; 32]) -> Vec<u8> {
@@ -450,7 +450,7 @@ pub(crate) fn request(id: MessageId) -> Vec<u8> {
 /// A section of the request index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum RequestOrder {
+pub(crate) enum RequestSection {
     /// Requests that may be sent, in sending order.
     Ready = 1,
     /// Requests that wait for a time, by that time.
@@ -462,31 +462,31 @@ pub(crate) enum RequestOrder {
 }
 
 /// The prefix of one section of a service's request index.
-pub(crate) fn requests(slot: u64, order: RequestOrder) -> Vec<u8> {
+pub(crate) fn requests(slot: u64, section: RequestSection) -> Vec<u8> {
     let key = Key::new(REQUEST_INDEX).number(slot);
-    key.bytes(&[order as u8]).0
+    key.bytes(&[section as u8]).0
 }
 
 /// The end of one section of a service's request index.
-pub(crate) fn requests_end(slot: u64, order: RequestOrder) -> Vec<u8> {
+pub(crate) fn requests_end(slot: u64, section: RequestSection) -> Vec<u8> {
     let key = Key::new(REQUEST_INDEX).number(slot);
-    key.bytes(&[order as u8 + 1]).0
+    key.bytes(&[section as u8 + 1]).0
 }
 
 /// The index key of a request that may be sent.
 pub(crate) fn request_ready(slot: u64, number: u64) -> Vec<u8> {
-    Key(requests(slot, RequestOrder::Ready)).number(number).0
+    Key(requests(slot, RequestSection::Ready)).number(number).0
 }
 
 /// A request that waits for a time.
 pub(crate) fn request_timed(slot: u64, due_ms: u64, number: u64) -> Vec<u8> {
-    let key = Key(requests(slot, RequestOrder::Timed));
+    let key = Key(requests(slot, RequestSection::Timed));
     key.number(due_ms).number(number).0
 }
 
 /// The requests that wait for another one of their sender.
 pub(crate) fn requests_held(slot: u64, sender: &Address) -> Vec<u8> {
-    Key(requests(slot, RequestOrder::Held)).address(sender).0
+    Key(requests(slot, RequestSection::Held)).address(sender).0
 }
 
 /// The index key of a request that waits for an earlier one of its sender.
@@ -496,7 +496,9 @@ pub(crate) fn request_held(slot: u64, sender: &Address, number: u64) -> Vec<u8> 
 
 /// The request that others of its sender wait for.
 pub(crate) fn request_holder(slot: u64, sender: &Address) -> Vec<u8> {
-    Key(requests(slot, RequestOrder::Holder)).address(sender).0
+    Key(requests(slot, RequestSection::Holder))
+        .address(sender)
+        .0
 }
 
 /// The request that a call has made. No service has the slot 0.

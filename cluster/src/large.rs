@@ -45,13 +45,13 @@ pub(crate) fn put(
 /// Reads a record and its piece count.
 pub(crate) fn get(store: &dyn StateRead, key: &[u8]) -> Result<Option<(Bytes, u32)>, QueryError> {
     match store.get(key)? {
-        Some(value) => whole(store, key, value).map(Some),
+        Some(value) => assemble(store, key, value).map(Some),
         None => Ok(None),
     }
 }
 
 /// Reassembles a record from the value stored under its key.
-pub(crate) fn whole(
+pub(crate) fn assemble(
     store: &dyn StateRead,
     key: &[u8],
     value: Bytes,

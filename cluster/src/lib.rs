@@ -33,7 +33,7 @@ pub use builtin::BuiltIn;
 pub use entries::action::{Action, Applied};
 pub use entries::command::Command;
 pub use entries::entry::{Entry, EntryStamp};
-pub use entries::outcome::{Outcome, Progress, Receipt, Refusal, StateHash};
+pub use entries::outcome::{Outcome, Progress, Receipt, Rejection, StateHash};
 pub use entries::{action, agreement, command, cut, dispatch, entry, outcome};
 pub use message::{Body, Message, Parcel, ProgramId};
 pub use shard::{Shard, ShardError, ShardIdentity};

@@ -24,7 +24,7 @@ pub struct ShardLimits {
     pub chain_hops: u32,
     /// The number of requests per gateway that a shard remembers for deduplication. It exceeds the number that a node
     /// has in flight.
-    pub door_window: u64,
+    pub gateway_window: u64,
     /// How long an idempotency key is remembered, in milliseconds of shard time: a day.
     pub idempotency_ms: u64,
     /// The number of output values that an instance retains.
@@ -87,7 +87,7 @@ impl Default for ShardLimits {
             queue_soft: 100_000,
             mailbox_soft: 10_000,
             chain_hops: 10_000_000,
-            door_window: 16_384,
+            gateway_window: 16_384,
             idempotency_ms: DAY_MS,
             output_count: 10_000,
             output_age_ms: 7 * DAY_MS,
@@ -111,7 +111,7 @@ impl Default for ShardLimits {
 }
 
 /// The maximum concurrency that the window of one service can grow to.
-pub const SERVICE_ROOM_MAX: u64 = 256;
+pub const SERVICE_CONCURRENCY_MAX: u64 = 256;
 
 /// The maximum size of an encoded entry (20 MiB), which fits a start with the largest configuration and message.
 /// Proposers use much smaller batches, and store large payloads beside the log.
@@ -167,7 +167,7 @@ pub const VERDICT_REPLICAS_MAX: usize = 64;
 
 /// The default memory budget for a shard's cache of decoded instances: 16 MiB, or about ten thousand small workers. It
 /// affects only speed.
-pub const HOT_BYTES: usize = 16 << 20;
+pub const CACHE_BYTES: usize = 16 << 20;
 
 /// The maximum number of rows in one page of a query.
 pub const PAGE_ROWS_MAX: usize = 1000;
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_script_may_send_fits_a_body_whatever_its_encoding_adds() {
+    fn the_largest_script_message_fits_a_body_when_encoded() {
         let limits = ShardLimits::default().turn;
         let numbers = usize::try_from(limits.message_bytes).unwrap() / 8 - 8;
         let value = vm::Data::array(vec![vm::Data::Number(0.1); numbers]).unwrap();

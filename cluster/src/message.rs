@@ -147,7 +147,7 @@ pub struct Spawn {
 
 /// A request to start a child whose result is the reply to its parent's call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Called {
+pub struct ChildCall {
     /// The start. Its watcher is the parent.
     pub spawn: Spawn,
     /// The call.
@@ -184,7 +184,7 @@ pub enum Parcel {
     /// A kill.
     Kill(Kill),
     /// The start of a child whose result the parent waits for.
-    Call(Called),
+    Call(ChildCall),
     /// A cancellation.
     Cancel(Cancel),
 }

@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use transport::{NodeId, ShardId};
 
-mod even;
-mod place;
+mod rebalance;
+mod requests;
 #[cfg(test)]
 mod tests;
 
-pub use even::even_by_load;
-pub use place::{Place, Reason, Wish};
+pub use rebalance::balance_by_load;
+pub use requests::{MoveReason, Placement, PlacementReason};
 
 /// One change to the placement of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub enum Move {
         node: NodeId,
     },
     /// Transfer leadership.
-    TransferLead {
+    TransferLeadership {
         /// The shard.
         shard: ShardId,
         /// The node that should lead.
@@ -49,7 +49,7 @@ impl Move {
         match self {
             Move::AddReplica { shard, .. }
             | Move::RemoveReplica { shard, .. }
-            | Move::TransferLead { shard, .. } => shard,
+            | Move::TransferLeadership { shard, .. } => shard,
         }
     }
 }
@@ -61,7 +61,7 @@ impl std::fmt::Display for Move {
             Move::RemoveReplica { shard, node } => {
                 write!(out, "remove shard {shard} from node {node}")
             }
-            Move::TransferLead { shard, to } => {
+            Move::TransferLeadership { shard, to } => {
                 write!(out, "transfer leadership of shard {shard} to node {to}")
             }
         }
@@ -78,42 +78,41 @@ pub enum Health {
     /// Its replicas and leaderships are moving to other nodes.
     Draining,
     /// It is unreachable, but not yet due for replacement. Nothing moves to or from it.
-    Silent,
+    Unreachable,
     /// It has been unreachable long enough to be replaced, or is unreachable while draining.
     Gone,
 }
 
 /// The observations and operator requests that determine a node's health.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Signs {
+pub struct HealthSignals {
     /// It has missed its heartbeats.
-    pub is_silent: bool,
+    pub is_unreachable: bool,
     /// It has missed its heartbeats for long enough to be replaced.
-    pub is_given_up: bool,
+    pub is_lost: bool,
     /// It was asked to drain.
     pub is_draining: bool,
     /// Its disk is full.
     pub is_full: bool,
 }
 
-impl From<Signs> for Health {
-    fn from(signs: Signs) -> Health {
-        match signs {
-            Signs {
-                is_given_up: true, ..
-            }
-            | Signs {
-                is_silent: true,
+impl From<HealthSignals> for Health {
+    fn from(signals: HealthSignals) -> Health {
+        match signals {
+            HealthSignals { is_lost: true, .. }
+            | HealthSignals {
+                is_unreachable: true,
                 is_draining: true,
                 ..
             } => Health::Gone,
-            Signs {
-                is_silent: true, ..
-            } => Health::Silent,
-            Signs {
+            HealthSignals {
+                is_unreachable: true,
+                ..
+            } => Health::Unreachable,
+            HealthSignals {
                 is_draining: true, ..
             } => Health::Draining,
-            Signs { is_full: true, .. } => Health::Full,
+            HealthSignals { is_full: true, .. } => Health::Full,
             _ => Health::Alive,
         }
     }
@@ -122,7 +121,7 @@ impl From<Signs> for Health {
 impl Health {
     /// Returns whether the node's replicas count towards the target.
     const fn stays(self) -> bool {
-        matches!(self, Health::Alive | Health::Full | Health::Silent)
+        matches!(self, Health::Alive | Health::Full | Health::Unreachable)
     }
 }
 
@@ -140,13 +139,13 @@ pub struct ShardView {
     /// Nodes whose replica diverged from the majority and stopped.
     pub fenced: Vec<NodeId>,
     /// The requested placement.
-    pub place: Option<Place>,
+    pub placement: Option<Placement>,
 }
 
 impl ShardView {
-    fn is_asked(&self, node: NodeId) -> bool {
-        let place = self.place.as_ref();
-        place.is_some_and(|place| place.replicas.contains(&node))
+    fn is_requested(&self, node: NodeId) -> bool {
+        let placement = self.placement.as_ref();
+        placement.is_some_and(|placement| placement.replicas.contains(&node))
     }
 }
 
@@ -220,16 +219,16 @@ pub fn system_voters(nodes: &BTreeMap<NodeId, Health>, voters: &[NodeId]) -> Vec
 /// replicas from leaving nodes, remove surplus replicas, add requested replicas, balance replicas, move leadership off
 /// unfit nodes, apply requested leaders, and balance leaders.
 #[must_use]
-pub fn next_moves(view: &View, limit: usize) -> Vec<(Move, Reason)> {
+pub fn next_moves(view: &View, limit: usize) -> Vec<(Move, MoveReason)> {
     let mut planner = Planner::new(view);
-    planner.take_out_fenced();
+    planner.remove_fenced();
     planner.repair();
     planner.trim();
-    planner.place_replicas();
+    planner.add_requested_replicas();
     planner.balance_replicas();
-    planner.give_leads_away();
-    planner.place_leads();
-    planner.balance_leads();
+    planner.evacuate_leaders();
+    planner.place_leaders();
+    planner.balance_leaders();
     planner.moves.truncate(limit);
     planner.moves
 }
@@ -238,8 +237,8 @@ struct Planner<'v> {
     view: &'v View,
     /// Replica and leader counts of the nodes that can take work, including the planned moves.
     replicas: BTreeMap<NodeId, usize>,
-    leads: BTreeMap<NodeId, usize>,
-    moves: Vec<(Move, Reason)>,
+    leaderships: BTreeMap<NodeId, usize>,
+    moves: Vec<(Move, MoveReason)>,
 }
 
 impl<'v> Planner<'v> {
@@ -247,11 +246,11 @@ impl<'v> Planner<'v> {
         let alive = |health: &Health| *health == Health::Alive;
         let nodes = view.nodes.iter().filter(|(_, health)| alive(health));
         let replicas: BTreeMap<NodeId, usize> = nodes.map(|(node, _)| (*node, 0)).collect();
-        let mut leads = replicas.clone();
-        leads.retain(|node, _| !view.wrong_clocks.contains(node));
+        let mut leaderships = replicas.clone();
+        leaderships.retain(|node, _| !view.wrong_clocks.contains(node));
         let mut planner = Planner {
             view,
-            leads,
+            leaderships,
             replicas,
             moves: Vec::new(),
         };
@@ -261,7 +260,10 @@ impl<'v> Planner<'v> {
                     *count += 1;
                 }
             }
-            if let Some(count) = shard.leader.and_then(|node| planner.leads.get_mut(&node)) {
+            if let Some(count) = shard
+                .leader
+                .and_then(|node| planner.leaderships.get_mut(&node))
+            {
                 *count += 1;
             }
         }
@@ -302,34 +304,34 @@ impl<'v> Planner<'v> {
             .iter()
             .filter(|(node, _)| !shard.replicas.contains(node) && !shard.fenced.contains(node));
         candidates
-            .min_by_key(|(node, count)| (!shard.is_asked(**node), **count, **node))
+            .min_by_key(|(node, count)| (!shard.is_requested(**node), **count, **node))
             .map(|(node, _)| *node)
     }
 
     /// Returns the requested replicas, if all of them are eligible.
-    fn asked_replicas(&self, shard: &'v ShardView) -> Option<&'v [NodeId]> {
-        let asked = &shard.place.as_ref()?.replicas;
+    fn requested_replicas(&self, shard: &'v ShardView) -> Option<&'v [NodeId]> {
+        let requested = &shard.placement.as_ref()?.replicas;
         let can = |node: &NodeId| self.replicas.contains_key(node) && !shard.fenced.contains(node);
-        (!asked.is_empty() && asked.len() <= self.wanted() && asked.iter().all(can))
-            .then_some(asked.as_slice())
+        (!requested.is_empty() && requested.len() <= self.wanted() && requested.iter().all(can))
+            .then_some(requested.as_slice())
     }
 
     /// Returns the requested leader, if it is eligible.
-    fn asked_leader(&self, shard: &ShardView) -> Option<NodeId> {
-        let node = shard.place.as_ref()?.leader?;
-        let can = self.leads.contains_key(&node)
+    fn requested_leader(&self, shard: &ShardView) -> Option<NodeId> {
+        let node = shard.placement.as_ref()?.leader?;
+        let can = self.leaderships.contains_key(&node)
             && shard.replicas.contains(&node)
             && !shard.fenced.contains(&node);
         can.then_some(node)
     }
 
-    fn add(&mut self, shard: &ShardView, node: NodeId, reason: Reason) {
+    fn add(&mut self, shard: &ShardView, node: NodeId, reason: MoveReason) {
         *self.replicas.entry(node).or_default() += 1;
         let shard = shard.shard;
         self.moves.push((Move::AddReplica { shard, node }, reason));
     }
 
-    fn take_out(&mut self, shard: &ShardView, node: NodeId, reason: Reason) {
+    fn remove(&mut self, shard: &ShardView, node: NodeId, reason: MoveReason) {
         if let Some(count) = self.replicas.get_mut(&node) {
             *count = count.saturating_sub(1);
         }
@@ -339,7 +341,7 @@ impl<'v> Planner<'v> {
     }
 
     /// Removes diverged replicas. They are useless, and can be rebuilt only after leaving their group.
-    fn take_out_fenced(&mut self) {
+    fn remove_fenced(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let is_out = |node: &&NodeId| shard.fenced.contains(*node);
             let Some(node) = shard.replicas.iter().find(is_out).copied() else {
@@ -347,7 +349,7 @@ impl<'v> Planner<'v> {
             };
             let is_led = shard.leader.is_some_and(|leader| leader != node);
             if is_led && shard.replicas.len() > 1 {
-                self.take_out(shard, node, Reason::Differs);
+                self.remove(shard, node, MoveReason::Diverged);
             }
         }
     }
@@ -358,7 +360,7 @@ impl<'v> Planner<'v> {
                 continue;
             }
             if let Some(node) = self.spare(shard) {
-                self.add(shard, node, Reason::Missing);
+                self.add(shard, node, MoveReason::Missing);
             }
         }
     }
@@ -370,15 +372,15 @@ impl<'v> Planner<'v> {
             let leaving =
                 |node: &&NodeId| matches!(self.health(**node), Health::Draining | Health::Gone);
             let (out, reason) = match shard.replicas.iter().find(leaving) {
-                Some(node) if staying >= self.wanted() => (Some(*node), Reason::Leaves),
+                Some(node) if staying >= self.wanted() => (Some(*node), MoveReason::NodeLeaving),
                 Some(_) => continue,
-                None if staying > self.wanted() => (self.fullest(shard), Reason::Surplus),
+                None if staying > self.wanted() => (self.fullest(shard), MoveReason::Surplus),
                 None => continue,
             };
             let Some(node) = out else { continue };
             match self.successor(shard, node) {
                 Some(to) if shard.leader == Some(node) => self.transfer(shard, to, reason),
-                _ => self.take_out(shard, node, reason),
+                _ => self.remove(shard, node, reason),
             }
         }
     }
@@ -392,7 +394,7 @@ impl<'v> Planner<'v> {
             .filter(|node| self.health(**node) == Health::Alive);
         alive
             .max_by_key(|node| {
-                let is_free = !shard.is_asked(**node);
+                let is_free = !shard.is_requested(**node);
                 (is_free, count(node), shard.leader != Some(**node), **node)
             })
             .copied()
@@ -405,31 +407,41 @@ impl<'v> Planner<'v> {
             .replicas
             .iter()
             .filter(|node| **node != from && !shard.fenced.contains(node));
-        let asked = self.asked_leader(shard);
+        let requested = self.requested_leader(shard);
         others
-            .filter_map(|node| Some((asked != Some(*node), *self.leads.get(node)?, *node)))
+            .filter_map(|node| {
+                Some((
+                    requested != Some(*node),
+                    *self.leaderships.get(node)?,
+                    *node,
+                ))
+            })
             .min()
             .map(|(_, _, node)| node)
     }
 
-    fn transfer(&mut self, shard: &ShardView, to: NodeId, reason: Reason) {
-        if let Some(count) = shard.leader.and_then(|from| self.leads.get_mut(&from)) {
+    fn transfer(&mut self, shard: &ShardView, to: NodeId, reason: MoveReason) {
+        if let Some(count) = shard
+            .leader
+            .and_then(|from| self.leaderships.get_mut(&from))
+        {
             *count = count.saturating_sub(1);
         }
-        *self.leads.entry(to).or_default() += 1;
+        *self.leaderships.entry(to).or_default() += 1;
         let shard = shard.shard;
-        self.moves.push((Move::TransferLead { shard, to }, reason));
+        self.moves
+            .push((Move::TransferLeadership { shard, to }, reason));
     }
 
     /// Adds requested replicas. A later round trims the ones that they replace.
-    fn place_replicas(&mut self) {
+    fn add_requested_replicas(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
-            let Some(asked) = self.asked_replicas(shard) else {
+            let Some(requested) = self.requested_replicas(shard) else {
                 continue;
             };
-            let missing = asked.iter().find(|node| !shard.replicas.contains(node));
+            let missing = requested.iter().find(|node| !shard.replicas.contains(node));
             if let Some(node) = missing.filter(|_| shard.replicas.len() <= self.wanted()) {
-                self.add(shard, *node, Reason::Rebalance);
+                self.add(shard, *node, MoveReason::Rebalance);
             }
         }
     }
@@ -439,8 +451,8 @@ impl<'v> Planner<'v> {
     fn balance_replicas(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             // A shard with an unreachable replica has none to spare.
-            let silent = |node: &NodeId| self.health(*node) == Health::Silent;
-            if self.asked_replicas(shard).is_some() || shard.replicas.iter().any(silent) {
+            let unreachable = |node: &NodeId| self.health(*node) == Health::Unreachable;
+            if self.requested_replicas(shard).is_some() || shard.replicas.iter().any(unreachable) {
                 continue;
             }
             let Some(node) = self.spare(shard) else {
@@ -454,19 +466,19 @@ impl<'v> Planner<'v> {
                 if let Some(surplus) = self.replicas.get_mut(&full) {
                     *surplus -= 1;
                 }
-                self.add(shard, node, Reason::Uneven);
+                self.add(shard, node, MoveReason::Unbalanced);
             }
         }
     }
 
     /// Moves leadership off nodes that are draining, full, or have a wrong clock.
-    fn give_leads_away(&mut self) {
+    fn evacuate_leaders(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let Some(leader) = shard.leader else { continue };
             let reason = match self.health(leader) {
-                Health::Draining => Reason::Leaves,
-                Health::Full => Reason::Full,
-                _ if self.view.wrong_clocks.contains(&leader) => Reason::WrongClock,
+                Health::Draining => MoveReason::NodeLeaving,
+                Health::Full => MoveReason::Full,
+                _ if self.view.wrong_clocks.contains(&leader) => MoveReason::WrongClock,
                 _ => continue,
             };
             if let Some(to) = self.successor(shard, leader) {
@@ -476,23 +488,27 @@ impl<'v> Planner<'v> {
     }
 
     /// Transfers leadership to requested leaders.
-    fn place_leads(&mut self) {
+    fn place_leaders(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
-            let asked = self.asked_leader(shard);
-            let Some((to, leader)) = asked.zip(shard.leader) else {
+            let requested = self.requested_leader(shard);
+            let Some((to, leader)) = requested.zip(shard.leader) else {
                 continue;
             };
             if to != leader {
-                let wish = shard.place.as_ref().map(|place| place.wish);
-                self.transfer(shard, to, wish.map_or(Reason::Uneven, Reason::from));
+                let reason = shard.placement.as_ref().map(|placement| placement.reason);
+                self.transfer(
+                    shard,
+                    to,
+                    reason.map_or(MoveReason::Unbalanced, MoveReason::from),
+                );
             }
         }
     }
 
-    fn balance_leads(&mut self) {
+    fn balance_leaders(&mut self) {
         while let Some(path) = self.uneven_path() {
             for (shard, to) in path {
-                self.transfer(shard, to, Reason::Uneven);
+                self.transfer(shard, to, MoveReason::Unbalanced);
             }
         }
     }
@@ -501,7 +517,7 @@ impl<'v> Planner<'v> {
     /// nodes in between keep their counts.
     fn uneven_path(&self) -> Option<Vec<(&'v ShardView, NodeId)>> {
         let mut nodes: Vec<(NodeId, usize)> = self
-            .leads
+            .leaderships
             .iter()
             .map(|(node, count)| (*node, *count))
             .collect();
@@ -509,7 +525,7 @@ impl<'v> Planner<'v> {
         // Requested leaders stay, so the most loaded node may have nothing to transfer.
         let free = self
             .free()
-            .filter(|shard| self.asked_leader(shard).is_none());
+            .filter(|shard| self.requested_leader(shard).is_none());
         let free: Vec<&'v ShardView> = free.collect();
         nodes
             .into_iter()
@@ -529,12 +545,12 @@ impl<'v> Planner<'v> {
             let led = free.iter().filter(|shard| shard.leader == Some(from));
             for shard in led {
                 for to in &shard.replicas {
-                    let alive = self.leads.contains_key(to) && !shard.fenced.contains(to);
+                    let alive = self.leaderships.contains_key(to) && !shard.fenced.contains(to);
                     if !alive || *to == full || reached.contains_key(to) {
                         continue;
                     }
                     reached.insert(*to, (from, shard));
-                    if self.leads[to] + 2 <= most {
+                    if self.leaderships[to] + 2 <= most {
                         return Some(path_to(*to, full, &reached));
                     }
                     front.push_back(*to);

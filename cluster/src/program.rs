@@ -2,7 +2,7 @@
 
 use crate::codes;
 use crate::engine::script;
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::message::ProgramId;
 use vm::options::Subscription;
 
@@ -17,7 +17,7 @@ pub(crate) struct Inspected {
 }
 
 /// Verifies an encoded program and extracts its metadata.
-pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Refusal> {
+pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
     match script::decode(bytes) {
         Ok(program) => {
@@ -32,7 +32,7 @@ pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Refusal> {
                 subscriptions: exported().filter_map(subscription).collect(),
             })
         }
-        Err(reason) => Err(Refusal::new(
+        Err(reason) => Err(Rejection::new(
             codes::BAD_PROGRAM,
             format!("invalid or unsupported program: {reason}"),
         )),

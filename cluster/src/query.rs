@@ -4,50 +4,51 @@
 //! for a read index.
 
 pub mod calls;
-mod census;
 mod channels;
 mod dead_letters;
 mod history;
+mod instance_counts;
 mod instances;
 mod isolation;
 mod kinds;
 mod labels;
-mod meaning;
 mod messages;
-mod moments;
 mod output;
+mod past_settings;
 mod programs;
 pub(crate) mod receipts;
 mod schedules;
 mod services;
-mod since;
+mod settings;
 mod sources;
+mod step_times;
 
 pub use crate::keys::QueryError;
-pub use census::{backlog, census, standing};
-pub use channels::{ChannelHead, channel, channels, last_cut, sent, taken};
+pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
 pub use dead_letters::{dead_letter, dead_letters};
 pub use history::{HistorySize, history_size};
+pub use instance_counts::{backlog, instance_counts, instances_by_status};
 pub(crate) use instances::frame_before;
 pub use instances::{
-    InstanceView, frame, history, instance, instances, keeps, next_timer, unconverted,
+    InstanceView, frame, has_only_deferred_messages, history, instance, instances, next_timer,
+    unconverted,
 };
 pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
 pub use kinds::kind;
 pub use labels::{Label, labelled, labels};
-pub use meaning::{limits, semantics};
-pub use messages::{answer_token, is_asked, message, reply, story};
-pub use moments::{Until, last_until, taken_at};
+pub use messages::{is_open_request, message, reply, story, webhook_token};
 pub use output::{OutputItem, OutputPage, output};
+pub use past_settings::{limits_since, served_at, served_before};
 pub use programs::{
     active_program, decoded_program, installed_program, open_states, run, shown_result,
 };
 pub use receipts::request_of_step;
 pub use schedules::{schedule_is_paused, scheduled_run};
 pub use services::requests_waiting;
-pub use since::{limits_since, served_at, served_before};
+pub use settings::{limits, semantics};
 pub use sources::sources;
+pub use step_times::{PointInTime, executed_at, last_step_at};
 
 use crate::limits::PAGE_BYTES_MAX;
 use crate::store::{Pair, StateRead, StoreError, successor};
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_ends_after_its_rows_or_its_bytes_and_the_next_goes_on() {
+    fn a_page_is_bounded_by_rows_and_bytes_and_the_next_continues() {
         assert_eq!(pages(&*filled(250, 10), 100), [100, 100, 50]);
         let large = pages(&*filled(40, 1 << 20), 100);
         assert_eq!(large.iter().sum::<usize>(), 40);

@@ -2,14 +2,14 @@
 //!
 //! Every record is encoded as a version byte followed by postcard. `keys` defines their keys.
 
+mod display_status;
 mod failure;
-pub(crate) mod gate;
 mod isolation;
 mod labels;
+pub(crate) mod limiter;
 mod meta;
 mod missed;
 mod service;
-mod standing;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -20,16 +20,16 @@ use vm::reactive::Part;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, ProgramId};
 
+pub(crate) use display_status::CountProgress;
+pub use display_status::{DisplayStatus, InstanceCounts};
 pub use failure::{Failure, StackLine};
 pub use isolation::{Allowance, ControlRecord, Fence, LaneRecord, Quota, QuotaRecord};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;
 pub use missed::{MissReason, MissedTimes};
-pub use service::{AttemptError, RequestPlace};
+pub use service::{AttemptError, RequestState};
 pub(crate) use service::{DispatcherRecord, RequestRecord};
-pub(crate) use standing::Counted;
-pub use standing::{Census, Standing};
 
 /// The lifecycle status of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ impl InstanceStatus {
 /// Returns the status shown to users. A cancelled run is stored as killed with a cancellation error, and shown as
 /// `cancelled`.
 #[must_use]
-pub fn seen_status<'a>(status: &'a str, error: Option<&Failure>) -> &'a str {
+pub fn shown_status<'a>(status: &'a str, error: Option<&Failure>) -> &'a str {
     let is_cancelled = error.is_some_and(|error| error.code == vm::CANCELLED);
     match is_cancelled && status == InstanceStatus::Killed.as_str() {
         true => "cancelled",
@@ -113,7 +113,7 @@ pub enum TurnInput {
         from: Option<Address>,
     },
     /// A new value from a subscribed source.
-    Told {
+    SourceUpdate {
         /// The source.
         from: Option<Address>,
         /// The value.
@@ -150,10 +150,10 @@ pub enum TurnInput {
         /// The service.
         from: Option<Address>,
         /// The result of the attempt, and the delay before the next one.
-        said: String,
+        note: String,
     },
     /// A migration to another program. Only the initializers and timeouts of new blocks and waits were evaluated.
-    Moved {
+    Migrated {
         /// The new program.
         program: ProgramId,
         /// The run after the migration; `None` in history if it was too large to record.
@@ -172,7 +172,7 @@ impl TurnInput {
     #[must_use]
     pub(crate) fn for_history(&self, bytes_max: usize) -> TurnInput {
         let mut input = self.clone();
-        if let TurnInput::Moved { snapshot, .. } = &mut input {
+        if let TurnInput::Migrated { snapshot, .. } = &mut input {
             *snapshot = snapshot
                 .take()
                 .filter(|snapshot| snapshot.len() <= BODY_BYTES_MAX);
@@ -180,9 +180,9 @@ impl TurnInput {
         if let TurnInput::Restart { config, states, .. } = &mut input {
             let bytes =
                 |states: &Vec<KeptState>| states.iter().map(KeptState::bytes).sum::<usize>();
-            let room = bytes_max.saturating_sub(config.bytes().len());
-            let room = room.min(BODY_BYTES_MAX);
-            *states = states.take().filter(|states| bytes(states) <= room);
+            let available = bytes_max.saturating_sub(config.bytes().len());
+            let available = available.min(BODY_BYTES_MAX);
+            *states = states.take().filter(|states| bytes(states) <= available);
         }
         input
     }
@@ -190,7 +190,7 @@ impl TurnInput {
 
 impl TurnInput {
     /// Omits the call id that marks a client's message, to save space in the most common case.
-    pub(crate) fn leave_client_out(&mut self) {
+    pub(crate) fn omit_client_call(&mut self) {
         if let TurnInput::Message {
             from: None, call, ..
         } = self
@@ -199,8 +199,8 @@ impl TurnInput {
         }
     }
 
-    /// Reverses [`TurnInput::leave_client_out`].
-    pub(crate) fn put_client_back(&mut self) {
+    /// Reverses [`TurnInput::omit_client_call`].
+    pub(crate) fn restore_client_call(&mut self) {
         if let TurnInput::Message {
             from: None, call, ..
         } = self
@@ -271,14 +271,16 @@ impl HistoryRecord {
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let said = match &self.input {
+        let input_bytes = match &self.input {
             TurnInput::Start { config: body, .. }
             | TurnInput::Message { body, .. }
             | TurnInput::Reply { body, .. }
-            | TurnInput::Told { body, .. }
+            | TurnInput::SourceUpdate { body, .. }
             | TurnInput::Progress { body, .. } => body.bytes().len(),
-            TurnInput::Attempt { said, .. } => said.len(),
-            TurnInput::Moved { snapshot, .. } => snapshot.as_ref().map_or(0, Bytes::len),
+            TurnInput::Attempt {
+                note: input_bytes, ..
+            } => input_bytes.len(),
+            TurnInput::Migrated { snapshot, .. } => snapshot.as_ref().map_or(0, Bytes::len),
             TurnInput::Restart { config, states, .. } => {
                 let states = states.iter().flatten().map(KeptState::bytes);
                 config.bytes().len() + states.sum::<usize>()
@@ -288,7 +290,7 @@ impl HistoryRecord {
             | TurnInput::Kill { .. }
             | TurnInput::Cancel { .. } => 0,
         };
-        said + self.console.iter().map(String::len).sum::<usize>()
+        input_bytes + self.console.iter().map(String::len).sum::<usize>()
     }
 }
 
@@ -525,7 +527,7 @@ pub struct InstanceRecord {
     /// The number of consecutive failures.
     pub failures: u32,
     /// The end of the current backoff, in milliseconds of shard time.
-    pub rests_until_ms: Option<u64>,
+    pub backoff_until_ms: Option<u64>,
     /// Whether it is paused.
     pub is_paused: bool,
     /// Timers to deliver after a backoff or pause: one whose turn failed, and those that fired since.
@@ -533,7 +535,7 @@ pub struct InstanceRecord {
     /// Replies to deliver after a backoff or pause: one whose turn failed, and those that arrived since.
     pub retry_replies: Vec<Message>,
     /// The time of its last input or of the run's start, in milliseconds of shard time.
-    pub heard_ms: u64,
+    pub last_input_ms: u64,
     /// Its idle timeout and timer.
     pub idle: Option<Idle>,
     /// Its subscriptions, oldest first.
@@ -557,14 +559,14 @@ pub struct InstanceRecord {
 impl InstanceRecord {
     /// Returns whether the run is paused or backing off, so that its inputs must wait.
     #[must_use]
-    pub fn holds_still(&self) -> bool {
-        self.is_paused || self.rests_until_ms.is_some()
+    pub fn is_suspended(&self) -> bool {
+        self.is_paused || self.backoff_until_ms.is_some()
     }
 
     /// Returns the status shown to users.
     #[must_use]
-    pub fn standing(&self) -> Standing {
-        Standing::new(self.status, self.is_paused, self.rests_until_ms.is_some())
+    pub fn display_status(&self) -> DisplayStatus {
+        DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms.is_some())
     }
 }
 
@@ -679,7 +681,7 @@ pub struct ServiceRecord {
     /// The number of consecutive timeouts.
     pub failures: u32,
     /// The end of the current backoff, in milliseconds of shard time.
-    pub rests_until_ms: Option<u64>,
+    pub backoff_until_ms: Option<u64>,
 }
 
 /// A message that waits for an external service.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use transport::{Address, RunId};
 use vm::limits::Limits;
 
-use crate::engine::{Context, Effect, End, Engine, Input, Program, Ran, Run, Target};
+use crate::engine::{Context, Effect, End, Engine, Input, Program, Run, Target, TurnResult};
 use crate::message::{Body, ProgramId};
 use crate::record::{FrameRecord, HistoryRecord, KeptState, TurnInput, TurnOutcome};
 use crate::shard::effects_hash;
@@ -59,7 +59,7 @@ pub type Subscriptions = BTreeMap<u64, (Target, Body)>;
 
 /// The result of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Replayed {
+pub struct ReplayResult {
     /// The number of replayed turns.
     pub turns: u64,
     /// The first step whose effects or outcome differ from the recorded ones.
@@ -87,7 +87,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Sets the recorded limits, so that each step uses those of its time.
-    pub fn follow_limits(&mut self, since: Vec<(u64, Limits)>) {
+    pub fn set_past_limits(&mut self, since: Vec<(u64, Limits)>) {
         self.limits_since = since;
     }
 
@@ -160,8 +160,8 @@ impl<'a> Replay<'a> {
     pub fn step(&mut self, step: u64, record: &HistoryRecord) -> Result<(), ReplayError> {
         match &record.input {
             TurnInput::Attempt { .. } => return Ok(()),
-            TurnInput::Moved { program, snapshot } => {
-                return self.moved(step, record.run, *program, snapshot.as_ref());
+            TurnInput::Migrated { program, snapshot } => {
+                return self.replay_migration(step, record.run, *program, snapshot.as_ref());
             }
             _ => {}
         }
@@ -188,7 +188,7 @@ impl<'a> Replay<'a> {
         let since = self.limits_since.iter().rev();
         let held = since.skip_while(|(at_ms, _)| *at_ms > record.time_ms);
         let limits = held.map(|(_, limits)| limits).next();
-        let (ran, same) = repeat(run, input, record, limits.unwrap_or(&self.limits));
+        let (ran, same) = replay_turn(run, input, record, limits.unwrap_or(&self.limits));
         self.turns += 1;
         note_timers(&mut self.timers, &record.input, &ran.effects);
         note_subscriptions(&mut self.subscriptions, &record.input, &ran.effects);
@@ -196,13 +196,13 @@ impl<'a> Replay<'a> {
             self.first_difference = Some(step);
         }
         if let (End::Failed(_), Some(before)) = (&ran.end, before) {
-            run.go_back_to(&*before);
+            run.roll_back_to(&*before);
         }
         Ok(())
     }
 
     /// Replays a migration by loading the recorded snapshot.
-    fn moved(
+    fn replay_migration(
         &mut self,
         step: u64,
         run: RunId,
@@ -243,8 +243,8 @@ impl<'a> Replay<'a> {
 
     /// Returns the result so far.
     #[must_use]
-    pub fn replayed(&self) -> Replayed {
-        Replayed {
+    pub fn replayed(&self) -> ReplayResult {
+        ReplayResult {
             turns: self.turns,
             first_difference: self.first_difference,
         }
@@ -283,12 +283,12 @@ fn note_subscriptions(open: &mut Subscriptions, input: &TurnInput, effects: &[Ef
 
 /// Replays a turn and returns whether it matches the record. History does not store the semantics version, so earlier
 /// versions are tried if the latest gives a different result.
-fn repeat(
+fn replay_turn(
     run: &mut Box<dyn Run>,
     input: Input<'_>,
     record: &HistoryRecord,
     limits: &Limits,
-) -> (Ran, bool) {
+) -> (TurnResult, bool) {
     let context = Context {
         now_ms: record.time_ms,
         seed: record.seed,
@@ -320,12 +320,12 @@ fn repeat(
     (ran, false)
 }
 
-fn is_recorded(ran: &Ran, record: &HistoryRecord) -> bool {
+fn is_recorded(ran: &TurnResult, record: &HistoryRecord) -> bool {
     ran.remarks.mark(effects_hash(&ran.effects)) == record.effects_hash
         && is_same_end(ran, &record.outcome)
 }
 
-fn is_same_end(ran: &Ran, recorded: &TurnOutcome) -> bool {
+fn is_same_end(ran: &TurnResult, recorded: &TurnOutcome) -> bool {
     match (&ran.end, recorded) {
         (End::Waiting, TurnOutcome::Waiting) => !ran.dropped && !ran.late,
         (End::Waiting, TurnOutcome::Late) => ran.late,

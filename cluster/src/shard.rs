@@ -19,13 +19,13 @@ use std::sync::Arc;
 use transport::{Address, HybridTime, Incarnation, MessageId, Namespace, ShardId};
 
 pub use crate::record::ShardIdentity;
-pub use cuts::LackError;
+pub use cuts::CatchUpError;
 pub(crate) use runs::new_records::StartedBy;
-pub(crate) use state::lives::Lives;
-pub use state::lives::meeting;
+pub(crate) use state::incarnations::Incarnations;
+pub use state::incarnations::pending_handshake;
 pub(crate) use state::queue::Job;
-pub use turns::deliver::MADE_KEY_PREFIX;
-pub(crate) use turns::deliver::made_key;
+pub use turns::deliver::GENERATED_KEY_PREFIX;
+pub(crate) use turns::deliver::generated_key;
 pub(crate) use turns::effects::effects_hash;
 pub use turns::events::Event;
 
@@ -33,7 +33,7 @@ use crate::engine::Engine;
 use crate::engine::script::ScriptEngine;
 use crate::entries::action::{Action, ChannelBatch};
 use crate::entries::agreement::Agreement;
-use crate::entries::outcome::{Progress, Refusal, StateHash};
+use crate::entries::outcome::{Progress, Rejection, StateHash};
 use crate::keys::{self, decode};
 use crate::limits::{CHANNEL_BATCH_BYTES, ShardLimits};
 use crate::message::Message;
@@ -74,7 +74,7 @@ pub enum ShardError {
 /// | `Records` | writes records and collects actions and events |
 pub struct Shard {
     pub(crate) workers: Workers,
-    pub(crate) doors: requests::Doors,
+    pub(crate) gateways: requests::RequestWindows,
     pub(crate) agreement: Agreement,
     /// The number of the last backup cut; 0 before the first.
     pub(crate) last_cut: u64,
@@ -85,11 +85,11 @@ pub struct Shard {
 /// The instances with their timers, subscribers and service requests.
 pub(crate) struct Workers {
     pub(crate) outbox: Outbox,
-    pub(crate) hot: state::hot::Hot,
-    pub(crate) hot_bytes_max: usize,
-    pub(crate) counts: state::census::Counts,
+    pub(crate) cache: state::cache::InstanceCache,
+    pub(crate) cache_bytes_max: usize,
+    pub(crate) counts: state::instance_counts::Counts,
     pub(crate) timers: state::timers::Timers,
-    pub(crate) services: services::queues::Services,
+    pub(crate) services: services::legacy_queues::Services,
     pub(crate) dispatchers: services::dispatch::Dispatchers,
     pub(crate) sources: reactive::sources::Sources,
 }
@@ -98,11 +98,11 @@ impl Workers {
     fn open(outbox: Outbox) -> Result<Workers, ShardError> {
         let (store, window) = (&*outbox.records.store, outbox.records.limits.service_window);
         Ok(Workers {
-            hot: state::hot::Hot::default(),
-            hot_bytes_max: crate::limits::HOT_BYTES,
-            counts: state::census::Counts::load(store)?,
+            cache: state::cache::InstanceCache::default(),
+            cache_bytes_max: crate::limits::CACHE_BYTES,
+            counts: state::instance_counts::Counts::load(store)?,
             timers: state::timers::Timers::load(store)?,
-            services: services::queues::Services::load(store, window)?,
+            services: services::legacy_queues::Services::load(store, window)?,
             dispatchers: services::dispatch::Dispatchers::load(store)?,
             sources: reactive::sources::Sources::load(store)?,
             outbox,
@@ -118,7 +118,7 @@ pub(crate) struct Outbox {
     /// Operator controls, by name.
     pub(crate) controls: Table<Address, ControlRecord>,
     pub(crate) channels: state::channels::Channels,
-    pub(crate) lives: Lives,
+    pub(crate) incarnations: Incarnations,
     pub(crate) programs: runs::programs::Programs,
 }
 
@@ -130,7 +130,7 @@ impl Outbox {
             lanes: Table::load(store, keys::LANES)?,
             controls: Table::load(store, keys::CONTROLS)?,
             channels: state::channels::Channels::load(store)?,
-            lives: Lives::read(store)?,
+            incarnations: Incarnations::read(store)?,
             programs: runs::programs::Programs::load(engine, store)?,
             records,
         })
@@ -139,7 +139,7 @@ impl Outbox {
     /// Returns the incarnation of another shard that channels are addressed to. It is the first until a handshake
     /// reports a later one.
     fn incarnation_of(&self, shard: ShardId) -> Incarnation {
-        self.lives.of(shard)
+        self.incarnations.of(shard)
     }
 }
 
@@ -173,21 +173,21 @@ pub(crate) struct Records {
     pub(crate) quotas: Table<Namespace, QuotaRecord>,
     pub(crate) actions: Vec<Action>,
     /// Error replies that the current command owes to calls that will never be answered.
-    pub(crate) refusals: Vec<Message>,
-    pub(crate) watched: Option<Watched>,
+    pub(crate) error_replies: Vec<Message>,
+    pub(crate) tracked: Option<TrackedRequest>,
     #[cfg(feature = "mutants")]
     pub(crate) mutant: Option<Mutant>,
 }
 
 /// The gateway request whose progress the current command reports.
-pub(crate) struct Watched {
+pub(crate) struct TrackedRequest {
     message: MessageId,
     instance: Option<Address>,
     progress: Progress,
     /// Whether its sender would receive a rejection.
-    is_told: bool,
+    can_reject: bool,
     /// A rejection that occurred during delivery.
-    refusal: Option<Refusal>,
+    rejection: Option<Rejection>,
 }
 
 /// A seeded bug, used to prove that the simulation detects it.
@@ -197,15 +197,15 @@ pub enum Mutant {
     /// Accepts duplicate parcels.
     SkipChannelDedup,
     /// Accepts duplicate gateway requests.
-    SkipDoorDedup,
+    SkipGatewayDedup,
     /// Drops the rest of the run queue at the end of an entry.
-    ForgetQueue,
+    DropQueue,
     /// Mixes a replica-specific value into the entropy.
     ForeignEntropy(u8),
     /// Deletes parcels before they are acknowledged.
     AckEarly,
     /// Restores a backup without the entries between its state and its cut.
-    ForgetTail,
+    DropTail,
 }
 
 #[cfg(feature = "mutants")]
@@ -237,8 +237,8 @@ impl Records {
             surcharge: 0,
             quotas: Table::load(&*store, keys::QUOTAS)?,
             actions: Vec::new(),
-            refusals: Vec::new(),
-            watched: None,
+            error_replies: Vec::new(),
+            tracked: None,
             #[cfg(feature = "mutants")]
             mutant: *every_shard(),
             meta,
@@ -266,20 +266,20 @@ impl Records {
         self.meta.hybrid
     }
 
-    fn progress_is(&mut self, message: MessageId, progress: impl FnOnce() -> Progress) {
-        if let Some(watched) = &mut self.watched
-            && watched.message == message
+    fn set_progress(&mut self, message: MessageId, progress: impl FnOnce() -> Progress) {
+        if let Some(tracked) = &mut self.tracked
+            && tracked.message == message
         {
-            watched.progress = progress();
+            tracked.progress = progress();
         }
     }
 
-    fn progress_at(&mut self, message: MessageId, instance: &Address, progress: Progress) {
-        if let Some(watched) = &mut self.watched
-            && watched.message == message
+    fn set_progress_at(&mut self, message: MessageId, instance: &Address, progress: Progress) {
+        if let Some(tracked) = &mut self.tracked
+            && tracked.message == message
         {
-            watched.instance = Some(instance.clone());
-            watched.progress = progress;
+            tracked.instance = Some(instance.clone());
+            tracked.progress = progress;
         }
     }
 
@@ -292,7 +292,7 @@ impl Records {
 impl Shard {
     /// Opens a shard with the script engine. An empty store gives an empty shard.
     ///
-    /// A store from an earlier incarnation than `identity` is opened unchanged, and [`Shard::awaits_life`] returns
+    /// A store from an earlier incarnation than `identity` is opened unchanged, and [`Shard::awaits_incarnation`] returns
     /// true.
     ///
     /// # Errors
@@ -316,27 +316,30 @@ impl Shard {
             Some(bytes) => decode(&[keys::META], &bytes)?,
             // Every log starts in the first incarnation, regardless of the current one.
             None => Meta::new(ShardIdentity {
-                incarnation: state::lives::FIRST,
+                incarnation: state::incarnations::FIRST,
                 ..identity
             }),
         };
-        let in_life = |incarnation: Incarnation| ShardIdentity {
+        let in_incarnation = |incarnation: Incarnation| ShardIdentity {
             incarnation,
             ..meta.identity
         };
-        if in_life(identity.incarnation) != identity {
+        if in_incarnation(identity.incarnation) != identity {
             return Err(ShardError::Identity {
                 found: Box::new(meta.identity),
                 expected: Box::new(identity),
             });
         }
         let awaited = identity.incarnation;
-        let (doors, last_cut) = (requests::Doors::load(&*store)?, query::last_cut(&*store)?);
+        let (gateways, last_cut) = (
+            requests::RequestWindows::load(&*store)?,
+            query::last_cut(&*store)?,
+        );
         let agreement = Agreement::read(&*store)?;
         let records = Records::open(meta, store)?;
         Ok(Shard {
             workers: Workers::open(Outbox::open(records, engine)?)?,
-            doors,
+            gateways,
             agreement,
             last_cut,
             awaited,
@@ -350,14 +353,14 @@ impl Shard {
     }
 
     /// Sets the memory budget for decoded instances, from the next entry on. It affects only speed.
-    pub fn keep_hot(&mut self, bytes_max: usize) {
-        self.workers.hot_bytes_max = bytes_max;
+    pub fn set_cache_budget(&mut self, bytes_max: usize) {
+        self.workers.cache_bytes_max = bytes_max;
     }
 
     /// Returns the approximate memory used by decoded instances, in bytes.
     #[must_use]
-    pub fn hot_bytes(&self) -> usize {
-        self.workers.hot.bytes()
+    pub fn cache_bytes(&self) -> usize {
+        self.workers.cache.bytes()
     }
 
     /// Seeds a bug in every shard that this process opens from now on, for tests that do not open shards themselves.
@@ -380,18 +383,24 @@ impl Shard {
     /// Fails if the store fails or a record is corrupt.
     pub fn rebuild_actions(&self) -> Result<Vec<Action>, ShardError> {
         let mut actions = Vec::new();
-        if self.agreement.is_stopped() || self.awaits_life() {
+        if self.agreement.is_stopped() || self.awaits_incarnation() {
             return Ok(actions);
         }
         let (outbox, store) = (&self.workers.outbox, self.store());
-        actions.extend(outbox.lives.unmet.keys().map(|shard| Action::Meet(*shard)));
-        for ((target, incarnation), first) in outbox.channels.owed(&outbox.lives) {
+        actions.extend(
+            outbox
+                .incarnations
+                .pending
+                .keys()
+                .map(|shard| Action::Handshake(*shard)),
+        );
+        for ((target, incarnation), first) in outbox.channels.outstanding(&outbox.incarnations) {
             let batch: Option<ChannelBatch> =
                 query::channel(store, target, incarnation, first, CHANNEL_BATCH_BYTES)?;
             actions.extend(batch.map(Action::Send));
         }
-        actions.extend(self.workers.services.owed());
-        actions.extend(self.workers.dispatchers.owed(store)?);
+        actions.extend(self.workers.services.outstanding());
+        actions.extend(self.workers.dispatchers.outstanding(store)?);
         // Use the cached bound, not the index: a later timer is announced only if it is due before that bound.
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });
@@ -410,7 +419,7 @@ impl Shard {
         hasher.update(&keys::encode_record(&records.meta));
         hasher.update(&keys::encode_record(&records.limits));
         hasher.update(&keys::encode_record(&self.agreement));
-        hasher.update(&keys::encode_record(&outbox.lives));
+        hasher.update(&keys::encode_record(&outbox.incarnations));
         if self.last_cut > 0 {
             hasher.update(&keys::encode_record(&self.last_cut));
         }

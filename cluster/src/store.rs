@@ -105,7 +105,7 @@ pub trait StateStore: StateRead + Send {
     ///
     /// # Errors
     ///
-    /// `IndexBack` unless `index > committed()`, and `Limit` if the unit had an oversized pair; both leave the unit
+    /// `StaleIndex` unless `index > committed()`, and `Limit` if the unit had an oversized pair; both leave the unit
     /// open. `Poisoned` after a failed write, and `Closed` if the group was removed or is set aside.
     fn commit(&mut self, index: u64) -> Result<(), StoreError>;
 

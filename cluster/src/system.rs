@@ -20,7 +20,7 @@ pub use state::{
     SystemSettings, SystemState,
 };
 
-use crate::entries::outcome::{Refusal, StateHash};
+use crate::entries::outcome::{Rejection, StateHash};
 use crate::message::ProgramId;
 use crate::store::StateStore;
 
@@ -59,7 +59,7 @@ impl System {
                         version: self.state.version,
                     }
                 }
-                Err(refusal) => SystemOutcome::Refused(refusal),
+                Err(rejection) => SystemOutcome::Rejected(rejection),
             };
             outcomes.push(outcome);
         }
@@ -67,7 +67,7 @@ impl System {
         Ok(outcomes)
     }
 
-    fn apply_command(&mut self, command: &SystemCommand) -> Result<(), Refusal> {
+    fn apply_command(&mut self, command: &SystemCommand) -> Result<(), Rejection> {
         let store = &mut *self.store;
         match command {
             SystemCommand::Initialise(first) => members::initialise(&mut self.state, store, first),
@@ -101,13 +101,15 @@ impl System {
                 from,
             } => shards::recover(&mut self.state, store, (*shard, *incarnation), *from),
             SystemCommand::RaiseSemantics { to } => members::raise_semantics(&mut self.state, *to),
-            SystemCommand::Place(places) => shards::set_placements(&mut self.state, store, places),
-            SystemCommand::KnowReplica {
+            SystemCommand::SetPlacements(placements) => {
+                shards::set_placements(&mut self.state, store, placements)
+            }
+            SystemCommand::RecordReplica {
                 shard,
                 node,
                 number,
             } => {
-                replicas::know(&mut self.state, store, (*shard, *node), *number);
+                replicas::record(&mut self.state, store, (*shard, *node), *number);
                 Ok(())
             }
         }

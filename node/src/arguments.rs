@@ -6,34 +6,34 @@ mod cancel;
 mod cluster;
 mod dead_letters;
 mod deploy;
-mod first;
-mod isolation;
+mod getting_started;
 mod past;
+mod quota;
 mod schedules;
 mod secrets;
 
 use std::path::PathBuf;
 
-use ::cluster::record::Standing;
+use ::cluster::record::DisplayStatus;
 use bench::BenchArguments;
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
-use server::config::in_home;
+use server::config::expand_home;
 use server::telemetry::LogFormat;
 
 pub use backup::{BackupArguments, RestoreArguments};
 pub use calls::CallsCommand;
 pub use cancel::CancelArguments;
 pub use dead_letters::{
-    DeadLetterArguments, DeadLettersArguments, DeadLettersCommand, WhichLetters,
+    DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments, DeadLettersCommand,
 };
 pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
-pub use first::{DemoArguments, NewArguments};
-pub use isolation::{Limit, QuotaArguments, QuotaCommand};
+pub use getting_started::{DemoArguments, NewArguments};
 pub use past::{
     DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments,
     VerifyArguments,
 };
+pub use quota::{Limit, QuotaArguments, QuotaCommand};
 pub use schedules::{BackfillArguments, ScheduleArguments, SchedulesArguments, SchedulesCommand};
 pub use secrets::SecretsCommand;
 
@@ -256,7 +256,7 @@ pub(crate) fn url(text: &str) -> Result<String, String> {
 
 /// Parses a path and expands a leading `~`, which the shell leaves alone in `--data=~/x`.
 fn path() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| in_home(&path))
+    PathBufValueParser::new().try_map(|path| expand_home(&path))
 }
 
 /// The output format.
@@ -654,7 +654,7 @@ pub struct ListArguments {
     /// List only instances of this worker
     pub name: Option<String>,
     /// List only instances with this status
-    #[arg(long, value_name = "STATUS", value_parser = PossibleValuesParser::new(Standing::ALL.map(Standing::as_str).into_iter().chain(["cancelled"])))]
+    #[arg(long, value_name = "STATUS", value_parser = PossibleValuesParser::new(DisplayStatus::ALL.map(DisplayStatus::as_str).into_iter().chain(["cancelled"])))]
     pub status: Option<String>,
     /// List only instances with this label (see the worker's `labels` option); repeat to require several
     #[arg(long = "where", value_name = "LABEL=VALUE", value_parser = label)]

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use server::access::text_file;
-use server::config::in_home;
+use server::config::expand_home;
 use tokio_rustls::rustls::crypto::ring;
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 
@@ -26,7 +26,7 @@ impl Authority {
                 "the path is empty; specify a file, or unset {VARIABLE}"
             ));
         }
-        let path = in_home(Path::new(path)).map_err(|error| error.to_string())?;
+        let path = expand_home(Path::new(path)).map_err(|error| error.to_string())?;
         let pem = text_file::read_pem(&path).map_err(|error| error.to_string())?;
         let items = parse_pem(&pem).filter_map(Result::ok);
         let certificates = items.filter_map(|item| match item {
@@ -44,7 +44,7 @@ impl Authority {
     ///
     /// # Errors
     /// See [`Authority::read`].
-    pub fn of_environment() -> anyhow::Result<Option<Authority>> {
+    pub fn from_environment() -> anyhow::Result<Option<Authority>> {
         let path = std::env::var(VARIABLE).ok().filter(|path| !path.is_empty());
         let read = path.map(|path| Authority::read(&path));
         let read = read.transpose();
@@ -52,7 +52,7 @@ impl Authority {
     }
 
     /// Loads the system's certificates.
-    fn of_machine() -> Authority {
+    fn from_system() -> Authority {
         let found = rustls_native_certs::load_native_certs().certs.into_iter();
         let certificates = found.map(|certificate| Certificate::from_der(&certificate).to_owned());
         Authority(Arc::new(certificates.collect()))
@@ -60,12 +60,12 @@ impl Authority {
 }
 
 /// Returns the TLS configuration for connections to `url`.
-pub(crate) fn encryption(url: &str, authority: Option<&Authority>) -> TlsConfig {
+pub(crate) fn tls_config(url: &str, authority: Option<&Authority>) -> TlsConfig {
     let builder = TlsConfig::builder();
     if !url.starts_with("https://") {
         return builder.build();
     }
-    let Authority(certificates) = authority.cloned().unwrap_or_else(Authority::of_machine);
+    let Authority(certificates) = authority.cloned().unwrap_or_else(Authority::from_system);
     builder
         .root_certs(RootCerts::Specific(certificates))
         .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))

@@ -9,16 +9,16 @@ use api::Problem;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use server::access::text_file;
-use server::config::in_home;
+use server::config::expand_home;
 use ureq::http::HeaderValue;
 
 use crate::arguments::ClientArguments;
-use crate::authority::encryption;
+use crate::authority::tls_config;
 
 /// Longer than a node's own wait limit, so that the user sees the node's response instead of a client timeout.
 const TIMEOUT: Duration = Duration::from_secs(70);
 /// The timeout for migrations, which take minutes for a million instances.
-const MOVE_TIMEOUT: Duration = Duration::from_secs(3600);
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// A client of one node.
 pub struct Client {
@@ -49,7 +49,7 @@ fn with_token(
 /// Builds the `Authorization` header from a token file. Errors never quote the file's content.
 fn bearer(path: &Path) -> Result<HeaderValue, String> {
     let unreadable = |error: &dyn std::fmt::Display| format!("cannot be read: {error}");
-    let path = in_home(path).map_err(|error| unreadable(&error))?;
+    let path = expand_home(path).map_err(|error| unreadable(&error))?;
     let text = text_file::read(&path).map_err(|error| unreadable(&error))?;
     let token = text.trim();
     if token.is_empty() {
@@ -76,24 +76,24 @@ impl Client {
     /// Creates a client with the default timeout.
     #[must_use]
     pub fn new(arguments: &ClientArguments) -> Client {
-        Client::waiting(arguments, TIMEOUT)
+        Client::with_timeout(arguments, TIMEOUT)
     }
 
     /// Creates a client whose timeout is long enough for migrations.
     #[must_use]
-    pub fn moving(arguments: &ClientArguments) -> Client {
-        Client::waiting(arguments, MOVE_TIMEOUT)
+    pub fn for_migration(arguments: &ClientArguments) -> Client {
+        Client::with_timeout(arguments, MIGRATION_TIMEOUT)
     }
 
     /// Creates a client with the given response timeout.
     #[must_use]
-    pub fn waiting(arguments: &ClientArguments, timeout: Duration) -> Client {
+    pub fn with_timeout(arguments: &ClientArguments, timeout: Duration) -> Client {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .timeout_connect(Some(Duration::from_secs(3)))
             .timeout_recv_response(Some(timeout))
             .user_agent(concat!("troupe/", env!("CARGO_PKG_VERSION")))
-            .tls_config(encryption(&arguments.url, arguments.authority.as_ref()))
+            .tls_config(tls_config(&arguments.url, arguments.authority.as_ref()))
             .middleware(with_token)
             .build();
         Client {
@@ -323,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_file_is_read_as_editors_save_it_or_its_fault_is_named() {
+    fn token_file_accepts_editor_encodings_and_rejects_extra_text() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let read = |bytes: &[u8]| {
             std::fs::write(file.path(), bytes).unwrap();

@@ -26,8 +26,8 @@ mod tests {
 
     #[test]
     fn a_carriage_return_is_dropped_unless_the_path_exists() {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data\r");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data\r");
         std::fs::create_dir(&data).unwrap();
         let variables = [
             ("TROUPE_NAMESPACE", "shop\r"),

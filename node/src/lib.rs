@@ -3,7 +3,6 @@
 
 pub mod arguments;
 pub mod authority;
-pub mod calendar;
 pub mod client;
 pub mod commands;
 pub mod demo;
@@ -12,3 +11,4 @@ pub mod output;
 mod script_errors;
 mod sources;
 pub mod testing;
+pub mod timestamps;

@@ -13,12 +13,12 @@ pub(crate) fn rendered(error: &ScriptError, files: &[(&str, &Source)], colours: 
         found.map(|(_, source)| *source)
     };
     let first = error.stack.first();
-    let place = first.and_then(|frame| {
+    let location = first.and_then(|frame| {
         let source = source_of(frame)?;
         Some((source, offset(source, frame.line, frame.column)))
     });
     let code = codes::ALL.iter().find(|code| code.code == error.code);
-    let (Some((source, at)), Some(code)) = (place, code) else {
+    let (Some((source, at)), Some(code)) = (location, code) else {
         return error.to_string();
     };
     let mut diagnostic = Diagnostic::error(*code, Span::new(at, at + 1), error.message.clone());

@@ -9,25 +9,25 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail};
 use compiler::{Compiled, FileError, Files, Rejected};
-use server::door::Scripts;
+use server::gateway::Scripts;
 use vm::BuildLimits;
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 
 /// The root directory from which scripts are read.
-pub(crate) struct Folder {
+pub(crate) struct ScriptRoot {
     root: PathBuf,
     /// The files named on the command line, which may be symlinks to outside the root.
     named: BTreeSet<String>,
 }
 
-impl Folder {
+impl ScriptRoot {
     /// Returns the root of `files` and their names in it. Skips tests and type declarations, which a glob such as
     /// `*.ts` also matches.
     ///
     /// Fails if a file is missing, its path is not UTF-8, or no script remains.
-    pub(crate) fn of(files: &[PathBuf]) -> anyhow::Result<(Folder, Vec<String>)> {
+    pub(crate) fn of(files: &[PathBuf]) -> anyhow::Result<(ScriptRoot, Vec<String>)> {
         let written: Vec<&PathBuf> = files.iter().filter(|path| !is_declaration(path)).collect();
         anyhow::ensure!(
             files.is_empty() || !written.is_empty(),
@@ -38,13 +38,13 @@ impl Folder {
             files.is_empty() || !scripts.is_empty(),
             "only test files were given; run them with `troupe test`"
         );
-        let places = scripts
+        let paths = scripts
             .iter()
-            .map(|file| place(file))
+            .map(|file| absolute_path(file))
             .collect::<anyhow::Result<Vec<PathBuf>>>()?;
-        let root = root(&places)?;
-        let mut names = Vec::with_capacity(places.len());
-        for (file, place) in scripts.iter().zip(&places) {
+        let root = root(&paths)?;
+        let mut names = Vec::with_capacity(paths.len());
+        for (file, place) in scripts.iter().zip(&paths) {
             let inside = place.strip_prefix(&root).unwrap_or(place);
             let Some(name) = name(inside) else {
                 bail!("the path `{}` is not valid UTF-8", file.display());
@@ -52,7 +52,7 @@ impl Folder {
             names.push(name);
         }
         let named = names.iter().cloned().collect();
-        Ok((Folder { root, named }, names))
+        Ok((ScriptRoot { root, named }, names))
     }
 
     /// Returns the path of the script `name`.
@@ -71,13 +71,14 @@ impl Folder {
         let compile =
             |entry: &String| compiler::compile_files(entry, self, &BuildLimits::default());
         let compiled: Vec<_> = entries.iter().map(compile).collect();
-        let is_program = |(entry, made): &(&String, &Result<Compiled, Box<Rejected>>)| match made {
-            Ok(made) => !compiled
-                .iter()
-                .flatten()
-                .any(|by| hands_on(by, entry, made)),
-            Err(rejected) => !rejected.has_no_worker(),
-        };
+        let is_program =
+            |(entry, result): &(&String, &Result<Compiled, Box<Rejected>>)| match result {
+                Ok(result) => !compiled
+                    .iter()
+                    .flatten()
+                    .any(|by| re_exports(by, entry, result)),
+                Err(rejected) => !rejected.has_no_worker(),
+            };
         let programs = entries.iter().zip(&compiled).filter(is_program);
         let programs: Vec<String> = programs.map(|(entry, _)| entry.clone()).collect();
         if programs.is_empty() {
@@ -105,7 +106,7 @@ impl Folder {
 }
 
 /// Returns whether `program` imports `entry` and re-exports all its workers.
-fn hands_on(program: &Compiled, entry: &str, other: &Compiled) -> bool {
+fn re_exports(program: &Compiled, entry: &str, other: &Compiled) -> bool {
     let mut imported = program.sources.iter().skip(1);
     let exports = |name: &str| program.program.worker(name).is_some_and(|own| own.exported);
     let mut workers = other.program.workers().filter(|worker| worker.exported);
@@ -130,18 +131,18 @@ fn is_declaration(path: &Path) -> bool {
     name.ends_with(".d.ts") || name.ends_with(".d.mts")
 }
 
-impl Files for Folder {
+impl Files for ScriptRoot {
     fn read(&self, path: &str) -> Result<String, FileError> {
         let unreadable = |error: std::io::Error| match error.kind() {
             std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory => FileError::Missing,
             _ => FileError::Unreadable(error.to_string()),
         };
-        let place = self.path(path);
-        let place = std::fs::canonicalize(place).map_err(unreadable)?;
-        if !place.starts_with(&self.root) && !self.named.contains(path) {
+        let absolute_path = self.path(path);
+        let absolute_path = std::fs::canonicalize(absolute_path).map_err(unreadable)?;
+        if !absolute_path.starts_with(&self.root) && !self.named.contains(path) {
             return Err(FileError::Outside);
         }
-        let data = std::fs::metadata(&place).map_err(unreadable)?;
+        let data = std::fs::metadata(&absolute_path).map_err(unreadable)?;
         if !data.is_file() {
             return Err(FileError::Missing);
         }
@@ -151,22 +152,22 @@ impl Files for Folder {
                 "the file is too large ({bytes} bytes)"
             )));
         }
-        let bytes = std::fs::read(place).map_err(unreadable)?;
+        let bytes = std::fs::read(absolute_path).map_err(unreadable)?;
         let text = vm::data::decode_text(&bytes).map_err(|_| FileError::NotText)?;
         Ok(text.into_owned())
     }
 
-    fn list(&self, folder: &str) -> Vec<String> {
-        let Ok(entries) = std::fs::read_dir(self.path(folder)) else {
+    fn list(&self, directory: &str) -> Vec<String> {
+        let Ok(entries) = std::fs::read_dir(self.path(directory)) else {
             return Vec::new();
         };
         let names = entries
             .flatten()
             .filter_map(|entry| entry.file_name().into_string().ok());
         let mut names: Vec<String> = names
-            .map(|name| match folder {
+            .map(|name| match directory {
                 "" => name,
-                folder => format!("{folder}/{name}"),
+                directory => format!("{directory}/{name}"),
             })
             .collect();
         names.sort_unstable();
@@ -175,33 +176,34 @@ impl Files for Folder {
 }
 
 /// Returns the absolute path of a file, resolving symlinks in its directory but not in its name.
-fn place(file: &Path) -> anyhow::Result<PathBuf> {
-    let unread = || match similar(file) {
+fn absolute_path(file: &Path) -> anyhow::Result<PathBuf> {
+    let read_error = || match similar(file) {
         Some(guess) => format!("cannot read `{}`: did you mean `{guess}`?", file.display()),
         None => format!("cannot read `{}`", file.display()),
     };
-    if std::fs::metadata(file).with_context(unread)?.is_dir() {
-        let (folder, scripts) = (file.display(), file.join("*.js"));
+    if std::fs::metadata(file).with_context(read_error)?.is_dir() {
+        let (directory, scripts) = (file.display(), file.join("*.js"));
         bail!(
-            "`{folder}` is a directory; pass the scripts in it, such as `{}`",
+            "`{directory}` is a directory; pass the scripts in it, such as `{}`",
             scripts.display()
         );
     }
-    let folder = file
+    let directory = file
         .parent()
-        .filter(|folder| !folder.as_os_str().is_empty());
-    let folder = std::fs::canonicalize(folder.unwrap_or(Path::new("."))).with_context(unread)?;
+        .filter(|directory| !directory.as_os_str().is_empty());
+    let directory =
+        std::fs::canonicalize(directory.unwrap_or(Path::new("."))).with_context(read_error)?;
     match file.file_name() {
-        Some(name) => Ok(folder.join(name)),
+        Some(name) => Ok(directory.join(name)),
         None => bail!("`{}` is not a file", file.display()),
     }
 }
 
 /// Suggests a similarly named script for a missing file.
 fn similar(file: &Path) -> Option<String> {
-    let folder = file.parent()?;
-    let here = folder.as_os_str().is_empty();
-    let entries = std::fs::read_dir(if here { Path::new(".") } else { folder }).ok()?;
+    let directory = file.parent()?;
+    let here = directory.as_os_str().is_empty();
+    let entries = std::fs::read_dir(if here { Path::new(".") } else { directory }).ok()?;
     let mut names: Vec<String> = entries
         .flatten()
         .filter_map(|entry| entry.file_name().into_string().ok())
@@ -214,20 +216,26 @@ fn similar(file: &Path) -> Option<String> {
     names.sort();
     let wanted = file.file_name()?.to_str()?;
     let guess = vm::closest(wanted, names.iter().map(String::as_str))?;
-    Some(folder.join(guess).display().to_string())
+    Some(directory.join(guess).display().to_string())
 }
 
 /// Returns the current directory if it contains all files, and otherwise their closest common ancestor.
-fn root(places: &[PathBuf]) -> anyhow::Result<PathBuf> {
+fn root(paths: &[PathBuf]) -> anyhow::Result<PathBuf> {
     let here = std::fs::canonicalize(".").context("cannot read the current directory")?;
-    let Some(first) = places.first() else {
+    let Some(first) = paths.first() else {
         return Ok(here);
     };
-    if places.iter().all(|place| place.starts_with(&here)) {
+    if paths
+        .iter()
+        .all(|absolute_path| absolute_path.starts_with(&here))
+    {
         return Ok(here);
     }
     let mut shared = first.parent().unwrap_or(first);
-    while !places.iter().all(|place| place.starts_with(shared)) {
+    while !paths
+        .iter()
+        .all(|absolute_path| absolute_path.starts_with(shared))
+    {
         shared = shared.parent().unwrap_or(Path::new("/"));
     }
     Ok(shared.to_owned())
@@ -247,17 +255,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_out_of_the_folder_are_followed_only_where_they_were_named() {
+    fn symlinks_out_of_the_root_are_followed_only_if_named() {
         let outer = tempfile::tempdir().unwrap();
-        let folder = outer.path().join("scripts");
-        std::fs::create_dir_all(folder.join("lib")).unwrap();
+        let directory = outer.path().join("scripts");
+        std::fs::create_dir_all(directory.join("lib")).unwrap();
         std::fs::write(outer.path().join("secret.js"), "export const a = 1").unwrap();
-        std::fs::write(folder.join("lib/b.js"), "export const b = 1").unwrap();
-        let link = folder.join("link.js");
+        std::fs::write(directory.join("lib/b.js"), "export const b = 1").unwrap();
+        let link = directory.join("link.js");
         std::os::unix::fs::symlink(outer.path().join("secret.js"), &link).unwrap();
-        std::fs::write(folder.join("main.js"), "import './link.js'").unwrap();
-        std::fs::write(folder.join("bytes.js"), [0x80, 0x81]).unwrap();
-        let (read, names) = Folder::of(&[folder.join("main.js")]).unwrap();
+        std::fs::write(directory.join("main.js"), "import './link.js'").unwrap();
+        std::fs::write(directory.join("bytes.js"), [0x80, 0x81]).unwrap();
+        let (read, names) = ScriptRoot::of(&[directory.join("main.js")]).unwrap();
         assert_eq!(names, ["main.js"]);
         assert_eq!(read.read("link.js"), Err(FileError::Outside));
         assert_eq!(read.read("bytes.js"), Err(FileError::NotText));
@@ -268,22 +276,22 @@ mod tests {
             read.gather(&names).unwrap_err().diagnostics[0].code.code,
             "E0123"
         );
-        let (read, names) = Folder::of(&[link]).unwrap();
+        let (read, names) = ScriptRoot::of(&[link]).unwrap();
         assert!(read.gather(&names).is_ok());
     }
 
     #[test]
-    fn files_of_several_folders_are_named_from_the_one_they_lie_in() {
+    fn files_are_named_relative_to_their_common_ancestor() {
         let outer = tempfile::tempdir().unwrap();
         let paths = [outer.path().join("a/x.js"), outer.path().join("b/x.js")];
         for path in &paths {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, "").unwrap();
         }
-        let (_, names) = Folder::of(&paths).unwrap();
+        let (_, names) = ScriptRoot::of(&paths).unwrap();
         assert_eq!(names, ["a/x.js", "b/x.js"]);
-        assert!(Folder::of(&[outer.path().join("c.js")]).is_err());
-        let error = Folder::of(&[outer.path().join("a")]).err().unwrap();
+        assert!(ScriptRoot::of(&[outer.path().join("c.js")]).is_err());
+        let error = ScriptRoot::of(&[outer.path().join("a")]).err().unwrap();
         assert!(error.to_string().contains("is a directory"), "{error}");
     }
 }

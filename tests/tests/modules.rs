@@ -196,7 +196,7 @@ fn ours(entry: &str, texts: &Texts) -> String {
         Err(rejected) => return rejected.rendered(false).collect::<Vec<_>>().join("\n"),
     };
     let run = Run::new(&compiled.program, RunOptions::default()).unwrap();
-    let (_, end) = run.carry_out(&[]).unwrap();
+    let (_, end) = run.execute(&[]).unwrap();
     let line: serde_json::Value = serde_json::from_str(&end.to_line()).unwrap();
     line["result"].as_str().unwrap_or(&end.to_line()).to_owned()
 }

@@ -136,7 +136,7 @@ impl SubscribeOptions {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Listeners {
     /// The number of subscriptions outside queue groups.
-    pub alone: usize,
+    pub ungrouped: usize,
     /// The names of the queue groups.
     pub groups: Vec<String>,
 }
@@ -145,7 +145,7 @@ impl Listeners {
     /// Returns whether there are no subscribers.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.alone == 0 && self.groups.is_empty()
+        self.ungrouped == 0 && self.groups.is_empty()
     }
 }
 
@@ -209,7 +209,7 @@ pub trait Bus: Send + Sync + 'static {
 
     /// Returns the patterns whose subscriptions the server currently rejects. The bus retries them until they are
     /// accepted.
-    fn refused_patterns(&self) -> Vec<String> {
+    fn rejected_patterns(&self) -> Vec<String> {
         Vec::new()
     }
 

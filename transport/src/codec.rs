@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 pub const VERSION: u8 = 5;
 
 /// Size of the stack buffer, which holds most encoded values.
-const USUAL_BYTES: usize = 512;
+const STACK_BUFFER_BYTES: usize = 512;
 
 /// An encoding error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,14 +89,14 @@ pub fn with_version<T: Serialize + ?Sized>(
     value: &T,
     version: u8,
 ) -> Result<Bytes, postcard::Error> {
-    let mut usual = [version; USUAL_BYTES];
-    match postcard::to_slice(value, &mut usual[1..]) {
+    let mut buffer = [version; STACK_BUFFER_BYTES];
+    match postcard::to_slice(value, &mut buffer[1..]) {
         Ok(encoded) => {
             let length = 1 + encoded.len();
-            Ok(Bytes::copy_from_slice(&usual[..length]))
+            Ok(Bytes::copy_from_slice(&buffer[..length]))
         }
         Err(postcard::Error::SerializeBufferFull) => {
-            let mut bytes = Vec::with_capacity(2 * USUAL_BYTES);
+            let mut bytes = Vec::with_capacity(2 * STACK_BUFFER_BYTES);
             bytes.push(version);
             Ok(Bytes::from(postcard::to_extend(value, bytes)?))
         }

@@ -25,7 +25,7 @@ pub const TRACEPARENT: &str = "traceparent";
 pub const TRACESTATE: &str = "tracestate";
 
 /// Marks the bus's notice that a request's subject has no subscriber. Only a bus sets it.
-pub const NOBODY_LISTENS: &str = "Troupe-Nobody-Listens";
+pub const NO_RESPONDERS: &str = "Troupe-Nobody-Listens";
 
 /// Invalid headers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -34,7 +34,7 @@ pub use codec::{DecodeError, EncodeError};
 pub use envelope::Envelope;
 pub use headers::{HeaderError, Headers};
 pub use ids::{ClusterId, IdError, Incarnation, MessageId, NodeId, RunId, ShardId, hex};
-pub use origin::{DoorOrigin, Origin, RunOrigin};
+pub use origin::{GatewayOrigin, Origin, RunOrigin};
 pub use span::{Attribute, NoSpans, Span, SpanSink};
 pub use stamp::Stamp;
 pub use subject::{Pattern, Subject, SubjectError};

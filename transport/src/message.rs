@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::headers::{Headers, NOBODY_LISTENS};
+use crate::headers::{Headers, NO_RESPONDERS};
 use crate::subject::Subject;
 
 /// A received message.
@@ -21,10 +21,10 @@ pub struct BusMessage {
 impl BusMessage {
     /// Creates the notice sent to `reply` if a message with that reply subject has no subscriber.
     #[must_use]
-    pub fn nobody_listens(reply: Subject) -> Self {
+    pub fn no_responders(reply: Subject) -> Self {
         let mut headers = Headers::new();
         headers
-            .set(NOBODY_LISTENS, "true")
+            .set(NO_RESPONDERS, "true")
             .expect("the header is valid");
         Self {
             subject: reply,
@@ -36,7 +36,7 @@ impl BusMessage {
 
     /// Returns whether this is the bus's notice that a subject has no subscriber.
     #[must_use]
-    pub fn is_nobody_listens(&self) -> bool {
-        self.headers.get(NOBODY_LISTENS).is_some()
+    pub fn is_no_responders(&self) -> bool {
+        self.headers.get(NO_RESPONDERS).is_some()
     }
 }

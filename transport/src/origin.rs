@@ -14,23 +14,23 @@ use crate::ids::{ClusterId, Incarnation, MessageId, NodeId, RunId, ShardId};
 pub const STORY_TAG_BYTES: usize = 6;
 
 /// The first byte of each hashed layout identifies the kind of origin. Never reuse a value.
-const KIND_DOOR: u8 = 1;
+const KIND_GATEWAY: u8 = 1;
 const KIND_STEP: u8 = 2;
 const KIND_RUN: u8 = 3;
 const KIND_FIRST: u8 = 4;
-const KIND_DOOR_LIFE: u8 = 5;
-const KIND_SHARD_LIFE: u8 = 6;
+const KIND_GATEWAY_INCARNATION: u8 = 5;
+const KIND_SHARD_INCARNATION: u8 = 6;
 
 /// Tag bytes that identify the incarnation of the gateway or shard that started the story. The remaining bytes count
 /// its stories.
-const LIFE_BYTES: usize = 2;
+const INCARNATION_BYTES: usize = 2;
 
 /// Bytes after the tag that hold the low bits of a derived message's time, to order messages within a story.
 const TIME_BYTES: usize = 5;
 
 /// The origin of a message that entered through a node's gateway and starts a story.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DoorOrigin {
+pub struct GatewayOrigin {
     /// The cluster.
     pub cluster: ClusterId,
     /// The gateway's node.
@@ -52,7 +52,7 @@ pub struct RunOrigin {
     pub incarnation: Incarnation,
     /// The sequence number of the run within its shard. Unlike a log index, it does not depend on how commands were
     /// batched into entries. 0 for messages that the shard itself sends.
-    pub run_began_at: u64,
+    pub run_number: u64,
     /// Distinguishes runs with the same number; 0 if the number is unique.
     pub run_ordinal: u32,
 }
@@ -67,7 +67,7 @@ pub struct Origin {
     /// The incarnation of the sender's shard.
     pub incarnation: Incarnation,
     /// The number of the sender's run, as in [`RunOrigin`].
-    pub run_began_at: u64,
+    pub run_number: u64,
     /// As in [`RunOrigin`].
     pub run_ordinal: u32,
     /// The sender's step, from 0.
@@ -84,7 +84,7 @@ impl RunOrigin {
             cluster: self.cluster,
             shard: self.shard,
             incarnation: self.incarnation,
-            run_began_at: self.run_began_at,
+            run_number: self.run_number,
             run_ordinal: self.run_ordinal,
             step,
             ordinal,
@@ -98,7 +98,7 @@ impl Origin {
         layout.bytes(&self.cluster.0);
         layout.bytes(&self.shard.0.to_le_bytes());
         layout.bytes(&self.incarnation.0.to_le_bytes());
-        layout.bytes(&self.run_began_at.to_le_bytes());
+        layout.bytes(&self.run_number.to_le_bytes());
         layout.bytes(&self.run_ordinal.to_le_bytes());
         layout.bytes(&self.step.to_le_bytes());
         layout.bytes(&self.ordinal.to_le_bytes());
@@ -109,32 +109,32 @@ impl Origin {
 impl MessageId {
     /// Returns the id of the first message of a story that enters through a gateway.
     #[must_use]
-    pub fn root(origin: &DoorOrigin) -> Self {
-        let mut life = Layout::<29>::new(KIND_DOOR_LIFE);
-        life.bytes(&origin.cluster.0);
-        life.bytes(&origin.node.0.to_le_bytes());
-        life.bytes(&origin.node_incarnation.0.to_le_bytes());
-        let mut layout = Layout::<37>::new(KIND_DOOR);
+    pub fn root(origin: &GatewayOrigin) -> Self {
+        let mut incarnation = Layout::<29>::new(KIND_GATEWAY_INCARNATION);
+        incarnation.bytes(&origin.cluster.0);
+        incarnation.bytes(&origin.node.0.to_le_bytes());
+        incarnation.bytes(&origin.node_incarnation.0.to_le_bytes());
+        let mut layout = Layout::<37>::new(KIND_GATEWAY);
         layout.bytes(&origin.cluster.0);
         layout.bytes(&origin.node.0.to_le_bytes());
         layout.bytes(&origin.node_incarnation.0.to_le_bytes());
         layout.bytes(&origin.sequence.to_le_bytes());
-        Self::first(life.hash(), origin.sequence, layout.hash())
+        Self::first(incarnation.hash(), origin.sequence, layout.hash())
     }
 
     /// Returns the id of the first message of a story that a shard starts itself, outside any run.
     #[must_use]
     pub fn own(origin: &Origin) -> Self {
-        let mut life = Layout::<25>::new(KIND_SHARD_LIFE);
-        life.bytes(&origin.cluster.0);
-        life.bytes(&origin.shard.0.to_le_bytes());
-        life.bytes(&origin.incarnation.0.to_le_bytes());
-        Self::first(life.hash(), origin.step, origin.hash())
+        let mut incarnation = Layout::<25>::new(KIND_SHARD_INCARNATION);
+        incarnation.bytes(&origin.cluster.0);
+        incarnation.bytes(&origin.shard.0.to_le_bytes());
+        incarnation.bytes(&origin.incarnation.0.to_le_bytes());
+        Self::first(incarnation.hash(), origin.step, origin.hash())
     }
 
-    fn first(life: [u8; 16], number: u64, mut id: [u8; 16]) -> Self {
-        id[..LIFE_BYTES].copy_from_slice(&life[..LIFE_BYTES]);
-        id[LIFE_BYTES..STORY_TAG_BYTES].copy_from_slice(&(number as u32).to_be_bytes());
+    fn first(incarnation: [u8; 16], number: u64, mut id: [u8; 16]) -> Self {
+        id[..INCARNATION_BYTES].copy_from_slice(&incarnation[..INCARNATION_BYTES]);
+        id[INCARNATION_BYTES..STORY_TAG_BYTES].copy_from_slice(&(number as u32).to_be_bytes());
         Self(id)
     }
 
@@ -176,7 +176,7 @@ impl RunId {
         layout.bytes(&origin.cluster.0);
         layout.bytes(&origin.shard.0.to_le_bytes());
         layout.bytes(&origin.incarnation.0.to_le_bytes());
-        layout.bytes(&origin.run_began_at.to_le_bytes());
+        layout.bytes(&origin.run_number.to_le_bytes());
         layout.bytes(&origin.run_ordinal.to_le_bytes());
         Self(layout.hash())
     }

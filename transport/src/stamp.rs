@@ -34,7 +34,7 @@ impl Stamp {
     #[must_use]
     pub fn root(id: MessageId, time: HybridTime, trace: Option<&TraceContext>) -> Self {
         let trace = match trace {
-            Some(caller) => caller.child(id, HopKind::Door),
+            Some(caller) => caller.child(id, HopKind::Gateway),
             None => TraceContext::root(id),
         };
         Self {

@@ -61,7 +61,7 @@ pub struct TraceContext {
 #[repr(u8)]
 pub enum HopKind {
     /// The message entered a gateway.
-    Door = 1,
+    Gateway = 1,
     /// From log append to commit.
     Commit = 2,
     /// The turn that processed the message.
@@ -80,7 +80,7 @@ impl HopKind {
     /// Returns the hop with this number.
     pub(crate) const fn numbered(number: u8) -> Option<Self> {
         Some(match number {
-            1 => Self::Door,
+            1 => Self::Gateway,
             2 => Self::Commit,
             3 => Self::Turn,
             4 => Self::Send,
@@ -95,7 +95,7 @@ impl HopKind {
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Door => "door",
+            Self::Gateway => "door",
             Self::Commit => "commit",
             Self::Turn => "turn",
             Self::Send => "send",
@@ -111,7 +111,7 @@ impl TraceContext {
     /// can be used to find the other.
     #[must_use]
     pub fn root(id: MessageId) -> Self {
-        let span_id = span_id(id, HopKind::Door);
+        let span_id = span_id(id, HopKind::Gateway);
         Self {
             trace_id: Self::trace_of(id),
             span_id,

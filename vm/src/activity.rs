@@ -22,7 +22,7 @@ impl Worker {
     pub fn activity(&self, program: &Program) -> Activity {
         let mut activity = Activity {
             is_working: self.undoes()
-                || self.waits_for_place(program)
+                || self.waits_for_slot(program)
                 || !self.awaited_children().is_empty(),
             ..Activity::default()
         };
@@ -44,7 +44,7 @@ impl Worker {
             }
         }
         activity.unfinished = activity.unfinished.or_else(|| {
-            if self.leaves().0 > 0 {
+            if self.pending_work().0 > 0 {
                 Some("a saga was open")
             } else if self.unanswered().next().is_some() {
                 Some("a caller was waiting for its reply")

@@ -148,17 +148,17 @@ mod tests {
         reason = "the test reads the pages of the manual"
     )]
     fn every_code_has_a_page_and_every_page_a_code() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/errors");
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/errors");
         for code in ALL {
-            let page =
-                std::fs::read_to_string(format!("{folder}/{}.md", code.code)).unwrap_or_default();
+            let page = std::fs::read_to_string(format!("{directory}/{}.md", code.code))
+                .unwrap_or_default();
             assert!(
                 page.starts_with(&format!("# {}: {}", code.code, code.title)),
                 "docs/errors/{}.md",
                 code.code
             );
         }
-        for entry in std::fs::read_dir(folder).unwrap() {
+        for entry in std::fs::read_dir(directory).unwrap() {
             let name = entry.unwrap().file_name().to_string_lossy().into_owned();
             let language_page = name.len() == 8 && (name.starts_with('E') || name.starts_with('W'));
             if language_page

@@ -36,7 +36,7 @@ pub struct StackFrame {
 }
 
 /// The function and instruction of each active call, innermost first.
-pub type Places = Vec<(FunctionIndex, u32)>;
+pub type CallSites = Vec<(FunctionIndex, u32)>;
 
 /// An abrupt completion: a thrown value or a fatal error.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ pub struct TrapData {
     /// Its kind.
     pub kind: TrapKind,
     /// The call stack, which the interpreter fills in when it starts unwinding.
-    pub places: Places,
+    pub call_sites: CallSites,
     /// A more specific code than `E0301` for a thrown error.
     pub code: Option<ErrorCode>,
 }
@@ -66,7 +66,7 @@ pub enum TrapKind {
         message: String,
     },
     /// A build-stage error with a source range and a hint.
-    Refused(Box<Diagnostic>),
+    Rejected(Box<Diagnostic>),
 }
 
 impl Trap {
@@ -84,14 +84,14 @@ impl Trap {
     }
 
     /// Returns the trap for a build-stage error.
-    pub fn refused(diagnostic: Diagnostic) -> Trap {
-        Trap::new(TrapKind::Refused(Box::new(diagnostic)))
+    pub fn rejected(diagnostic: Diagnostic) -> Trap {
+        Trap::new(TrapKind::Rejected(Box::new(diagnostic)))
     }
 
     fn new(kind: TrapKind) -> Trap {
         Trap(Box::new(TrapData {
             kind,
-            places: Vec::new(),
+            call_sites: Vec::new(),
             code: None,
         }))
     }
@@ -172,7 +172,7 @@ impl ScriptError {
     }
 
     /// Returns the error for a message to a run that is not waiting for one.
-    pub(crate) fn keeps_messages(semantics: u32) -> ScriptError {
+    pub(crate) fn not_listening(semantics: u32) -> ScriptError {
         let message = revised!(
             semantics,
             not_listening(),
@@ -182,7 +182,7 @@ impl ScriptError {
     }
 
     /// Returns the value that a handler receives: the thrown value, or else an object with `message` and `code`.
-    pub(crate) fn seen(&self) -> Data {
+    pub(crate) fn to_value(&self) -> Data {
         let mut properties: Vec<(&str, Data)> = Vec::new();
         let mut message = Data::from(self.message.as_str());
         let mut code = Data::from(self.code.as_str());

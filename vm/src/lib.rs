@@ -42,10 +42,10 @@ pub use source::diagnostic::{Diagnostic, Fix, Severity};
 pub use source::{Source, Sources};
 pub use text::closest;
 pub use turn::{
-    Command, Effect, Input, Labels, Note, Notes, Outcome, ShownTurn, Turn, TurnContext, Used, turn,
-    turn_shown,
+    Command, Effect, Input, Labels, Note, Notes, Outcome, TracedTurn, Turn, TurnContext, Used,
+    turn, turn_traced,
 };
 pub use worker::{
-    CallId, Counts, Identity, Intent, KeptState, StepKey, Target, Terms, Unresolved,
-    UnresolvedKind, Worker, WorkerError, may_pass,
+    CallId, Counts, Identity, Intent, KeptState, RequestOptions, StepKey, Target, Unresolved,
+    UnresolvedKind, Worker, WorkerError, is_retryable,
 };

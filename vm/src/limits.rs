@@ -82,12 +82,12 @@ pub enum SettingError {
         known: String,
     },
     /// The value is zero or above the supported maximum.
-    #[error("`limits.{name}` must be between 1 and {most}, got {value}")]
+    #[error("`limits.{name}` must be between 1 and {max}, got {value}")]
     Range {
         /// The limit.
         name: &'static str,
         /// The maximum.
-        most: u64,
+        max: u64,
         /// The given value.
         value: u64,
     },
@@ -104,16 +104,16 @@ impl Limit {
 
     /// Returns the largest allowed value. Limits that protect an encoding or the native stack cannot be raised.
     #[must_use]
-    pub fn most(self) -> u64 {
-        let usual = self.of(&Limits::default());
+    pub fn upper_bound(self) -> u64 {
+        let default_value = self.of(&Limits::default());
         match self {
             Limit::NativeDepth
             | Limit::ValueDepth
             | Limit::ValueBytes
             | Limit::StateBytes
             | Limit::MessageBytes
-            | Limit::ProgramBytes => usual,
-            _ => usual * RAISED_MAX,
+            | Limit::ProgramBytes => default_value,
+            _ => default_value * RAISED_MAX,
         }
     }
 }
@@ -135,9 +135,9 @@ impl Limits {
                     known: known.join(", "),
                 });
             };
-            let (name, most) = (limit.name(), limit.most());
-            if !(1..=most).contains(&value) {
-                return Err(SettingError::Range { name, most, value });
+            let (name, max) = (limit.name(), limit.upper_bound());
+            if !(1..=max).contains(&value) {
+                return Err(SettingError::Range { name, max, value });
             }
             limit.set(&mut limits, value);
         }
@@ -228,13 +228,13 @@ mod tests {
     }
 
     #[test]
-    fn what_an_error_names_can_be_set_within_what_the_machine_is_made_for() {
+    fn limits_can_be_set_within_their_range() {
         let limits = Limits::with([("turn_sends", 20_000)]).unwrap();
         assert_eq!(limits.turn_sends, 20_000);
         assert_eq!(limits.call_depth, Limits::default().call_depth);
         for limit in Limit::ALL {
-            assert!(Limits::with([(limit.name(), limit.most())]).is_ok());
-            assert!(Limits::with([(limit.name(), limit.most() + 1)]).is_err());
+            assert!(Limits::with([(limit.name(), limit.upper_bound())]).is_ok());
+            assert!(Limits::with([(limit.name(), limit.upper_bound() + 1)]).is_err());
             assert!(Limits::with([(limit.name(), 0)]).is_err());
         }
         let unknown = Limits::with([("turn_sent", 1)]).unwrap_err().to_string();

@@ -21,7 +21,7 @@ const ROUND_SECONDS: u64 = 2;
 
 /// The results of one round.
 #[derive(Clone, Copy)]
-struct Measured {
+struct Measurement {
     entries_per_second: f64,
     flushes_per_second: f64,
     p50_us: f64,
@@ -29,26 +29,28 @@ struct Measured {
 }
 
 fn main() {
-    let folder = match std::env::args().nth(1) {
-        Some(folder) => PathBuf::from(folder),
+    let directory = match std::env::args().nth(1) {
+        Some(directory) => PathBuf::from(directory),
         None => std::env::current_dir().unwrap(),
     };
-    let folder = tempfile::tempdir_in(folder).unwrap();
+    let directory = tempfile::tempdir_in(directory).unwrap();
     println!("{ENTRY_BYTES}-byte entries, {ROUND_SECONDS} s a round, medians of {ROUNDS} rounds");
     println!(
         "{:<34} {:>11} {:>10} {:>9} {:>9}",
         "case", "entries/s", "flushes/s", "p50 us", "p99 us"
     );
-    report("bare write + fdatasync, zero-filled", || raw(folder.path()));
+    report("bare write + fdatasync, zero-filled", || {
+        raw(directory.path())
+    });
     for (groups, entries) in [(1, 1), (1, 16), (64, 1), (64, 16)] {
         let name = format!("log, {groups} group(s) x {entries} entries");
-        report(&name, || log(folder.path(), groups, entries));
+        report(&name, || log(directory.path(), groups, entries));
     }
 }
 
-fn report(name: &str, run: impl Fn() -> Measured) {
-    let rounds: Vec<Measured> = (0..ROUNDS).map(|_| run()).collect();
-    let median = |value: fn(&Measured) -> f64| {
+fn report(name: &str, run: impl Fn() -> Measurement) {
+    let rounds: Vec<Measurement> = (0..ROUNDS).map(|_| run()).collect();
+    let median = |value: fn(&Measurement) -> f64| {
         let mut values: Vec<f64> = rounds.iter().map(value).collect();
         values.sort_by(f64::total_cmp);
         values[values.len() / 2]
@@ -63,8 +65,8 @@ fn report(name: &str, run: impl Fn() -> Measured) {
 }
 
 /// Measures sequential writes to a zero-filled file, each followed by a flush.
-fn raw(folder: &Path) -> Measured {
-    let path = folder.join("raw");
+fn raw(directory: &Path) -> Measurement {
+    let path = directory.join("raw");
     let file = std::fs::File::create(&path).unwrap();
     let length = 32 << 20;
     file.write_all_at(&vec![0; length], 0).unwrap();
@@ -86,9 +88,9 @@ fn raw(folder: &Path) -> Measured {
 }
 
 /// Measures the log while each group keeps one append of `entries` entries in flight.
-fn log(folder: &Path, groups: u64, entries: usize) -> Measured {
-    let folder = tempfile::tempdir_in(folder).unwrap();
-    let disk = Arc::new(FileDisk::open(folder.path()).unwrap());
+fn log(directory: &Path, groups: u64, entries: usize) -> Measurement {
+    let directory = tempfile::tempdir_in(directory).unwrap();
+    let disk = Arc::new(FileDisk::open(directory.path()).unwrap());
     let config = LogConfig {
         node: 1,
         stamp: 1,
@@ -96,15 +98,15 @@ fn log(folder: &Path, groups: u64, entries: usize) -> Measured {
     };
     let (log, threads) = Log::start(disk, config).unwrap();
     let entry = Bytes::from(vec![0x5a; ENTRY_BYTES]);
-    let (tell, told) = channel();
+    let (sender, receiver) = channel();
     let mut next = vec![0_u64; groups as usize];
     for group in 0..groups {
-        submit(&log, group, 0, vec![entry.clone(); entries], &tell);
+        submit(&log, group, 0, vec![entry.clone(); entries], &sender);
     }
     let mut times = Vec::new();
     let began = Instant::now();
     while began.elapsed() < Duration::from_secs(ROUND_SECONDS) {
-        let (group, started): (u64, Instant) = told.recv().unwrap();
+        let (group, started): (u64, Instant) = receiver.recv().unwrap();
         times.push(started.elapsed());
         let index = &mut next[group as usize];
         *index += entries as u64;
@@ -114,7 +116,7 @@ fn log(folder: &Path, groups: u64, entries: usize) -> Measured {
             log.purge(GroupId(group), *index - 10_000, Bytes::new(), done)
                 .unwrap();
         }
-        submit(&log, group, *index, vec![entry.clone(); entries], &tell);
+        submit(&log, group, *index, vec![entry.clone(); entries], &sender);
     }
     let elapsed = began.elapsed();
     let count = times.len() as u64 * entries as u64;
@@ -123,21 +125,26 @@ fn log(folder: &Path, groups: u64, entries: usize) -> Measured {
     measured(elapsed, count, flushes, times)
 }
 
-fn submit(log: &Log, group: u64, first: u64, entries: Vec<Bytes>, tell: &Sender<(u64, Instant)>) {
-    let tell = tell.clone();
+fn submit(log: &Log, group: u64, first: u64, entries: Vec<Bytes>, sender: &Sender<(u64, Instant)>) {
+    let sender = sender.clone();
     let started = Instant::now();
     let done = Box::new(move |outcome: Result<(), _>| {
         outcome.unwrap();
         // The receiver is dropped when the round ends.
-        let _ = tell.send((group, started));
+        let _ = sender.send((group, started));
     });
     log.append(GroupId(group), first, entries, done).unwrap();
 }
 
-fn measured(elapsed: Duration, entries: u64, flushes: u64, mut times: Vec<Duration>) -> Measured {
+fn measured(
+    elapsed: Duration,
+    entries: u64,
+    flushes: u64,
+    mut times: Vec<Duration>,
+) -> Measurement {
     times.sort();
     let at = |share: f64| times[((times.len() - 1) as f64 * share) as usize].as_secs_f64() * 1e6;
-    Measured {
+    Measurement {
         entries_per_second: entries as f64 / elapsed.as_secs_f64(),
         flushes_per_second: flushes as f64 / elapsed.as_secs_f64(),
         p50_us: at(0.5),

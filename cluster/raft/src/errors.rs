@@ -172,7 +172,7 @@ pub fn group_name(group: GroupId) -> String {
 }
 
 /// Returns the error message for two processes with the same node id.
-pub(crate) fn twice(node: NodeId, other: &str) -> String {
+pub(crate) fn duplicate_node_message(node: NodeId, other: &str) -> String {
     format!(
         "E-node-twice: another process is running as node {node:016x} ({other}), probably from a copied data \
          directory; stop one of the two, and restart it with an empty data directory to join as a new node"

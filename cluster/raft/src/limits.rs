@@ -108,7 +108,7 @@ pub const SLOWEST_BYTES_PER_MS: u64 = 1_000;
 
 /// The number of large proposals that a node replicates concurrently. Each holds its payload in memory, and more would
 /// only compete for the network.
-pub const PAYLOADS_PLACING_MAX: usize = 8;
+pub const PAYLOADS_REPLICATING_MAX: usize = 8;
 
 /// The number of entries by which the target of a leadership transfer may lag, to allow for entries in flight.
 pub const TRANSFER_LAG_MAX: u64 = 16;
@@ -123,17 +123,17 @@ pub struct PayloadLimits {
     /// that refers to it.
     pub grace_ms: u64,
     /// The payload bytes that a group's log may refer to before it is purged up to its snapshot. Default 64 MiB.
-    pub named_bytes_max: u64,
+    pub referenced_bytes_max: u64,
     /// The interval of payload garbage collection. Default 5,000 ms.
-    pub look_ms: u64,
+    pub collect_interval_ms: u64,
 }
 
 impl Default for PayloadLimits {
     fn default() -> Self {
         Self {
             grace_ms: 120_000,
-            named_bytes_max: 64 << 20,
-            look_ms: 5_000,
+            referenced_bytes_max: 64 << 20,
+            collect_interval_ms: 5_000,
         }
     }
 }
@@ -179,7 +179,7 @@ impl Default for ProposerLimits {
 pub struct DriverLimits {
     /// The number of events by which a subscriber may lag before it loses the oldest and must read the state. Default
     /// 512, preallocated per shard.
-    pub news_capacity: usize,
+    pub event_capacity: usize,
     /// The size of each channel's parcel buffer; further parcels are read from the store. Default 4 MiB.
     pub channel_memory_bytes: usize,
     /// The timeout for delivering one channel batch. Default 2,000 ms.
@@ -195,7 +195,7 @@ pub struct DriverLimits {
     /// send `Troupe-Working`.
     pub service_silence_ms: u64,
     /// The retry interval while a service or the bus is unavailable. Default 1,000 ms.
-    pub service_look_ms: u64,
+    pub service_retry_ms: u64,
     /// The minimum timeout of an `Http` request that specifies no `timeout`. Default 10,000 ms.
     pub http_deadline_ms: u64,
     /// The maximum `timeout` of an `Http` request, which occupies one of its shard's slots. Default 120,000 ms.
@@ -216,14 +216,14 @@ pub struct DriverLimits {
     /// the shard halts if the others differ.
     pub agreement_ms: u64,
     /// The interval at which reported hashes are checked. Default 250 ms, half the report interval.
-    pub agreement_look_ms: u64,
+    pub agreement_poll_ms: u64,
     /// The total history size of a node's shards, divided evenly; 0 means unlimited. Default 0; the node's settings
     /// provide a value.
     pub history_bytes_max: u64,
     /// The number of recent steps of a running instance that size-based pruning retains. Default 100.
     pub history_floor_steps: u64,
     /// The interval at which the history size is checked. Default 1,000 ms.
-    pub history_look_ms: u64,
+    pub history_check_ms: u64,
     /// The delay before the driver retries a failed proposal. Default 50 ms.
     pub propose_retry_ms: u64,
     /// The turn limits that the leader proposes to its shard. By default the limits in the log are left unchanged.
@@ -233,14 +233,14 @@ pub struct DriverLimits {
 impl Default for DriverLimits {
     fn default() -> Self {
         Self {
-            news_capacity: 512,
+            event_capacity: 512,
             channel_memory_bytes: 4 << 20,
             channel_deadline_ms: 2_000,
             channel_retry_ms: 50,
             channel_acknowledge_ms: 250,
             service_deadline_ms: 5_000,
             service_silence_ms: 30_000,
-            service_look_ms: 1_000,
+            service_retry_ms: 1_000,
             http_deadline_ms: 10_000,
             http_deadline_ms_max: 120_000,
             http_response_bytes: 512 << 10,
@@ -250,10 +250,10 @@ impl Default for DriverLimits {
             sends_withdrawn: false,
             checkpoint_ms: 30_000,
             agreement_ms: 60_000,
-            agreement_look_ms: 250,
+            agreement_poll_ms: 250,
             history_bytes_max: 0,
             history_floor_steps: 100,
-            history_look_ms: 1_000,
+            history_check_ms: 1_000,
             propose_retry_ms: 50,
             turn: None,
         }

@@ -9,17 +9,17 @@ pub struct Progress(Arc<Mutex<String>>);
 impl Progress {
     /// Returns the description of the current step, or an empty string before the first.
     #[must_use]
-    pub fn waits(&self) -> String {
-        let waits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        waits.clone()
+    pub fn waiting_for(&self) -> String {
+        let waiting_for = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        waiting_for.clone()
     }
 
     /// Sets the current step and logs it if it has changed.
     pub(crate) fn wait_for(&self, what: String) {
-        let mut waits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if *waits != what {
+        let mut waiting_for = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if *waiting_for != what {
             tracing::info!("this node is not serving yet: {what}");
-            *waits = what;
+            *waiting_for = what;
         }
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use cluster::Parcel;
-use cluster::action::{SettledNews, TurnNews};
+use cluster::action::{SettledEvent, TurnEvent};
 use cluster::command::Command;
 use cluster::record::{MessageFate, TurnOutcome};
 use transport::span::{Attribute, Span, SpanSink};
@@ -39,13 +39,13 @@ fn id_of(message: MessageId, hop: HopKind) -> [u8; 8] {
 }
 
 /// Returns the id of the span in which a message was processed: its turn, or the equivalent for other outcomes.
-fn taken_id(message: MessageId) -> [u8; 8] {
+fn processing_id(message: MessageId) -> [u8; 8] {
     id_of(message, HopKind::Turn)
 }
 
 /// Returns a message's parent span: the processing of its cause, or else the root of its story.
 fn cause_of(stamp: &Stamp) -> [u8; 8] {
-    stamp.cause.map_or(stamp.trace.span_id, taken_id)
+    stamp.cause.map_or(stamp.trace.span_id, processing_id)
 }
 
 /// An observer of committed entries.
@@ -95,14 +95,16 @@ impl Committed for cluster::SystemCommand {
 impl Committed for Command {
     fn spans(&self, times: (u64, u64), sink: &dyn SpanSink) {
         match self {
-            Command::Send(request) | Command::SendExisting(request) | Command::Hear(request) => {
-                commit(&request.door.stamp, times, sink);
+            Command::Send(request)
+            | Command::SendExisting(request)
+            | Command::BusMessage(request) => {
+                commit(&request.gateway.stamp, times, sink);
             }
-            Command::Start(request) => commit(&request.door.stamp, times, sink),
-            Command::Kill(request) => commit(&request.door.stamp, times, sink),
-            Command::Pause(request) => commit(&request.door.stamp, times, sink),
-            Command::Schedule(request) => commit(&request.door.stamp, times, sink),
-            Command::Restart(request) => commit(&request.door.stamp, times, sink),
+            Command::Start(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Kill(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Pause(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Schedule(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Restart(request) => commit(&request.gateway.stamp, times, sink),
             Command::Deliver(deliver) => {
                 for (bytes, number) in deliver.parcels.iter().zip(deliver.first..) {
                     if let Ok(parcel) = Parcel::decode(bytes) {
@@ -119,7 +121,7 @@ impl Committed for Command {
 /// Records the time from append to commit, as a child of the gateway's span.
 fn commit(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     if is_sampled(stamp, sink) {
-        let parent = id_of(stamp.id, HopKind::Door);
+        let parent = id_of(stamp.id, HopKind::Gateway);
         sink.record(hop(stamp, HopKind::Commit, Some(parent), times));
     }
 }
@@ -159,7 +161,7 @@ pub(crate) fn effect(
     sink: &dyn SpanSink,
 ) {
     if is_sampled(stamp, sink) {
-        let mut span = hop(stamp, HopKind::Effect, Some(taken_id(stamp.id)), times);
+        let mut span = hop(stamp, HopKind::Effect, Some(processing_id(stamp.id)), times);
         let name = Attribute::Text(service.to_owned());
         span.attributes.push(("troupe.service", name));
         span.error = error;
@@ -169,12 +171,12 @@ pub(crate) fn effect(
 
 /// Records a message that was settled without a turn, such as a service call, an output, a subscription or a dead
 /// letter. The span starts when the message was sent.
-pub(crate) fn settled(news: &SettledNews, times: (u64, u64), sink: &dyn SpanSink) {
-    let stamp = &news.stamp;
+pub(crate) fn settled(event: &SettledEvent, times: (u64, u64), sink: &dyn SpanSink) {
+    let stamp = &event.stamp;
     if !is_sampled(stamp, sink) {
         return;
     }
-    let is_call = matches!(news.fate, MessageFate::Acknowledged { .. });
+    let is_call = matches!(event.fate, MessageFate::Acknowledged { .. });
     let kind = if is_call {
         HopKind::Effect
     } else {
@@ -182,10 +184,10 @@ pub(crate) fn settled(news: &SettledNews, times: (u64, u64), sink: &dyn SpanSink
     };
     let sent = stamp.time.millis().saturating_mul(1_000_000).min(times.1);
     let mut span = hop(stamp, kind, Some(cause_of(stamp)), (sent, times.1));
-    span.context.span_id = taken_id(stamp.id);
-    let to = Attribute::Text(news.to.to_string());
+    span.context.span_id = processing_id(stamp.id);
+    let to = Attribute::Text(event.to.to_string());
     span.attributes.push(("messaging.destination.name", to));
-    let (outcome, error) = outcome(&news.fate);
+    let (outcome, error) = outcome(&event.fate);
     let outcome = Attribute::Text(outcome.to_owned());
     span.attributes.push(("troupe.outcome", outcome));
     span.error = error;
@@ -210,7 +212,7 @@ fn outcome(fate: &MessageFate) -> (&'static str, Option<String>) {
 }
 
 /// Records the root span of a story that a timer or a deploy started, in place of a gateway span.
-pub(crate) fn began(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
+pub(crate) fn story_root(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     if is_sampled(stamp, sink) {
         let mut span = hop(stamp, HopKind::Timer, None, times);
         span.context.span_id = stamp.trace.span_id;
@@ -219,19 +221,19 @@ pub(crate) fn began(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
 }
 
 /// Records a turn.
-pub(crate) fn turn(news: &TurnNews, times: (u64, u64), sink: &dyn SpanSink) {
-    let stamp = &news.stamp;
+pub(crate) fn turn(event: &TurnEvent, times: (u64, u64), sink: &dyn SpanSink) {
+    let stamp = &event.stamp;
     if !is_sampled(stamp, sink) {
         return;
     }
     let mut span = hop(stamp, HopKind::Turn, Some(cause_of(stamp)), times);
-    let worker = Attribute::Text(news.instance.to_string());
+    let worker = Attribute::Text(event.instance.to_string());
     span.attributes.push(("troupe.worker", worker));
-    let step = Attribute::Integer(news.step as i64);
+    let step = Attribute::Integer(event.step as i64);
     span.attributes.push(("troupe.step", step));
-    let instructions = Attribute::Integer(news.instructions as i64);
+    let instructions = Attribute::Integer(event.instructions as i64);
     span.attributes.push(("troupe.instructions", instructions));
-    span.error = match &news.outcome {
+    span.error = match &event.outcome {
         TurnOutcome::Failed(failure) | TurnOutcome::Trapped(failure) => {
             Some(format!("{}: {}", failure.code, failure.message))
         }

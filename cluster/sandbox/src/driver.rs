@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::command::{Activate, Command, Install};
-use cluster::dispatch::{Dispatch, Heard, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport};
 use cluster::engine::Engine;
 use cluster::engine::script::ScriptEngine;
 use cluster::limits::ShardLimits;
@@ -19,7 +19,7 @@ use transport::{Address, ClusterId, Incarnation, MessageId, Namespace, ShardId};
 use vm::{Data, Program};
 
 use crate::event::Log;
-use crate::{Event, Given, Outside, SandboxError, Settings};
+use crate::{Event, ExternalServices, InjectedMessage, SandboxError, Settings};
 
 /// The only shard of the sandbox.
 pub(crate) const SHARD: ShardIdentity = ShardIdentity {
@@ -32,47 +32,47 @@ pub(crate) const SHARD: ShardIdentity = ShardIdentity {
 /// An in-memory shard on a virtual clock.
 pub struct Sandbox<O> {
     pub(crate) shard: Shard,
-    pub(crate) outside: O,
+    pub(crate) services: O,
     pub(crate) settings: Settings,
     pub(crate) entropy: [u8; 16],
     /// Index of the last applied entry.
     pub(crate) index: u64,
     /// Number of parcels injected so far.
-    pub(crate) given: u64,
+    pub(crate) injected: u64,
     /// Virtual milliseconds since the start.
     pub(crate) clock_ms: u64,
     /// Shard time at which the next timer is due, in milliseconds.
     pub(crate) timer_ms: Option<u64>,
     installed: BTreeSet<ProgramId>,
     /// Requests not yet passed to the external services.
-    pub(crate) asks: VecDeque<Dispatch>,
+    pub(crate) pending_requests: VecDeque<Dispatch>,
     /// Requests without a response: the attempt number and its deadline in milliseconds of shard time.
-    pub(crate) silent: BTreeMap<MessageId, (u32, u64)>,
+    pub(crate) open_requests: BTreeMap<MessageId, (u32, u64)>,
     /// Whether the shard has queued work that can run immediately.
-    pub(crate) goes_on: bool,
+    pub(crate) has_queued_work: bool,
     /// Turns since the last input or clock change.
     pub(crate) turns: u64,
     pub(crate) log: Log,
 }
 
-impl<O: Outside> Sandbox<O> {
+impl<O: ExternalServices> Sandbox<O> {
     /// Creates a sandbox without programs.
     ///
     /// # Errors
     /// Fails if the in-memory store fails.
-    pub fn empty(settings: Settings, outside: O) -> Result<Sandbox<O>, SandboxError> {
-        Sandbox::with_engine(settings, outside, Arc::new(ScriptEngine))
+    pub fn empty(settings: Settings, services: O) -> Result<Sandbox<O>, SandboxError> {
+        Sandbox::with_engine(settings, services, Arc::new(ScriptEngine))
     }
 
     pub(crate) fn with_engine(
         settings: Settings,
-        outside: O,
+        services: O,
         engine: Arc<dyn Engine>,
     ) -> Result<Sandbox<O>, SandboxError> {
         let store = MemoryStores::new(FlushMode::EveryUnits(1)).open(GroupId(1));
         let mut shard = Shard::open_with(SHARD, store.map_err(ShardError::from)?, engine)?;
         shard.observe(true);
-        shard.keep_events();
+        shard.collect_events();
         let limits = ShardLimits {
             turn: settings.limits.clone(),
             chain_hops: settings.chain_hops,
@@ -83,22 +83,22 @@ impl<O: Outside> Sandbox<O> {
         entropy.copy_from_slice(&seed[..16]);
         let mut sandbox = Sandbox {
             shard,
-            outside,
+            services,
             settings,
             entropy,
             index: 0,
-            given: 0,
+            injected: 0,
             clock_ms: 0,
             timer_ms: None,
             installed: BTreeSet::new(),
-            asks: VecDeque::new(),
-            silent: BTreeMap::new(),
-            goes_on: false,
+            pending_requests: VecDeque::new(),
+            open_requests: BTreeMap::new(),
+            has_queued_work: false,
             turns: 0,
             log: Log::default(),
         };
-        sandbox.enter(vec![
-            Command::Follow(sandbox.settings.semantics),
+        sandbox.apply_entry(vec![
+            Command::SetSemantics(sandbox.settings.semantics),
             Command::Configure(Box::new(limits)),
         ])?;
         Ok(sandbox)
@@ -121,13 +121,14 @@ impl<O: Outside> Sandbox<O> {
             names: names.collect(),
             removed: Vec::new(),
         };
-        self.enter(vec![Command::Activate(activate)]).map(drop)
+        self.apply_entry(vec![Command::Activate(activate)])
+            .map(drop)
     }
 
     /// Installs an encoded program.
     pub(crate) fn install(&mut self, program: Bytes) -> Result<ProgramId, SandboxError> {
         let id = ProgramId(*blake3::hash(&program).as_bytes());
-        self.enter(vec![Command::Install(Install { program })])?;
+        self.apply_entry(vec![Command::Install(Install { program })])?;
         Ok(id)
     }
 
@@ -145,7 +146,7 @@ impl<O: Outside> Sandbox<O> {
     }
 
     /// Starts an instance without a config and forwards its outbox to `outbox`.
-    pub(crate) fn start_for(
+    pub(crate) fn start_with_outbox(
         &mut self,
         program: &Program,
         instance: &Address,
@@ -186,7 +187,7 @@ impl<O: Outside> Sandbox<O> {
     ///
     /// # Errors
     /// Fails if the workers exceed the turn limit.
-    pub fn give(&mut self, input: Given) -> Result<(), SandboxError> {
+    pub fn inject(&mut self, input: InjectedMessage) -> Result<(), SandboxError> {
         let message = Message {
             stamp: self.next_stamp(),
             from: input.from,
@@ -206,10 +207,17 @@ impl<O: Outside> Sandbox<O> {
     ///
     /// # Errors
     /// Fails if the workers exceed the turn limit.
-    pub fn hear(&mut self, request: MessageId, word: Word) -> Result<bool, SandboxError> {
+    pub fn report(
+        &mut self,
+        request: MessageId,
+        report: RequestEvent,
+    ) -> Result<bool, SandboxError> {
         self.turns = 0;
-        self.silent.remove(&request);
-        let outcomes = self.enter(vec![Command::Heard(Heard { request, word })])?;
+        self.open_requests.remove(&request);
+        let outcomes = self.apply_entry(vec![Command::ServiceReport(ServiceReport {
+            request,
+            event: report,
+        })])?;
         self.settle()?;
         Ok(outcomes.contains(&Outcome::Wanted(true)))
     }
@@ -221,18 +229,18 @@ impl<O: Outside> Sandbox<O> {
     pub fn advance(&mut self, to_ms: u64) -> Result<(), SandboxError> {
         self.settle()?;
         while let Some(due_ms) = self.next_due_ms().filter(|due_ms| *due_ms <= to_ms) {
-            self.pass_to(due_ms);
-            self.ring()?;
+            self.set_clock(due_ms);
+            self.fire_timers()?;
             self.settle()?;
         }
-        self.pass_to(to_ms);
+        self.set_clock(to_ms);
         Ok(())
     }
 
     /// Returns when the next timer or request timeout is due, in virtual milliseconds from the start.
     pub fn next_due_ms(&self) -> Option<u64> {
-        let silences = self.silent.values().map(|(_, due_ms)| *due_ms);
-        let due_ms = silences.chain(self.timer_ms).min()?;
+        let deadlines = self.open_requests.values().map(|(_, due_ms)| *due_ms);
+        let due_ms = deadlines.chain(self.timer_ms).min()?;
         let due_ms = due_ms.saturating_sub(self.settings.now_ms);
         Some(due_ms.max(self.clock_ms))
     }
@@ -248,12 +256,12 @@ impl<O: Outside> Sandbox<O> {
     }
 
     /// Returns the external services.
-    pub fn outside(&self) -> &O {
-        &self.outside
+    pub fn services(&self) -> &O {
+        &self.services
     }
 
     /// Returns the external services mutably.
-    pub fn outside_mut(&mut self) -> &mut O {
-        &mut self.outside
+    pub fn services_mut(&mut self) -> &mut O {
+        &mut self.services
     }
 }

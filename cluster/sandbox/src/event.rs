@@ -111,7 +111,7 @@ impl Log {
     }
 
     /// Adds a shard event. `started_ms` is the shard time at which the sandbox started.
-    pub(crate) fn add(&mut self, began_ms: u64, at_ms: u64, event: ShardEvent) {
+    pub(crate) fn add(&mut self, started_ms: u64, at_ms: u64, event: ShardEvent) {
         let event = match event {
             ShardEvent::Routed { message, instance } => return self.route(message, &instance),
             ShardEvent::Sent {
@@ -127,7 +127,7 @@ impl Log {
                 Event::Sent {
                     at_ms,
                     from,
-                    to: shown(to.as_ref()),
+                    to: recipient_name(to.as_ref()),
                     message: data(&body),
                     intent,
                 }
@@ -164,7 +164,7 @@ impl Log {
                     at_ms,
                     worker: instance,
                     error,
-                    restarts_at_ms: restarts_at_ms.map(|ms| ms.saturating_sub(began_ms)),
+                    restarts_at_ms: restarts_at_ms.map(|ms| ms.saturating_sub(started_ms)),
                 }
             }
             ShardEvent::Late { to, body } => Event::Late {
@@ -190,7 +190,7 @@ impl Log {
     }
 }
 
-fn shown(to: Option<&Address>) -> String {
+fn recipient_name(to: Option<&Address>) -> String {
     let named = to.filter(|to| !to.name().starts_with(OUTBOX_PREFIX));
     named.map_or_else(|| "outbox".to_owned(), Address::to_string)
 }

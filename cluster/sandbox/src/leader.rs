@@ -4,26 +4,29 @@
 //! as in a cluster. No log is written.
 
 use cluster::command::{Command, Deliver};
-use cluster::dispatch::{Heard, Word};
+use cluster::dispatch::{RequestEvent, ServiceReport};
 use cluster::{Action, Entry, EntryStamp, Outcome, Parcel, ShardError};
-use transport::{DoorOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
+use transport::{GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
 
 use crate::driver::SHARD;
-use crate::{Outside, Sandbox, SandboxError};
+use crate::{ExternalServices, Sandbox, SandboxError};
 
 /// A fictitious shard through whose channel injected messages arrive.
-const ELSEWHERE: ShardId = ShardId(1);
+const EXTERNAL_SHARD: ShardId = ShardId(1);
 
 /// Time to wait for a service's response before retrying, as in a cluster.
-const SILENCE_MS: u64 = 30_000;
+const RESPONSE_TIMEOUT_MS: u64 = 30_000;
 
-impl<O: Outside> Sandbox<O> {
+impl<O: ExternalServices> Sandbox<O> {
     pub(crate) fn shard_ms(&self) -> u64 {
         self.settings.now_ms.saturating_add(self.clock_ms)
     }
 
     /// Applies one entry and performs its actions.
-    pub(crate) fn enter(&mut self, commands: Vec<Command>) -> Result<Vec<Outcome>, SandboxError> {
+    pub(crate) fn apply_entry(
+        &mut self,
+        commands: Vec<Command>,
+    ) -> Result<Vec<Outcome>, SandboxError> {
         self.index += 1;
         let stamp = EntryStamp {
             time_ms: self.shard_ms(),
@@ -36,43 +39,44 @@ impl<O: Outside> Sandbox<O> {
             self.log.add(self.settings.now_ms, self.clock_ms, event);
         }
         for action in applied.actions {
-            self.carry_out(action);
+            self.perform(action);
         }
         for outcome in &applied.outcomes {
-            if let Outcome::Refused(refusal) = outcome {
+            if let Outcome::Rejected(refusal) = outcome {
                 return Err(SandboxError::Refused(refusal.clone()));
             }
         }
         Ok(applied.outcomes)
     }
 
-    pub(crate) fn carry_out(&mut self, action: Action) {
+    pub(crate) fn perform(&mut self, action: Action) {
         match action {
             Action::Timer { at_ms } => self.timer_ms = Some(at_ms),
-            Action::Continue => self.goes_on = true,
-            Action::Ask(request) => {
-                self.silent.remove(&request.stamp.id);
-                self.outside.dispatched(&request);
-                self.asks.push_back(request);
+            Action::Continue => self.has_queued_work = true,
+            Action::Dispatch(request) => {
+                self.open_requests.remove(&request.stamp.id);
+                self.services.dispatched(&request);
+                self.pending_requests.push_back(request);
             }
-            Action::Forget(request) => {
-                self.silent.remove(&request);
-                self.asks.retain(|asked| asked.stamp.id != request);
-                self.outside.forget(request);
+            Action::AbandonRequest(request) => {
+                self.open_requests.remove(&request);
+                self.pending_requests
+                    .retain(|dispatch| dispatch.stamp.id != request);
+                self.services.abandon(request);
             }
             Action::Turn(_) => self.turns += 1,
             Action::RunEnded(ended) => self.log.end(ended),
             // The sandbox has no other shard and no consumer of outputs or spans, and current semantics send requests
             // with `Ask`.
             Action::Send(_)
-            | Action::Meet(_)
+            | Action::Handshake(_)
             | Action::Perform(_)
             | Action::Output(_)
             | Action::Settled(_)
             | Action::Replied(_)
-            | Action::LeftOut { .. }
+            | Action::Skipped { .. }
             | Action::Missed { .. }
-            | Action::Began(_) => {}
+            | Action::StoryStarted(_) => {}
         }
     }
 
@@ -83,35 +87,41 @@ impl<O: Outside> Sandbox<O> {
             if self.turns > turns_max {
                 return Err(SandboxError::Endless { turns_max });
             }
-            let commands = match std::mem::take(&mut self.goes_on) {
+            let commands = match std::mem::take(&mut self.has_queued_work) {
                 true => vec![Command::Continue],
-                false => self.ask(),
+                false => self.send_requests(),
             };
             if commands.is_empty() {
                 return Ok(());
             }
-            self.enter(commands)?;
+            self.apply_entry(commands)?;
         }
     }
 
     /// Passes new requests to the external services and returns their immediate responses as commands.
-    fn ask(&mut self) -> Vec<Command> {
+    fn send_requests(&mut self) -> Vec<Command> {
         let now_ms = self.shard_ms();
-        let mut heard = Vec::new();
-        while let Some(asked) = self.asks.pop_front() {
-            let request = asked.stamp.id;
-            match self.outside.ask(&asked) {
-                None | Some(Word::Silence { .. }) => {
-                    let due_ms = now_ms.saturating_add(SILENCE_MS).min(asked.until_ms);
-                    self.silent.insert(request, (asked.attempt, due_ms));
+        let mut reports = Vec::new();
+        while let Some(dispatch) = self.pending_requests.pop_front() {
+            let request = dispatch.stamp.id;
+            match self.services.request(&dispatch) {
+                None | Some(RequestEvent::NoResponse { .. }) => {
+                    let due_ms = now_ms
+                        .saturating_add(RESPONSE_TIMEOUT_MS)
+                        .min(dispatch.until_ms);
+                    self.open_requests
+                        .insert(request, (dispatch.attempt, due_ms));
                 }
-                Some(word) => heard.push(Command::Heard(Heard { request, word })),
+                Some(report) => reports.push(Command::ServiceReport(ServiceReport {
+                    request,
+                    event: report,
+                })),
             }
         }
-        heard
+        reports
     }
 
-    pub(crate) fn pass_to(&mut self, ms: u64) {
+    pub(crate) fn set_clock(&mut self, ms: u64) {
         if ms > self.clock_ms {
             self.clock_ms = ms;
             self.turns = 0;
@@ -119,29 +129,32 @@ impl<O: Outside> Sandbox<O> {
     }
 
     /// Fires the shard's timer if it is due, and times out unanswered request attempts.
-    pub(crate) fn ring(&mut self) -> Result<(), SandboxError> {
+    pub(crate) fn fire_timers(&mut self) -> Result<(), SandboxError> {
         let now_ms = self.shard_ms();
         let mut commands = Vec::new();
         if self.timer_ms.is_some_and(|due_ms| due_ms <= now_ms) {
             self.timer_ms = None;
             commands.push(Command::TimerFired);
         }
-        let is_over = |_: &MessageId, (_, due_ms): &mut (u32, u64)| *due_ms <= now_ms;
-        for (request, (attempt, _)) in self.silent.extract_if(.., is_over) {
+        let is_expired = |_: &MessageId, (_, due_ms): &mut (u32, u64)| *due_ms <= now_ms;
+        for (request, (attempt, _)) in self.open_requests.extract_if(.., is_expired) {
             let reason = "no word in time".to_owned();
-            let word = Word::Silence { attempt, reason };
-            commands.push(Command::Heard(Heard { request, word }));
+            let report = RequestEvent::NoResponse { attempt, reason };
+            commands.push(Command::ServiceReport(ServiceReport {
+                request,
+                event: report,
+            }));
         }
-        self.enter(commands).map(drop)
+        self.apply_entry(commands).map(drop)
     }
 
     pub(crate) fn next_stamp(&mut self) -> Stamp {
-        self.given += 1;
-        let id = MessageId::root(&DoorOrigin {
+        self.injected += 1;
+        let id = MessageId::root(&GatewayOrigin {
             cluster: SHARD.cluster,
             node: NodeId(1),
             node_incarnation: Incarnation(1),
-            sequence: self.given,
+            sequence: self.injected,
         });
         Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None)
     }
@@ -149,12 +162,12 @@ impl<O: Outside> Sandbox<O> {
     /// Delivers the parcel that carries the most recent stamp.
     pub(crate) fn deliver(&mut self, parcel: &Parcel) -> Result<(), SandboxError> {
         let deliver = Deliver {
-            source: ELSEWHERE,
+            source: EXTERNAL_SHARD,
             source_incarnation: Incarnation(1),
             target_incarnation: SHARD.incarnation,
-            first: self.given,
+            first: self.injected,
             parcels: vec![parcel.encode()?],
         };
-        self.enter(vec![Command::Deliver(deliver)]).map(drop)
+        self.apply_entry(vec![Command::Deliver(deliver)]).map(drop)
     }
 }

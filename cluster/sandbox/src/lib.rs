@@ -35,24 +35,24 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod driver;
-mod end;
 mod event;
 mod leader;
 mod operator;
-mod outside;
 pub mod recording;
 mod report;
 pub mod run;
+mod services;
 mod settings;
+mod summary;
 pub mod testing;
 #[cfg(test)]
 mod tests;
 
 pub use driver::Sandbox;
-pub use end::{End, Status};
 pub use event::Event;
-pub use outside::{Outside, Unanswered};
-pub use settings::{Given, SandboxError, Settings};
+pub use services::{ExternalServices, NoServices};
+pub use settings::{InjectedMessage, SandboxError, Settings};
+pub use summary::{InstanceSummary, Status};
 pub use transport::{Address, AddressError, Namespace};
 
 /// The instance key of a worker that has no `key` option.

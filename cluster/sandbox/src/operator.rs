@@ -3,26 +3,28 @@
 
 use cluster::ProgramId;
 use cluster::Shard;
-use cluster::command::{Command, DoorHeader, DoorSequence, KillRequest, Migrate, RestartRequest};
+use cluster::command::{
+    Command, GatewayHeader, GatewaySequence, KillRequest, Migrate, RestartRequest,
+};
 use cluster::outcome::{Migrated, Outcome};
-use transport::{Address, DoorOrigin, HybridTime, Incarnation, MessageId, NodeId, Stamp};
+use transport::{Address, GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, Stamp};
 use vm::Program;
 use vm::migration::Plan;
 
 use crate::driver::SHARD;
-use crate::{Outside, Sandbox, SandboxError};
+use crate::{ExternalServices, Sandbox, SandboxError};
 
-impl<O: Outside> Sandbox<O> {
+impl<O: ExternalServices> Sandbox<O> {
     /// Cancels a running instance if `undoes` is set, and kills it otherwise.
     ///
     /// # Errors
     /// Fails if the instance is not running.
     pub fn stop(&mut self, target: &Address, undoes: bool) -> Result<(), SandboxError> {
         let request = KillRequest {
-            door: self.header(),
+            gateway: self.header(),
             target: target.clone(),
         };
-        self.enter(vec![match undoes {
+        self.apply_entry(vec![match undoes {
             true => Command::Cancel(request),
             false => Command::Kill(request),
         }])?;
@@ -35,10 +37,10 @@ impl<O: Outside> Sandbox<O> {
     /// Fails if the instance does not exist or has completed.
     pub fn restart(&mut self, target: &Address) -> Result<(), SandboxError> {
         let request = RestartRequest {
-            door: self.header(),
+            gateway: self.header(),
             target: target.clone(),
         };
-        self.enter(vec![Command::Restart(request)])?;
+        self.apply_entry(vec![Command::Restart(request)])?;
         self.settle()
     }
 
@@ -54,7 +56,7 @@ impl<O: Outside> Sandbox<O> {
     ) -> Result<u64, SandboxError> {
         let (mut total, mut after) = (0, None);
         loop {
-            let outcomes = self.enter(vec![Command::Migrate(Migrate {
+            let outcomes = self.apply_entry(vec![Command::Migrate(Migrate {
                 name: name.without_key(),
                 to: ProgramId(plan.to().0),
                 plans: vec![(ProgramId(old.hash().0), plan.encode().into())],
@@ -76,30 +78,30 @@ impl<O: Outside> Sandbox<O> {
     pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
         self.shard = Shard::open(SHARD, self.shard.into_store())?;
         self.shard.observe(true);
-        self.shard.keep_events();
-        self.asks.clear();
-        self.silent.clear();
+        self.shard.collect_events();
+        self.pending_requests.clear();
+        self.open_requests.clear();
         self.timer_ms = None;
         for action in self.shard.rebuild_actions()? {
-            self.carry_out(action);
+            self.perform(action);
         }
         self.settle()?;
         Ok(self)
     }
 
-    fn header(&self) -> DoorHeader {
-        let origin = DoorSequence {
+    fn header(&self) -> GatewayHeader {
+        let origin = GatewaySequence {
             node: NodeId(2),
             incarnation: Incarnation(1),
             sequence: self.index + 1,
         };
-        let id = MessageId::root(&DoorOrigin {
+        let id = MessageId::root(&GatewayOrigin {
             cluster: SHARD.cluster,
             node: origin.node,
             node_incarnation: origin.incarnation,
             sequence: origin.sequence,
         });
-        DoorHeader {
+        GatewayHeader {
             origin,
             stamp: Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None),
             idempotency: None,

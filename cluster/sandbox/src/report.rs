@@ -4,7 +4,7 @@ use vm::data::quote_json;
 use vm::text::Text;
 use vm::{Data, ScriptError};
 
-use crate::{End, Event};
+use crate::{Event, InstanceSummary};
 
 impl Event {
     /// Returns the output line of a `Sent` event. Other events have none.
@@ -26,7 +26,7 @@ impl Event {
     }
 }
 
-impl End {
+impl InstanceSummary {
     /// Returns the final output line.
     pub fn to_line(&self) -> String {
         let mut line = format!("{{\"status\":{}", quoted(self.status.as_str()));

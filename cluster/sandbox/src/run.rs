@@ -7,7 +7,8 @@ use vm::data::messages::TimedMessage;
 use vm::{Data, Intent, Limits, Program};
 
 use crate::{
-    DEFAULT_KEY, End, Event, Given, Outside, Sandbox, SandboxError, Settings, Status, Unanswered,
+    DEFAULT_KEY, Event, ExternalServices, InjectedMessage, InstanceSummary, NoServices, Sandbox,
+    SandboxError, Settings, Status,
 };
 
 /// Default virtual time to keep running after the last message: one hour.
@@ -65,7 +66,7 @@ pub enum RunError {
     },
     /// The module exports several workers and none was specified.
     #[error("the module exports several workers; specify one of {known}")]
-    WhichWorker {
+    AmbiguousWorker {
         /// The exported names.
         known: String,
     },
@@ -116,8 +117,11 @@ impl<'p> Run<'p> {
     ///
     /// # Errors
     /// Fails if the times are out of order or the workers exceed the turn limit.
-    pub fn carry_out(self, messages: &[TimedMessage]) -> Result<(Vec<Event>, End), RunError> {
-        let mut sandbox = self.begin()?;
+    pub fn execute(
+        self,
+        messages: &[TimedMessage],
+    ) -> Result<(Vec<Event>, InstanceSummary), RunError> {
+        let mut sandbox = self.start()?;
         let mut last_ms = 0;
         for message in messages {
             let at_ms = message.at_ms.unwrap_or(last_ms);
@@ -127,7 +131,7 @@ impl<'p> Run<'p> {
             }
             last_ms = at_ms;
             sandbox.advance(at_ms)?;
-            sandbox.give(Given {
+            sandbox.inject(InjectedMessage {
                 to: self.root.clone(),
                 from: None,
                 body: message.body.clone(),
@@ -136,44 +140,44 @@ impl<'p> Run<'p> {
         }
         let until_ms = last_ms.saturating_add(AFTER_LAST_MS);
         sandbox.advance(self.options.until_ms.unwrap_or(until_ms))?;
-        let end = sandbox.end_of(self.program, &self.root)?;
+        let end = sandbox.summary_of(self.program, &self.root)?;
         Ok((sandbox.take_events(), end.unwrap_or_default()))
     }
 
     /// Deploys the other workers, then starts the main instance.
-    fn begin(&self) -> Result<Sandbox<Unanswered>, RunError> {
+    fn start(&self) -> Result<Sandbox<NoServices>, RunError> {
         let settings = Settings {
             now_ms: self.options.now_ms,
             seed: self.options.seed,
             limits: self.options.limits.clone(),
             ..Settings::default()
         };
-        let mut sandbox = Sandbox::empty(settings, Unanswered)?;
+        let mut sandbox = Sandbox::empty(settings, NoServices)?;
         let exported = self.program.workers().filter(|worker| worker.exported);
         let names = exported.map(|worker| worker.name.as_str());
         let others: Vec<&str> = names.filter(|name| *name != self.root.name()).collect();
         sandbox.deploy(self.program, &others)?;
-        begin(&mut sandbox, self.program, &self.root, &self.options.config)?;
+        start(&mut sandbox, self.program, &self.root, &self.options.config)?;
         Ok(sandbox)
     }
 }
 
 /// Starts an instance and deploys its name, so that messages queued for the name reach it.
-pub(crate) fn begin<O: Outside>(
+pub(crate) fn start<O: ExternalServices>(
     sandbox: &mut Sandbox<O>,
     program: &Program,
     root: &Address,
     config: &Data,
 ) -> Result<(), SandboxError> {
     let worker = program.worker(root.name());
-    let begins_by_itself = root.key() == Some(DEFAULT_KEY)
+    let starts_automatically = root.key() == Some(DEFAULT_KEY)
         && worker.is_some_and(|worker| worker.options.daemon && !worker.options.keyed());
-    if !begins_by_itself || !matches!(config, Data::Undefined) {
+    if !starts_automatically || !matches!(config, Data::Undefined) {
         sandbox.start(program, root, config.clone())?;
-        let end = sandbox.end_of(program, root)?;
+        let end = sandbox.summary_of(program, root)?;
         let has_ended = end.is_some_and(|end| end.status != Status::Waiting);
         // Deploying the name would start the daemon again, without the config.
-        if begins_by_itself && has_ended {
+        if starts_automatically && has_ended {
             return Ok(());
         }
     }
@@ -186,7 +190,7 @@ pub(crate) fn instance(worker: &str, key: Option<&str>) -> Result<Address, Addre
 }
 
 /// Returns the requested worker, or the only exported one.
-pub(crate) fn named_worker(program: &Program, asked: Option<&str>) -> Result<String, RunError> {
+pub(crate) fn named_worker(program: &Program, requested: Option<&str>) -> Result<String, RunError> {
     let exported = program.workers().filter(|worker| worker.exported);
     let exported: Vec<&str> = exported.map(|worker| worker.name.as_str()).collect();
     let known = || {
@@ -203,7 +207,7 @@ pub(crate) fn named_worker(program: &Program, asked: Option<&str>) -> Result<Str
         .copied()
         .filter(|name| !is_reactive(name))
         .collect();
-    match asked {
+    match requested {
         Some(name) if exported.contains(&name) => Ok(name.to_owned()),
         Some(name) => Err(RunError::UnknownWorker {
             name: name.to_owned(),
@@ -211,7 +215,7 @@ pub(crate) fn named_worker(program: &Program, asked: Option<&str>) -> Result<Str
         }),
         None => match (workers.as_slice(), exported.as_slice()) {
             ([only], _) | ([], [only]) => Ok((*only).to_owned()),
-            _ => Err(RunError::WhichWorker { known: known() }),
+            _ => Err(RunError::AmbiguousWorker { known: known() }),
         },
     }
 }

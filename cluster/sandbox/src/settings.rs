@@ -2,7 +2,7 @@
 //!
 //! The defaults match those of a cluster, except that message cycles are stopped sooner.
 
-use cluster::{Refusal, ShardError};
+use cluster::{Rejection, ShardError};
 use transport::{Address, EncodeError};
 use vm::{Data, Intent, Limits};
 
@@ -45,7 +45,7 @@ pub enum SandboxError {
     Shard(#[from] ShardError),
     /// The shard rejected a command.
     #[error("{}: {}", .0.code, .0.message)]
-    Refused(Refusal),
+    Refused(Rejection),
     /// An input exceeds the size limit for messages between shards.
     #[error("the input is too large: {0}")]
     TooLarge(#[from] EncodeError),
@@ -61,7 +61,7 @@ pub enum SandboxError {
 
 /// A message that the user of the sandbox sends as a client, worker or service.
 #[derive(Clone, Debug)]
-pub struct Given {
+pub struct InjectedMessage {
     /// An instance, or a bare name.
     pub to: Address,
     /// The sender, or `None` for a client.

@@ -1,6 +1,6 @@
 //! Tests the driver: message cycles, service retries, time and `run`.
 
-use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::message::Body;
 use compiler::compile;
 use vm::data::messages::parse_messages;
@@ -8,7 +8,8 @@ use vm::{BuildLimits, Data, Intent, Limits, Program, Source};
 
 use crate::run::{Run, RunOptions};
 use crate::{
-    Address, Event, Given, Namespace, Outside, Sandbox, SandboxError, Settings, Status, Unanswered,
+    Address, Event, ExternalServices, InjectedMessage, Namespace, NoServices, Sandbox,
+    SandboxError, Settings, Status,
 };
 
 fn program(text: &str) -> Program {
@@ -16,8 +17,12 @@ fn program(text: &str) -> Program {
     compiled.unwrap().program
 }
 
-fn say<O: Outside>(sandbox: &mut Sandbox<O>, to: &str, body: f64) -> Result<(), SandboxError> {
-    sandbox.give(Given {
+fn send<O: ExternalServices>(
+    sandbox: &mut Sandbox<O>,
+    to: &str,
+    body: f64,
+) -> Result<(), SandboxError> {
+    sandbox.inject(InjectedMessage {
         to: Address::parse(Namespace::default(), to).unwrap(),
         from: None,
         body: Data::Number(body),
@@ -25,7 +30,7 @@ fn say<O: Outside>(sandbox: &mut Sandbox<O>, to: &str, body: f64) -> Result<(), 
     })
 }
 
-fn dead<O: Outside>(sandbox: &mut Sandbox<O>) -> Vec<String> {
+fn dead<O: ExternalServices>(sandbox: &mut Sandbox<O>) -> Vec<String> {
     let events = sandbox.take_events().into_iter();
     let dead = events.filter_map(|event| match event {
         Event::DeadLetter { cause, .. } => Some(cause.code),
@@ -35,32 +40,32 @@ fn dead<O: Outside>(sandbox: &mut Sandbox<O>) -> Vec<String> {
 }
 
 #[test]
-fn a_circle_of_workers_ends_in_a_dead_letter() {
+fn a_message_cycle_ends_in_a_dead_letter() {
     let ping = "export const Ping = act(() => whileLoop(() => waitFor(m => true, m => send(Pong, m))), { daemon: true });
                 export const Pong = act(() => whileLoop(() => waitFor(m => true, m => send(Ping, m))), { daemon: true });";
     let settings = Settings {
         chain_hops: 50,
         ..Settings::default()
     };
-    let mut sandbox = Sandbox::empty(settings, Unanswered).unwrap();
+    let mut sandbox = Sandbox::empty(settings, NoServices).unwrap();
     sandbox.deploy(&program(ping), &["Ping", "Pong"]).unwrap();
-    say(&mut sandbox, "Ping", 1.0).unwrap();
+    send(&mut sandbox, "Ping", 1.0).unwrap();
     assert_eq!(dead(&mut sandbox), ["E-chain"]);
 }
 
 #[test]
-fn turns_without_end_at_one_moment_are_an_error() {
+fn an_endless_loop_of_turns_is_an_error() {
     let spin = "export const Spin = act(() => waitFor(m => true, () => whileLoop(() => delay(0))), { daemon: true });";
     let settings = Settings {
         turns_max: 100,
         ..Settings::default()
     };
-    let mut sandbox = Sandbox::empty(settings, Unanswered).unwrap();
+    let mut sandbox = Sandbox::empty(settings, NoServices).unwrap();
     sandbox.deploy(&program(spin), &["Spin"]).unwrap();
-    let said = say(&mut sandbox, "Spin", 1.0).and_then(|()| sandbox.advance(1));
+    let result = send(&mut sandbox, "Spin", 1.0).and_then(|()| sandbox.advance(1));
     assert!(
-        matches!(said, Err(SandboxError::Endless { turns_max: 100 })),
-        "{said:?}"
+        matches!(result, Err(SandboxError::Endless { turns_max: 100 })),
+        "{result:?}"
     );
 }
 
@@ -68,22 +73,24 @@ fn turns_without_end_at_one_moment_are_an_error() {
 #[derive(Default)]
 struct Slow(Vec<(u32, u64)>);
 
-impl Outside for Slow {
-    fn ask(&mut self, request: &Dispatch) -> Option<Word> {
+impl ExternalServices for Slow {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         self.0.push((request.attempt, request.until_ms));
         match request.attempt {
             1 => None,
-            2 => Some(Word::Error(ServiceError {
+            2 => Some(RequestEvent::Error(ServiceError {
                 status: Some(503),
                 ..ServiceError::new("E-service-error", "not now", false)
             })),
-            _ => Some(Word::Answer(Some(Body::from_data(Data::Number(7.0))))),
+            _ => Some(RequestEvent::Answer(Some(Body::from_data(Data::Number(
+                7.0,
+            ))))),
         }
     }
 }
 
 #[test]
-fn a_service_is_asked_as_often_as_by_a_cluster() {
+fn requests_are_retried_as_in_a_cluster() {
     let ask = "export const Ask = act((self, { complete }) => call(Bank, 1, r => complete(r)));";
     let program = program(ask);
     let mut sandbox = Sandbox::empty(Settings::default(), Slow::default()).unwrap();
@@ -99,12 +106,12 @@ fn a_service_is_asked_as_often_as_by_a_cluster() {
         "after a transient error"
     );
     sandbox.advance(30_400).unwrap();
-    let end = sandbox.end_of(&program, &ask).unwrap().unwrap();
+    let end = sandbox.summary_of(&program, &ask).unwrap().unwrap();
     assert_eq!(
         (end.status, end.result),
         (Status::Completed, Data::Number(7.0))
     );
-    assert_eq!(sandbox.outside().0.len(), 3);
+    assert_eq!(sandbox.services().0.len(), 3);
 }
 
 fn run(text: &str, messages: &str) -> Vec<String> {
@@ -115,13 +122,13 @@ fn run(text: &str, messages: &str) -> Vec<String> {
         ..RunOptions::default()
     };
     let run = Run::new(&program, options).unwrap();
-    let (events, end) = run.carry_out(&messages).unwrap();
+    let (events, end) = run.execute(&messages).unwrap();
     let lines = events.iter().filter_map(Event::to_line);
     lines.chain([end.to_line()]).collect()
 }
 
 #[test]
-fn what_a_daemon_says_at_its_start_reaches_the_instance_of_a_run() {
+fn a_daemons_first_message_reaches_the_main_instance() {
     let text = "export const Main = act((self, { complete }) => waitFor(m => m === 'hello', m => complete(m)));
                 export const Greeter = act(() => send(worker('Main', 'default'), 'hello'), { daemon: true });";
     let program = program(text);
@@ -129,12 +136,12 @@ fn what_a_daemon_says_at_its_start_reaches_the_instance_of_a_run() {
         worker: Some("Main".to_owned()),
         ..RunOptions::default()
     };
-    let (_, end) = Run::new(&program, options).unwrap().carry_out(&[]).unwrap();
+    let (_, end) = Run::new(&program, options).unwrap().execute(&[]).unwrap();
     assert_eq!(end.result, Data::from("hello"));
 }
 
 #[test]
-fn the_end_of_a_run_is_known_when_the_shard_has_forgotten_it() {
+fn the_result_is_known_after_the_instance_is_pruned() {
     let text = "export const Once = act((self, { complete }) => complete(5), { retention: '1d' });";
     assert_eq!(
         run(text, ""),

@@ -6,7 +6,7 @@ use sandbox::testing::{Script, TestSource};
 use serde_json::json;
 
 #[test]
-fn a_counter_tells_its_total() {
+fn a_counter_reports_its_total() {
     let counter = act("Counter", |w| {
         w.with_state(0, |total| {
             w.while_loop(|_| {
@@ -34,7 +34,7 @@ fn a_counter_tells_its_total() {
 }
 
 #[test]
-fn an_account_refuses_what_it_does_not_have() {
+fn an_account_rejects_an_overdraft() {
     let account = act("Account", |w| {
         w.with_state(0, |balance| {
             w.while_loop(|_| {
@@ -85,7 +85,7 @@ fn an_account_refuses_what_it_does_not_have() {
 }
 
 #[test]
-fn a_transfer_gives_up_after_a_time() {
+fn a_transfer_times_out() {
     let transfer = act("Transfer", |w| {
         w.wait_for(
             |m| m.field("type").equals("transfer"),
@@ -165,7 +165,7 @@ fn a_worker_waits_for_a_function_of_states() {
 }
 
 #[test]
-fn functions_inside_expressions_see_what_is_around_them() {
+fn nested_functions_capture_their_scope() {
     let pairs = act("Pairs", |w| {
         w.wait_for(
             |m| m.field("all"),
@@ -190,7 +190,7 @@ fn functions_inside_expressions_see_what_is_around_them() {
 }
 
 #[test]
-fn texts_and_names_cannot_break_out_of_the_script() {
+fn strings_and_names_are_escaped() {
     let evil = "\"); throw `${x}`; //\n\u{2028}'";
     let echo = act("Echo", |w| {
         w.complete(w.read(w.config(), |c| list([c.field(evil), Expr::from(evil)])))

@@ -10,7 +10,7 @@ use crate::engine::script;
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::{Message, ProgramId};
-use crate::record::gate::{Gate, Question, Rule, Waiting};
+use crate::record::limiter::{LimitRule, Limiter, QueuedRun, SlotRequest};
 use crate::record::{InstanceRecord, InstanceStatus};
 use crate::store::StateRead;
 use crate::{large, query};
@@ -27,14 +27,14 @@ pub fn read(
     program: impl FnOnce(ProgramId) -> Result<Option<Arc<vm::Program>>, QueryError>,
 ) -> Result<Option<Blocked>, QueryError> {
     let key = match node {
-        Node::Gate(address, group) => return full_gate(reader, address, *group),
+        Node::Limiter(address, group) => return full_limiter(reader, address, *group),
         Node::Instance(address) => keys::instance(address),
     };
     let Some((bytes, _)) = large::get(reader, &key)? else {
         return Ok(None);
     };
     let record: InstanceRecord = decode(&key, &bytes)?;
-    if record.status != InstanceStatus::Running || record.rests_until_ms.is_some() {
+    if record.status != InstanceStatus::Running || record.backoff_until_ms.is_some() {
         return Ok(None);
     }
     match program(record.program)? {
@@ -63,11 +63,11 @@ fn blocked_run(
             .ok()
             .map(Node::Instance)
     };
-    let gate = gate_of(reader, record)?;
-    let mut callees = run.asked_workers(program);
+    let limiter = limiter_of(reader, record)?;
+    let mut callees = run.called_workers(program);
     let mut waits = Vec::new();
-    if run.waits_for_place(program) {
-        waits.extend(gate.clone().map(Wait::For));
+    if run.waits_for_slot(program) {
+        waits.extend(limiter.clone().map(Wait::For));
     } else {
         let (requests, children) = (run.requests(), run.awaited_children());
         for call in run.calls() {
@@ -86,26 +86,26 @@ fn blocked_run(
             waits.push(Wait::Call(call));
         }
     }
-    let mut owes = Vec::new();
+    let mut unanswered = Vec::new();
     for (call, caller) in run.unanswered() {
-        owes.push(call);
+        unanswered.push(call);
         callees.push(caller.to_string());
     }
     let mut neighbours: Vec<Node> = callees.iter().filter_map(|text| instance(text)).collect();
     for (call, caller) in calls_in_mailbox(reader, record)? {
-        owes.push(call);
+        unanswered.push(call);
         neighbours.push(Node::Instance(caller));
     }
     let parent = record
         .watcher
         .clone()
         .filter(|parent| parent.key().is_some());
-    neighbours.extend(parent.map(Node::Instance).into_iter().chain(gate));
+    neighbours.extend(parent.map(Node::Instance).into_iter().chain(limiter));
     Ok((!waits.is_empty()).then(|| Blocked {
         step: record.step,
         story: Some(record.cause.root),
         waits,
-        owes,
+        unanswered,
         neighbours: neighbours.into_iter().map(|node| (node, None)).collect(),
     }))
 }
@@ -120,43 +120,43 @@ fn calls_in_mailbox(
     let mut calls = Vec::new();
     for (key, bytes) in query::page(reader, &from, Some(&until), PAGE_ROWS_MAX)? {
         let message: Message = decode(&key, &bytes)?;
-        calls.extend(message.intent.asks().zip(message.from));
+        calls.extend(message.intent.call_id().zip(message.from));
     }
     Ok(calls)
 }
 
 /// Returns the limiter at which a run waits or holds a slot.
-fn gate_of(reader: &dyn StateRead, record: &InstanceRecord) -> Result<Option<Node>, QueryError> {
-    let key = keys::place(record.slot);
+fn limiter_of(reader: &dyn StateRead, record: &InstanceRecord) -> Result<Option<Node>, QueryError> {
+    let key = keys::slot_request(record.slot);
     let Some(bytes) = reader.get(&key)? else {
         return Ok(None);
     };
-    let (gate, rule, _, _): Question = decode(&key, &bytes)?;
-    Ok(Some(Node::Gate(
-        gate,
-        Rule::read(&rule).group(&record.address),
+    let (limiter, rule, _, _): SlotRequest = decode(&key, &bytes)?;
+    Ok(Some(Node::Limiter(
+        limiter,
+        LimitRule::read(&rule).group(&record.address),
     )))
 }
 
-fn full_gate(
+fn full_limiter(
     reader: &dyn StateRead,
     address: &Address,
     group: u64,
 ) -> Result<Option<Blocked>, QueryError> {
-    let key = keys::gate(address, group);
+    let key = keys::limiter(address, group);
     let Some(bytes) = reader.get(&key)? else {
         return Ok(None);
     };
-    let (_, gate): ((Address, u64), Gate) = decode(&key, &bytes)?;
-    if gate
+    let (_, limiter): ((Address, u64), Limiter) = decode(&key, &bytes)?;
+    if limiter
         .rule
         .runs
-        .is_none_or(|most| gate.inside.len() < most as usize)
+        .is_none_or(|max| limiter.holders.len() < max as usize)
     {
         return Ok(None);
     }
     let mut blocked = Blocked::default();
-    for (_, run) in &gate.inside {
+    for (_, run) in &limiter.holders {
         let key = keys::slot_holder(run);
         // The address of a run that got its slot before semantics version 4 is not stored.
         let Some(bytes) = reader.get(&key)? else {
@@ -166,9 +166,9 @@ fn full_gate(
             .waits
             .push(Wait::For(Node::Instance(decode(&key, &bytes)?)));
     }
-    let queue = |number| keys::at_gate(address, group, number);
+    let queue = |number| keys::limiter_queue(address, group, number);
     for (key, bytes) in reader.scan(&queue(0), Some(&queue(u64::MAX)), PAGE_ROWS_MAX)? {
-        let waiting: Waiting = decode(&key, &bytes)?;
+        let waiting: QueuedRun = decode(&key, &bytes)?;
         blocked
             .neighbours
             .push((Node::Instance(waiting.from), Some(waiting.stamp.root)));

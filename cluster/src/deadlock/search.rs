@@ -73,7 +73,7 @@ impl Search {
     pub fn add(&mut self, node: Node, blocked: Option<Blocked>) {
         if let Some(blocked) = &blocked {
             self.callees
-                .extend(blocked.owes.iter().map(|call| (*call, node.clone())));
+                .extend(blocked.unanswered.iter().map(|call| (*call, node.clone())));
             for (neighbour, story) in blocked.neighbours.iter().rev() {
                 match story {
                     None => self.candidates.push_front(neighbour.clone()),
@@ -108,7 +108,7 @@ impl Search {
             // The limiter has admitted this run, and its reply is in flight.
             let holds =
                 |wait: &Wait| matches!(wait, Wait::For(holder) if Some(holder) == from.as_ref());
-            if matches!(node, Node::Gate(..)) && blocked.waits.iter().any(holds) {
+            if matches!(node, Node::Limiter(..)) && blocked.waits.iter().any(holds) {
                 return Step::Done(None);
             }
             self.open.pop();
@@ -170,12 +170,12 @@ impl std::fmt::Display for Deadlock {
         for node in rest.iter().take(NAMED_MAX) {
             let name = node.address().name();
             match node {
-                Node::Gate(..) => write!(out, "{link} a slot of the `limit` of {name}")?,
+                Node::Limiter(..) => write!(out, "{link} a slot of the `limit` of {name}")?,
                 Node::Instance(run) if name == first.name() => write!(out, "{link} {run}")?,
                 Node::Instance(_) => write!(out, "{link} an instance of {name}")?,
             }
             link = match node {
-                Node::Gate(..) => ", held by",
+                Node::Limiter(..) => ", held by",
                 Node::Instance(_) => ", which waits for",
             };
         }

@@ -60,7 +60,7 @@ pub(crate) fn reply(result: Option<&Body>) -> Body {
 }
 
 /// Builds the reply for a child that did not complete: an error value, which a result can never be.
-pub(crate) fn refusal(child: &Address, error: Option<&Thrown>) -> Body {
+pub(crate) fn failure_reply(child: &Address, error: Option<&Thrown>) -> Body {
     let ended = || Failure::new(codes::KILLED, format!("{child} was killed")).into();
     let thrown = error.cloned().unwrap_or_else(ended);
     let mut properties: PropertyTable<Data> = PropertyTable::default();
@@ -75,7 +75,7 @@ pub(crate) fn refusal(child: &Address, error: Option<&Thrown>) -> Body {
 
 /// Builds an error value that includes the failure's value, if that can be sent.
 fn error_with(mut properties: PropertyTable<Data>, value: Option<Data>) -> Body {
-    if let Some(value) = value.filter(can_be_told) {
+    if let Some(value) = value.filter(is_sendable) {
         properties.insert("value".into(), value);
     }
     let error = Data::error(ErrorKind::Error, properties);
@@ -83,8 +83,8 @@ fn error_with(mut properties: PropertyTable<Data>, value: Option<Data>) -> Body 
 }
 
 /// Builds the error for a call that its worker will never answer. It is retryable, because the worker may be fixed.
-pub(crate) fn no_reply(by: &Address, why: &Thrown, wording: &dyn Wording) -> Body {
-    let Failure { code, message, .. } = &why.failure;
+pub(crate) fn no_reply(by: &Address, thrown: &Thrown, wording: &dyn Wording) -> Body {
+    let Failure { code, message, .. } = &thrown.failure;
     let mut properties: PropertyTable<Data> = PropertyTable::default();
     properties.insert("code".into(), Data::text(vm::NO_REPLY));
     properties.insert(
@@ -92,14 +92,14 @@ pub(crate) fn no_reply(by: &Address, why: &Thrown, wording: &dyn Wording) -> Bod
         Data::text(wording.no_reply(by, code, message)),
     );
     properties.insert("passing".into(), Data::Boolean(true));
-    error_with(properties, why.value.clone())
+    error_with(properties, thrown.value.clone())
 }
 
 /// Returns the error that a watching parent receives: the value passed to `fail` if it can be sent, otherwise `{ code,
 /// message }`.
 pub(crate) fn error(thrown: &Thrown, with_value: bool) -> Data {
     let value = thrown.value.clone().filter(|_| with_value);
-    value.filter(can_be_told).unwrap_or_else(|| {
+    value.filter(is_sendable).unwrap_or_else(|| {
         let fields = [
             ("code", Data::text(thrown.failure.code.as_str())),
             ("message", Data::text(thrown.failure.message.as_str())),
@@ -109,7 +109,7 @@ pub(crate) fn error(thrown: &Thrown, with_value: bool) -> Data {
 }
 
 /// Adds the thrown value to the stored failure, so that clients can read it.
-pub(super) fn keep_value(thrown: &mut Thrown) {
+pub(super) fn store_value(thrown: &mut Thrown) {
     let is_value = |value: &&Data| !matches!(value, Data::Undefined | Data::Error(_));
     let Some(value) = thrown.value.as_ref().filter(is_value) else {
         return;
@@ -126,14 +126,14 @@ pub(super) fn keep_value(thrown: &mut Thrown) {
     }
 }
 
-fn can_be_told(value: &Data) -> bool {
+fn is_sendable(value: &Data) -> bool {
     let shape = value.shape();
     let is_nothing = matches!(value, Data::Undefined | Data::Error(_));
     let fits = shape.byte_count as usize <= BODY_BYTES_MAX / 2;
-    let is_known_elsewhere = !shape.has_function && !shape.has_symbolic;
+    let is_portable = !shape.has_function && !shape.has_symbolic;
     // The value is wrapped in an object, which adds one level of nesting.
-    let has_room = Data::object_from([("error", value.clone())]).is_ok();
-    !is_nothing && fits && is_known_elsewhere && has_room
+    let can_nest = Data::object_from([("error", value.clone())]).is_ok();
+    !is_nothing && fits && is_portable && can_nest
 }
 
 #[cfg(test)]
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
     use crate::record::Failure;
 
-    fn told(value: Option<Data>, with_value: bool) -> String {
+    fn error_json(value: Option<Data>, with_value: bool) -> String {
         let failure = Failure::new("E0305", "no luck");
         error(&Thrown { failure, value }, with_value).to_json()
     }
@@ -150,22 +150,25 @@ mod tests {
     fn a_value_that_is_too_large_to_store_is_mentioned() {
         let mut thrown = Thrown::from(Failure::new("E0305", "no luck"));
         thrown.value = Some(Data::text("x".repeat(VALUE_BYTES_MAX)));
-        keep_value(&mut thrown);
+        store_value(&mut thrown);
         assert_eq!(thrown.failure.value, None);
         assert!(thrown.failure.message.contains("exceeds 512 KiB"));
     }
 
     #[test]
-    fn a_watcher_is_told_the_value_of_a_failure() {
+    fn a_watcher_receives_the_value_of_a_failure() {
         let shown = r#"{"code":"E0305","message":"no luck"}"#;
         let deep = (1..vm::data::DEPTH_MAX).fold(Data::Null, |inner, _| {
             Data::array(vec![inner]).unwrap_or_default()
         });
         let deepest = Data::array(vec![deep]).unwrap();
-        assert_eq!(told(Some(Data::text("no luck")), true), r#""no luck""#);
-        assert_eq!(told(Some(Data::text("no luck")), false), shown);
+        assert_eq!(
+            error_json(Some(Data::text("no luck")), true),
+            r#""no luck""#
+        );
+        assert_eq!(error_json(Some(Data::text("no luck")), false), shown);
         for value in [None, Some(Data::Undefined), Some(deepest)] {
-            assert_eq!(told(value, true), shown);
+            assert_eq!(error_json(value, true), shown);
         }
     }
 }

@@ -6,7 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
-use super::{Context, Effect, End, Engine, Input, Program, Ran, Remarks, Run, Target, WorkerFacts};
+use super::{
+    Context, Effect, End, Engine, Input, Program, Remarks, Run, Target, TurnResult, WorkerFacts,
+};
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord};
 
@@ -140,7 +142,7 @@ impl Program for ModelProgram {
         }
     }
 
-    fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
+    fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
         let worker = self.workers.iter().find(|known| known.name == worker)?;
         (failures <= worker.restarts).then_some(100)
     }
@@ -191,7 +193,7 @@ fn read(body: &Body) -> Result<Vec<Do>, Failure> {
         .map_err(|error| Failure::new("model", error.to_string()))
 }
 
-fn give_way() {
+fn simulate_bug() {
     panic!("a model worker was asked to panic")
 }
 
@@ -207,7 +209,7 @@ impl ModelRun {
         list: &[Do],
         from: Option<&Address>,
         now_ms: u64,
-        ran: &mut Ran,
+        ran: &mut TurnResult,
     ) -> Result<(), Failure> {
         for (at, step) in list.iter().enumerate() {
             ran.instructions += 1;
@@ -229,7 +231,7 @@ impl ModelRun {
                     return Err(Failure::new("model-trap", "asked to trap until later"));
                 }
                 Do::TrapBefore(_) => {}
-                Do::Panic => give_way(),
+                Do::Panic => simulate_bug(),
                 Do::KillSelf => {
                     ran.end = End::KilledSelf;
                     return Ok(());
@@ -250,7 +252,7 @@ impl ModelRun {
         Ok(())
     }
 
-    fn effect(&mut self, step: &Do, from: Option<&Address>, ran: &mut Ran) {
+    fn effect(&mut self, step: &Do, from: Option<&Address>, ran: &mut TurnResult) {
         let send = |to: Option<Target>, list: &[Do]| Effect::Send {
             to,
             body: Do::body(list),
@@ -306,15 +308,15 @@ impl ModelRun {
         }
     }
 
-    fn go(
+    fn process(
         &mut self,
         input: Input<'_>,
         context: &Context<'_>,
-        ran: &mut Ran,
+        ran: &mut TurnResult,
     ) -> Result<(), Failure> {
         match input {
             // Model workers have no subscriptions or calls.
-            Input::Told { .. } | Input::Progress { .. } => Ok(()),
+            Input::SourceUpdate { .. } | Input::Progress { .. } => Ok(()),
             Input::Cancel => {
                 ran.end = End::Failed(Failure::new(vm::CANCELLED, "cancelled").into());
                 Ok(())
@@ -348,8 +350,8 @@ impl ModelRun {
 }
 
 impl Run for ModelRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran {
-        let mut ran = Ran {
+    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+        let mut ran = TurnResult {
             end: End::Waiting,
             effects: Vec::new(),
             dropped: false,
@@ -360,7 +362,7 @@ impl Run for ModelRun {
             instructions: 1,
         };
         let mut next = self.clone();
-        match next.go(input, context, &mut ran) {
+        match next.process(input, context, &mut ran) {
             Ok(()) => *self = next,
             Err(failure) => {
                 ran.effects.clear();
@@ -386,7 +388,7 @@ impl Run for ModelRun {
         Box::new(self.clone())
     }
 
-    fn go_back_to(&mut self, before: &dyn Run) {
+    fn roll_back_to(&mut self, before: &dyn Run) {
         if let Some(before) = before.as_any().downcast_ref::<ModelRun>() {
             let (spawns, timers) = (self.spawns, self.timers);
             *self = before.clone();

@@ -13,8 +13,8 @@ use vm::options::{RestartFrom, RestartPolicy, Reuse};
 use vm::reactive::Part;
 
 use super::{
-    Context, Effect, End, Engine, Input, Migration, Program, Ran, Remarks, Run, Target, Thrown,
-    WorkerFacts, bound_text,
+    Context, Effect, End, Engine, Input, Migration, Program, Remarks, Run, Target, Thrown,
+    TurnResult, WorkerFacts, truncate_message,
 };
 use crate::codes;
 use crate::message::Body;
@@ -31,7 +31,7 @@ struct ScriptRun {
     program: Arc<vm::Program>,
     worker: vm::Worker,
     /// The outermost state of a worker with labels, if the last turn exited its block.
-    left: Option<vm::Data>,
+    exited_state: Option<vm::Data>,
 }
 
 impl ScriptRun {
@@ -39,7 +39,7 @@ impl ScriptRun {
         ScriptRun {
             program: Arc::clone(program),
             worker,
-            left: None,
+            exited_state: None,
         }
     }
 }
@@ -124,22 +124,22 @@ impl Program for Script {
             .map_err(|error| failure(&error))
     }
 
-    fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
+    fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
         self.0
             .worker(worker)?
             .options
             .restart
-            .rest_after_ms(failures)
+            .backoff_after_ms(failures)
     }
 
-    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+    fn is_fatal(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
         let error = vm::ScriptError {
             code: thrown.failure.code.clone(),
             message: thrown.failure.message.clone(),
             stack: Vec::new(),
             value: thrown.value.clone(),
         };
-        self.0.gives_up(worker, &error, limits, semantics)
+        self.0.forbids_restart(worker, &error, limits, semantics)
     }
 
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule> {
@@ -148,7 +148,7 @@ impl Program for Script {
 
     fn is_limited(&self, worker: &str) -> bool {
         let worker = self.0.worker(worker);
-        worker.is_some_and(|worker| worker.code.operands.contains(&Operand::Gate))
+        worker.is_some_and(|worker| worker.code.operands.contains(&Operand::Limiter))
     }
 
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>> {
@@ -172,10 +172,10 @@ impl Program for Script {
 }
 
 impl Run for ScriptRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran {
+    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
         let input = match script_input(input) {
             Ok(input) => input,
-            Err(failure) => return Ran::trapped(failure),
+            Err(failure) => return TurnResult::trapped(failure),
         };
         let context = vm::TurnContext {
             now_ms: context.now_ms,
@@ -185,24 +185,24 @@ impl Run for ScriptRun {
             semantics: context.semantics,
         };
         let turn = vm::turn(&self.program, &mut self.worker, input, &context);
-        self.left = turn.left;
-        let mut ran = Ran {
+        self.exited_state = turn.last_state;
+        let mut ran = TurnResult {
             end: end(turn.outcome),
             effects: turn.effects.into_iter().map(effect).collect(),
             dropped: false,
             late: false,
-            offers_again: turn.offers_again,
+            offers_again: turn.retries_deferred,
             console: Vec::new(),
             instructions: turn.used.instructions,
             remarks: Remarks {
                 unresolved: Vec::new(),
-                needs_fourth: turn.needs_fourth,
+                needs_version_4: turn.needs_saga_tracking,
             },
         };
         if let End::Failed(thrown) | End::Trapped(thrown) = &mut ran.end
             && vm::semantics::stores_failure_values(context.semantics)
         {
-            super::exit::keep_value(thrown);
+            super::exit::store_value(thrown);
         }
         for note in turn.notes {
             match note {
@@ -233,8 +233,8 @@ impl Run for ScriptRun {
     }
 
     fn unanswered(&self) -> Vec<(vm::CallId, Target)> {
-        let questions = self.worker.unanswered();
-        questions
+        let calls = self.worker.unanswered();
+        calls
             .map(|(call, from)| (call, target(from.clone())))
             .collect()
     }
@@ -263,10 +263,10 @@ impl Run for ScriptRun {
         Box::new(ScriptRun::new(&self.program, self.worker.clone()))
     }
 
-    fn go_back_to(&mut self, before: &dyn Run) {
+    fn roll_back_to(&mut self, before: &dyn Run) {
         if let Some(before) = before.as_any().downcast_ref::<ScriptRun>() {
             self.worker = self.worker.resumed_at(&before.worker);
-            self.left = None;
+            self.exited_state = None;
         }
     }
 
@@ -280,8 +280,8 @@ impl Run for ScriptRun {
             .collect()
     }
 
-    fn told(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
-        Some(Body::from_data(self.worker.told(
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+        Some(Body::from_data(self.worker.update_for(
             &self.program,
             part,
             limits,
@@ -290,21 +290,21 @@ impl Run for ScriptRun {
     }
 
     fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
-        let left = self.left.take();
-        let said = self
+        let exited_state = self.exited_state.take();
+        let result = self
             .worker
-            .labels(&self.program, left.as_ref(), limits, semantics)?;
-        Some(match said {
+            .labels(&self.program, exited_state.as_ref(), limits, semantics)?;
+        Some(match result {
             Ok(labels) => LabelsRecord {
                 labels,
                 error: None,
             },
             Err(error) => {
-                let mut why = error.to_string();
-                bound_text(&mut why);
+                let mut message = error.to_string();
+                truncate_message(&mut message);
                 LabelsRecord {
                     labels: vm::Labels::new(),
-                    error: Some(why),
+                    error: Some(message),
                 }
             }
         })
@@ -362,12 +362,12 @@ fn script_input(input: Input<'_>) -> Result<vm::Input, Failure> {
         },
         Input::Timer { timer } => vm::Input::Timer { timer },
         Input::Cancel => vm::Input::Cancel,
-        Input::Told {
+        Input::SourceUpdate {
             watch,
             body,
             version,
             from,
-        } => vm::Input::Told {
+        } => vm::Input::SourceUpdate {
             watch,
             body: data(body)?,
             version,
@@ -388,7 +388,7 @@ fn end(outcome: vm::Outcome) -> End {
         vm::Outcome::Failed { error } => End::Failed(thrown(error)),
         vm::Outcome::Trapped { error } => End::Trapped(thrown(error)),
         vm::Outcome::KilledSelf => End::KilledSelf,
-        vm::Outcome::Kept => End::Kept,
+        vm::Outcome::Deferred => End::Deferred,
     }
 }
 

@@ -32,31 +32,31 @@ pub enum Action {
     /// Call a service, then propose `EffectDone`. Used by semantics version 1.
     Perform(ServiceCall),
     /// Send a request to a service, then propose `ServiceReport`. A new attempt replaces the previous one.
-    Ask(Dispatch),
+    Dispatch(Dispatch),
     /// Abandon the service request with this message id.
-    Forget(MessageId),
+    AbandonRequest(MessageId),
     /// Propose `Continue`.
     Continue,
     /// Publish the output of a root instance.
-    Output(OutputNews),
+    Output(OutputEvent),
     /// Notify the clients that wait for a turn, and export its span.
-    Turn(TurnNews),
+    Turn(TurnEvent),
     /// Export the span of a message that caused no turn.
-    Settled(SettledNews),
+    Settled(SettledEvent),
     /// Export the root span of a story that did not enter through a gateway.
-    Began(Stamp),
+    StoryStarted(Stamp),
     /// Notify the clients that wait for the end of a run.
     RunEnded(RunEnded),
     /// Notify the client that waits for a reply to this message.
     Replied(MessageId),
     /// Announce this shard's new incarnation to another shard with `Handshake`, then propose `HandshakeAck`.
-    Meet(ShardId),
+    Handshake(ShardId),
     /// Log that a scheduled time was skipped because an earlier run is still active.
-    LeftOut {
+    Skipped {
         /// The run that was not started.
         run: Address,
         /// The active run.
-        works: Address,
+        active: Address,
     },
     /// Log that scheduled times passed while the shard could not start runs.
     Missed {
@@ -103,7 +103,7 @@ pub struct ServiceCall {
 
 /// One value that a root instance emitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OutputNews {
+pub struct OutputEvent {
     /// The instance.
     pub instance: Address,
     /// The run.
@@ -118,7 +118,7 @@ pub struct OutputNews {
 
 /// A completed turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TurnNews {
+pub struct TurnEvent {
     /// The instance.
     pub instance: Address,
     /// The run.
@@ -140,7 +140,7 @@ pub struct TurnNews {
 /// A message that was handled without a turn: a service or an output received it, it ended a run, or it became a dead
 /// letter. It gets a span of its own, as a turn does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SettledNews {
+pub struct SettledEvent {
     /// Its stamp.
     pub stamp: Stamp,
     /// The recipient.

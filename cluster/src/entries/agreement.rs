@@ -20,7 +20,7 @@ pub struct Verdict {
     /// The majority's hash. `None` if no majority is possible, which stops the shard.
     pub hash: Option<StateHash>,
     /// The hashes that replicas reported, at most [`crate::limits::VERDICT_REPLICAS_MAX`].
-    pub said: Vec<(NodeId, StateHash)>,
+    pub reported: Vec<(NodeId, StateHash)>,
 }
 
 /// A shard's last verdict, chained to all earlier ones. Part of the shard's state.
@@ -33,7 +33,7 @@ pub struct Agreement {
     /// The majority's hash at that unit; `None` before the first verdict, or without a majority.
     pub hash: Option<StateHash>,
     /// The hashes that replicas reported for that unit.
-    pub said: Vec<(NodeId, StateHash)>,
+    pub reported: Vec<(NodeId, StateHash)>,
     /// A hash chain over all verdicts, which reveals a change to any of them.
     pub chain: [u8; 32],
 }
@@ -47,13 +47,13 @@ impl Agreement {
 
     /// Returns whether a verdict is for a later checkpoint, or resolves one that had no majority.
     #[must_use]
-    pub fn is_news(&self, verdict: &Verdict) -> bool {
+    pub fn is_superseded_by(&self, verdict: &Verdict) -> bool {
         let settles = self.is_stopped() && verdict.hash.is_some();
         verdict.unit > self.unit || (verdict.unit == self.unit && settles)
     }
 
     /// Records a verdict.
-    pub(crate) fn take(&mut self, verdict: &Verdict) {
+    pub(crate) fn record(&mut self, verdict: &Verdict) {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.chain);
         hasher.update(&keys::encode_record(verdict));
@@ -61,7 +61,7 @@ impl Agreement {
             count: self.count + 1,
             unit: verdict.unit,
             hash: verdict.hash,
-            said: verdict.said.clone(),
+            reported: verdict.reported.clone(),
             chain: *hasher.finalize().as_bytes(),
         };
     }
@@ -95,12 +95,12 @@ pub enum Decision {
 #[must_use]
 pub fn decide(
     voters: &BTreeSet<NodeId>,
-    said: &BTreeMap<NodeId, StateHash>,
+    reported: &BTreeMap<NodeId, StateHash>,
     lost: &BTreeSet<NodeId>,
 ) -> Decision {
     let majority = voters.len() / 2 + 1;
     let mut votes: BTreeMap<StateHash, usize> = BTreeMap::new();
-    for (_, hash) in said.iter().filter(|(node, _)| voters.contains(node)) {
+    for (_, hash) in reported.iter().filter(|(node, _)| voters.contains(node)) {
         *votes.entry(*hash).or_default() += 1;
     }
     let most = votes.iter().max_by_key(|(_, count)| **count);
@@ -110,7 +110,7 @@ pub fn decide(
     if *count >= majority {
         return Decision::Majority(*hash);
     }
-    let is_awaited = |node: &&NodeId| !said.contains_key(*node) && !lost.contains(*node);
+    let is_awaited = |node: &&NodeId| !reported.contains_key(*node) && !lost.contains(*node);
     let awaited = voters.iter().filter(is_awaited).count();
     match count + awaited < majority && votes.len() > 1 {
         true => Decision::Impossible,
@@ -127,11 +127,11 @@ mod tests {
         StateHash([of; 32])
     }
 
-    fn decided(voters: u64, said: &[(u64, u8)], lost: &[u64]) -> Decision {
-        let said = said.iter().map(|(node, of)| (NodeId(*node), hash(*of)));
+    fn decided(voters: u64, reported: &[(u64, u8)], lost: &[u64]) -> Decision {
+        let reported = reported.iter().map(|(node, of)| (NodeId(*node), hash(*of)));
         decide(
             &(1..=voters).map(NodeId).collect(),
-            &said.collect(),
+            &reported.collect(),
             &lost.iter().map(|node| NodeId(*node)).collect(),
         )
     }
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn where_no_majority_is_possible_the_shard_stops() {
+    fn the_shard_stops_if_no_majority_is_possible() {
         assert_eq!(decided(3, &[(1, 7), (2, 8)], &[]), Decision::Open);
         assert_eq!(decided(3, &[(1, 7), (2, 8)], &[3]), Decision::Impossible);
         let three = [(1, 7), (2, 8), (3, 9)];
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_no_disagreement() {
+    fn missing_reports_are_not_a_disagreement() {
         assert_eq!(decided(3, &[(1, 7)], &[2, 3]), Decision::Open);
         assert_eq!(decided(3, &[], &[1, 2, 3]), Decision::Open);
         assert_eq!(decided(5, &[(1, 7), (2, 7)], &[3, 4, 5]), Decision::Open);
@@ -173,22 +173,22 @@ mod tests {
         let verdict = |unit, of: Option<u8>| Verdict {
             unit,
             hash: of.map(hash),
-            said: vec![(NodeId(1), hash(1))],
+            reported: vec![(NodeId(1), hash(1))],
         };
         let mut one = Agreement::default();
         assert!(!one.is_stopped());
-        one.take(&verdict(5, Some(1)));
+        one.record(&verdict(5, Some(1)));
         let mut other = one.clone();
-        assert!(!one.is_news(&verdict(5, Some(2))));
-        assert!(!one.is_news(&verdict(4, None)));
-        assert!(one.is_news(&verdict(6, None)));
-        one.take(&verdict(6, None));
-        other.take(&verdict(6, Some(1)));
+        assert!(!one.is_superseded_by(&verdict(5, Some(2))));
+        assert!(!one.is_superseded_by(&verdict(4, None)));
+        assert!(one.is_superseded_by(&verdict(6, None)));
+        one.record(&verdict(6, None));
+        other.record(&verdict(6, Some(1)));
         assert!(one.is_stopped() && !other.is_stopped());
-        assert!(one.is_news(&verdict(6, Some(3))));
-        assert!(!one.is_news(&verdict(6, None)));
-        one.take(&verdict(7, Some(2)));
-        other.take(&verdict(7, Some(2)));
+        assert!(one.is_superseded_by(&verdict(6, Some(3))));
+        assert!(!one.is_superseded_by(&verdict(6, None)));
+        one.record(&verdict(7, Some(2)));
+        other.record(&verdict(7, Some(2)));
         assert_eq!((one.count, one.unit, one.hash), (3, 7, other.hash));
         assert_ne!(
             one.chain, other.chain,

@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 use transport::{Address, Incarnation, MessageId, Namespace, NodeId, ShardId, Stamp};
 
 use crate::entries::agreement::Verdict;
-use crate::entries::dispatch::{CallOrder, Heard};
+use crate::entries::dispatch::{CallAction, ServiceReport};
 use crate::limits::ShardLimits;
 use crate::message::{Body, ProgramId};
 
-pub use super::outcome::{Met, PruneFrom, Taken};
+pub use super::outcome::{ChannelPosition, HandshakeAck, PruneFrom};
 pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
 
 /// A command for a shard.
@@ -55,25 +55,25 @@ pub enum Command {
     /// Prune history to free disk space.
     Prune(Prune),
     /// Start a new incarnation from this replica's state.
-    BeginLife(Incarnation),
+    BeginIncarnation(Incarnation),
     /// Learn that another shard started a new incarnation.
-    Meet(Meet),
+    Handshake(Handshake),
     /// Record that another shard has learned of this shard's new incarnation.
-    Met(Met),
+    HandshakeAck(HandshakeAck),
     /// Deliver a message from a bus subscription. Its sender gets no response, so an error that would be returned to a
     /// client creates a dead letter.
-    Hear(SendRequest),
+    BusMessage(SendRequest),
     /// Make a backup cut: the state before this command is this shard's part of the numbered backup. Ignored if the
     /// shard has made this or a later cut.
     Cut(u64),
     /// Pause or resume an instance.
     Pause(PauseRequest),
     /// Switch to this semantics version (`vm::semantics`). The version never decreases.
-    Follow(u32),
+    SetSemantics(u32),
     /// Start a new run of an instance with the state of its last run.
     Restart(RestartRequest),
     /// Report the result or progress of a service request.
-    Heard(Heard),
+    ServiceReport(ServiceReport),
     /// Deliver a client's message to an existing run; never start one.
     SendExisting(SendRequest),
     /// Migrate running instances to another program.
@@ -138,7 +138,7 @@ impl Command {
 
 /// The identity of a request at its gateway, by which a shard detects the gateway's retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DoorSequence {
+pub struct GatewaySequence {
     /// The gateway's node.
     pub node: NodeId,
     /// The node's incarnation.
@@ -158,9 +158,9 @@ pub struct Idempotency {
 
 /// The header of every request from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DoorHeader {
+pub struct GatewayHeader {
     /// The request's identity at its gateway.
-    pub origin: DoorSequence,
+    pub origin: GatewaySequence,
     /// Its stamp: `MessageId::root` of the origin.
     pub stamp: Stamp,
     /// The client's idempotency key, if any.
@@ -171,7 +171,7 @@ pub struct DoorHeader {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SendRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The recipient.
     pub to: Address,
     /// The sender, if it is a service on the bus with an address; `None` for a client.
@@ -184,7 +184,7 @@ pub struct SendRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The instance, or a bare name to generate a key.
     pub to: Address,
     /// The run's configuration; `None` means `undefined`.
@@ -197,7 +197,7 @@ pub struct StartRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KillRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The instance.
     pub target: Address,
 }
@@ -206,7 +206,7 @@ pub struct KillRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The instance.
     pub target: Address,
     /// `true` to pause, `false` to resume.
@@ -218,20 +218,20 @@ pub struct PauseRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The instance that made the call.
     pub caller: Address,
     /// The call.
     pub call: vm::CallId,
     /// The action.
-    pub order: CallOrder,
+    pub action: CallAction,
 }
 
 /// A request to restart an instance with its state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The instance.
     pub target: Address,
 }
@@ -240,16 +240,16 @@ pub struct RestartRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The name, without a key.
     pub name: Address,
     /// The action.
-    pub order: ScheduleOrder,
+    pub action: ScheduleAction,
 }
 
 /// An operator's action on a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ScheduleOrder {
+pub enum ScheduleAction {
     /// Stop starting runs.
     Pause,
     /// Start runs again from the next scheduled time.
@@ -263,7 +263,7 @@ pub enum ScheduleOrder {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The instance: the name, and the key of the arguments (`vm::reactive::instance_key`).
     pub source: Address,
     /// The arguments, an array.
@@ -330,7 +330,7 @@ pub struct ChannelAcked {
 
 /// The announcement of a shard's new incarnation to a shard that may know an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Meet {
+pub struct Handshake {
     /// The announcing shard.
     pub source: ShardId,
     /// Its new incarnation.
@@ -338,7 +338,7 @@ pub struct Meet {
     /// The expected incarnation of the other shard.
     pub target_incarnation: Incarnation,
     /// The source's positions in the channels from the other shard, for all incarnations of both.
-    pub taken: Vec<Taken>,
+    pub positions: Vec<ChannelPosition>,
 }
 
 /// A program to store. It is verified when the command is applied.
@@ -390,7 +390,7 @@ pub struct Prune {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadLetterRequest {
     /// The gateway header.
-    pub door: DoorHeader,
+    pub gateway: GatewayHeader,
     /// The dead letter's number.
     pub number: u64,
 }

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
 use vm::data::{ErrorKind, PropertyTable};
-pub use vm::may_pass;
+pub use vm::is_retryable;
 use vm::{CallId, Data, StepKey};
 
 use crate::message::Body;
@@ -41,7 +41,7 @@ pub struct Dispatch {
 
 /// An operator's action on an open call. Variants may only be appended, because they are logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CallOrder {
+pub enum CallAction {
     /// Send its request again now.
     Retry,
     /// End it with this reply.
@@ -50,30 +50,30 @@ pub enum CallOrder {
     Fail(String),
 }
 
-impl CallOrder {
+impl CallAction {
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         match self {
-            CallOrder::Retry => 0,
-            CallOrder::Answer(reply) => reply.bytes().len(),
-            CallOrder::Fail(message) => message.len(),
+            CallAction::Retry => 0,
+            CallAction::Answer(reply) => reply.bytes().len(),
+            CallAction::Fail(message) => message.len(),
         }
     }
 }
 
 /// A report on a service request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Heard {
+pub struct ServiceReport {
     /// The id of the request's message.
     pub request: MessageId,
     /// The reported event.
-    pub word: Word,
+    pub event: RequestEvent,
 }
 
 /// An event in the processing of a service request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Word {
+pub enum RequestEvent {
     /// The request succeeded, optionally with a reply.
     Answer(Option<Body>),
     /// The service accepted the request and is working on it.
@@ -84,7 +84,7 @@ pub enum Word {
     /// The request failed.
     Error(ServiceError),
     /// An attempt got no response.
-    Silence {
+    NoResponse {
         /// The attempt.
         attempt: u32,
         /// The error from the bus.
@@ -99,18 +99,18 @@ pub enum Word {
     },
 }
 
-impl Word {
+impl RequestEvent {
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let length = |body: &Option<Body>| body.as_ref().map_or(0, |body| body.bytes().len());
         match self {
-            Word::Answer(body) => length(body),
-            Word::Error(error) => {
+            RequestEvent::Answer(body) => length(body),
+            RequestEvent::Error(error) => {
                 error.message.len() + length(&error.details) + length(&error.answer)
             }
-            Word::Progress { body, .. } => body.bytes().len(),
-            Word::Working { .. } | Word::Silence { .. } => 0,
+            RequestEvent::Progress { body, .. } => body.bytes().len(),
+            RequestEvent::Working { .. } | RequestEvent::NoResponse { .. } => 0,
         }
     }
 }
@@ -175,8 +175,8 @@ impl ServiceError {
         }
         put("message", Data::text(self.message.as_str()));
         put("passing", Data::Boolean(self.passing));
-        if let Some(rest_ms) = self.retry_after_ms {
-            put("retryAfter", Data::Number(rest_ms as f64));
+        if let Some(delay_ms) = self.retry_after_ms {
+            put("retryAfter", Data::Number(delay_ms as f64));
         }
         let without_details = properties.clone();
         let details = self.details.as_ref().and_then(|body| body.data().ok());
@@ -197,18 +197,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_table_says_what_is_asked_again() {
+    fn one_table_defines_the_retryable_statuses() {
         for status in [408, 425, 429, 500, 502, 503, 504] {
-            assert!(may_pass(status, false), "{status}");
+            assert!(is_retryable(status, false), "{status}");
         }
         for status in [400, 401, 404, 409, 422, 501, 301] {
-            assert!(!may_pass(status, false), "{status}");
+            assert!(!is_retryable(status, false), "{status}");
         }
-        assert!(may_pass(409, true));
+        assert!(is_retryable(409, true));
     }
 
     #[test]
-    fn an_error_is_no_value_that_a_message_can_be() {
+    fn an_error_becomes_an_error_value() {
         let error = ServiceError {
             status: Some(404),
             details: Some(Body::from_data(

@@ -12,7 +12,7 @@ pub enum Outcome {
     /// A gateway request was accepted and takes effect exactly once.
     Accepted(Receipt),
     /// The command was rejected and had no effect.
-    Refused(Refusal),
+    Rejected(Rejection),
     /// The reply to `Deliver` from a shard without a cut: the next parcel number that the channel expects.
     ChannelExpects(u64),
     /// The command was applied and has no result.
@@ -22,7 +22,7 @@ pub enum Outcome {
     /// The result of `Prune`.
     Pruned(Pruned),
     /// The reply to `Handshake`.
-    Met(Met),
+    HandshakeAck(HandshakeAck),
     /// The reply to `Cut`: the number of this shard's last cut.
     Cut(u64),
     /// As `ChannelExpects`, from a shard that has made a cut.
@@ -111,7 +111,7 @@ pub enum Progress {
 
 /// The reason why a command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refusal {
+pub struct Rejection {
     /// A stable code, one of [`crate::codes`].
     pub code: String,
     /// A description of the problem and its fix.
@@ -120,10 +120,10 @@ pub struct Refusal {
     pub retry_after_ms: Option<u64>,
 }
 
-impl Refusal {
+impl Rejection {
     /// Creates a non-retryable rejection.
-    pub fn new(code: &str, message: impl Into<String>) -> Refusal {
-        Refusal {
+    pub fn new(code: &str, message: impl Into<String>) -> Rejection {
+        Rejection {
             code: code.to_owned(),
             message: message.into(),
             retry_after_ms: None,
@@ -158,24 +158,24 @@ pub enum PruneFrom {
 
 /// The position of a channel at its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Taken {
+pub struct ChannelPosition {
     /// The incarnation of its source.
-    pub life: Incarnation,
+    pub incarnation: Incarnation,
     /// The incarnation of its target.
-    pub target_life: Incarnation,
+    pub target_incarnation: Incarnation,
     /// The number of the last accepted parcel.
     pub through: u64,
 }
 
 /// A shard's reply to the announcement of a new incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Met {
+pub struct HandshakeAck {
     /// The replying shard.
     pub target: ShardId,
     /// Its incarnation.
     pub target_incarnation: Incarnation,
     /// Its positions in the channels from the announcing shard. It accepts nothing more from earlier incarnations.
-    pub taken: Vec<Taken>,
+    pub positions: Vec<ChannelPosition>,
     /// The number of its parcels that the lost incarnation acknowledged and the new one does not have.
-    pub forgotten: u64,
+    pub lost: u64,
 }

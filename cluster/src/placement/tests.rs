@@ -25,7 +25,7 @@ fn view(ids: &[u64], shards: u32, replicas: usize) -> View {
         replicas,
         moving: false,
         fenced: Vec::new(),
-        place: None,
+        placement: None,
     });
     View {
         nodes: nodes(ids),
@@ -35,7 +35,7 @@ fn view(ids: &[u64], shards: u32, replicas: usize) -> View {
     }
 }
 
-fn carry_out(view: &mut View, step: Move) {
+fn execute(view: &mut View, step: Move) {
     let shard = view
         .shards
         .iter_mut()
@@ -51,7 +51,7 @@ fn carry_out(view: &mut View, step: Move) {
             shard.replicas.retain(|replica| *replica != node);
             assert_ne!(shard.leader, Some(node), "leadership is transferred first");
         }
-        Move::TransferLead { to, .. } => {
+        Move::TransferLeadership { to, .. } => {
             assert!(shard.replicas.contains(&to));
             shard.leader = Some(to);
         }
@@ -67,7 +67,7 @@ fn settle(view: &mut View) -> usize {
             return moves;
         }
         for step in next {
-            carry_out(view, step);
+            execute(view, step);
             moves += 1;
         }
         assert!(moves < 2000, "planning converges");
@@ -119,9 +119,9 @@ fn a_node_that_joins_takes_its_share() {
 }
 
 #[test]
-fn a_node_that_is_gone_is_replaced_and_a_silent_one_waited_for() {
+fn a_lost_node_is_replaced_and_an_unreachable_one_is_not() {
     let mut view = view(&[1, 2, 3, 4], 16, 3);
-    view.nodes.insert(node(2), Health::Silent);
+    view.nodes.insert(node(2), Health::Unreachable);
     for shard in &mut view.shards {
         if shard.leader == Some(node(2)) {
             let other = shard.replicas.iter().find(|other| **other != node(2));
@@ -129,7 +129,7 @@ fn a_node_that_is_gone_is_replaced_and_a_silent_one_waited_for() {
         }
     }
     let moves = next_moves(&view, 100);
-    let transfers_only = |step: &Move| matches!(step, Move::TransferLead { .. });
+    let transfers_only = |step: &Move| matches!(step, Move::TransferLeadership { .. });
     assert!(moves.iter().all(transfers_only), "{moves:?}");
     view.nodes.insert(node(2), Health::Gone);
     settle(&mut view);
@@ -149,12 +149,12 @@ fn a_node_that_drains_ends_with_nothing() {
 }
 
 #[test]
-fn a_drain_without_a_spare_hands_leads_over_and_keeps_replicas() {
+fn a_drain_without_a_spare_transfers_leadership_and_keeps_replicas() {
     let mut view = view(&[1, 2, 3], 6, 3);
     view.nodes.insert(node(1), Health::Draining);
     settle(&mut view);
-    let leads = |shard: &ShardView| shard.leader == Some(node(1));
-    assert!(!view.shards.iter().any(leads));
+    let leaderships = |shard: &ShardView| shard.leader == Some(node(1));
+    assert!(!view.shards.iter().any(leaderships));
     let live = |shard: &ShardView| {
         let live = shard.replicas.iter().filter(|replica| **replica != node(1));
         live.count() == 2
@@ -186,7 +186,7 @@ fn any_number_of_nodes_that_come_and_go_ends_evenly() {
         for id in 4..8 + random(4) {
             view.nodes.insert(node(id), Health::Alive);
             for step in next_moves(&view, random(6) as usize) {
-                carry_out(&mut view, step);
+                execute(&mut view, step);
             }
         }
         view.nodes.insert(node(1 + random(3)), Health::Gone);
@@ -219,7 +219,7 @@ fn votes_of_the_system_group_are_1_3_or_5_and_stay_where_they_are() {
 }
 
 #[test]
-fn a_full_node_keeps_its_replicas_and_gives_its_leads_away() {
+fn a_full_node_keeps_its_replicas_and_transfers_leadership() {
     let mut view = view(&[1, 2, 3, 4], 16, 3);
     view.nodes.insert(node(1), Health::Full);
     let held = |view: &View| {
@@ -248,7 +248,7 @@ fn a_full_node_keeps_its_replicas_and_gives_its_leads_away() {
 }
 
 #[test]
-fn a_replica_that_differs_goes_and_comes_back_when_it_begins_anew() {
+fn a_diverged_replica_is_removed_and_added_back_when_cleared() {
     let mut view = view(&[1, 2, 3], 6, 3);
     let shard = view.shards[0].shard;
     let out = node(2);
@@ -263,7 +263,7 @@ fn a_replica_that_differs_goes_and_comes_back_when_it_begins_anew() {
     view.shards[0].leader = Some(node(1));
     let step = Move::RemoveReplica { shard, node: out };
     assert_eq!(next_moves(&view, 1), [step]);
-    carry_out(&mut view, step);
+    execute(&mut view, step);
     assert_eq!(of_shard(&view), [], "its old state is still there");
     view.shards[0].fenced.clear();
     assert_eq!(of_shard(&view), [Move::AddReplica { shard, node: out }]);
@@ -279,12 +279,12 @@ fn the_last_replica_is_never_taken_out() {
 }
 
 #[test]
-fn a_node_with_a_wrong_clock_ends_without_leads_but_keeps_its_replicas() {
+fn a_node_with_a_wrong_clock_loses_leadership_but_keeps_its_replicas() {
     let mut view = view(&[1, 2, 3, 4], 16, 3);
     view.wrong_clocks = vec![node(3)];
     settle(&mut view);
-    let leads = |shard: &ShardView| shard.leader == Some(node(3));
-    assert!(!view.shards.iter().any(leads));
+    let leaderships = |shard: &ShardView| shard.leader == Some(node(3));
+    assert!(!view.shards.iter().any(leaderships));
     let held = view
         .shards
         .iter()
@@ -296,38 +296,40 @@ fn a_node_with_a_wrong_clock_ends_without_leads_but_keeps_its_replicas() {
 }
 
 #[test]
-fn a_lead_that_was_asked_for_stays_though_it_is_uneven_and_goes_where_its_node_drains() {
+fn a_requested_leader_stays_despite_imbalance_unless_its_node_drains() {
     let mut view = view(&[1, 2, 3], 6, 3);
     for shard in &mut view.shards {
-        shard.place = Some(Place {
+        shard.placement = Some(Placement {
             leader: Some(node(2)),
             replicas: Vec::new(),
-            wish: Wish::Transfer,
+            reason: PlacementReason::Transfer,
         });
     }
     let reasons = super::next_moves(&view, 100);
     assert!(
         reasons
             .iter()
-            .all(|(_, reason)| *reason == Reason::Transfer)
+            .all(|(_, reason)| *reason == MoveReason::Transfer)
     );
     assert_eq!(settle(&mut view), 4);
-    let leads = |view: &View| spread(view, |shard, node| shard.leader == Some(node));
-    assert_eq!(leads(&view), (0, 6));
+    let leaderships = |view: &View| spread(view, |shard, node| shard.leader == Some(node));
+    assert_eq!(leaderships(&view), (0, 6));
     view.nodes.insert(node(2), Health::Draining);
     settle(&mut view);
-    assert_eq!(leads(&view), (3, 3), "on the two remaining nodes");
+    assert_eq!(leaderships(&view), (3, 3), "on the two remaining nodes");
     view.nodes.insert(node(2), Health::Alive);
     settle(&mut view);
-    assert_eq!(leads(&view), (0, 6), "the request is retained");
-    view.shards.iter_mut().for_each(|shard| shard.place = None);
+    assert_eq!(leaderships(&view), (0, 6), "the request is retained");
+    view.shards
+        .iter_mut()
+        .for_each(|shard| shard.placement = None);
     settle(&mut view);
     assert_even(&view, 3);
 }
 
 /// Returns each node's load from its leaderships or its replicas.
-fn load_of(view: &View, loads: &BTreeMap<ShardId, u64>, leads: bool) -> Vec<u64> {
-    let has = |shard: &ShardView, node: NodeId| match leads {
+fn load_of(view: &View, loads: &BTreeMap<ShardId, u64>, leaderships: bool) -> Vec<u64> {
+    let has = |shard: &ShardView, node: NodeId| match leaderships {
         true => shard.leader == Some(node),
         false => shard.replicas.contains(&node),
     };
@@ -339,7 +341,7 @@ fn load_of(view: &View, loads: &BTreeMap<ShardId, u64>, leads: bool) -> Vec<u64>
 }
 
 #[test]
-fn a_rebalance_makes_load_even_keeps_numbers_even_and_comes_to_rest() {
+fn a_rebalance_balances_load_and_counts_and_converges() {
     let mut state = 11_u64;
     let mut random = |bound: u64| {
         state = state
@@ -358,57 +360,59 @@ fn a_rebalance_makes_load_even_keeps_numbers_even_and_comes_to_rest() {
             .map(|one| (one.shard, random(100) + if busy(one) { 900 } else { 0 }))
             .collect();
         let spread_of = |view: &View| {
-            let leads = load_of(view, &loads, true);
-            leads.iter().max().unwrap() - leads.iter().min().unwrap()
+            let leaderships = load_of(view, &loads, true);
+            leaderships.iter().max().unwrap() - leaderships.iter().min().unwrap()
         };
         let before = spread_of(&view);
-        for (shard, place) in even_by_load(&view, &loads) {
+        for (shard, placement) in balance_by_load(&view, &loads) {
             let mut shards = view.shards.iter_mut();
             let one = shards.find(|one| one.shard == shard).unwrap();
-            one.place = Some(place);
+            one.placement = Some(placement);
         }
         let moves = settle(&mut view);
         assert!(view.shards.iter().all(|one| {
-            let place = one.place.as_ref();
-            place.is_none_or(|place| place.is_reached(one))
+            let placement = one.placement.as_ref();
+            placement.is_none_or(|placement| placement.is_reached(one))
         }));
-        view.shards.iter_mut().for_each(|shard| shard.place = None);
+        view.shards
+            .iter_mut()
+            .for_each(|shard| shard.placement = None);
         assert_eq!(settle(&mut view), 0, "counts stayed balanced");
         assert_even(&view, 3.min(count as usize));
         let after = spread_of(&view);
         println!("{count} nodes, {moves} moves: spread of leader load {before} to {after}");
         assert!(after * 2 < before, "{count} nodes: {before} to {after}");
-        assert_eq!(even_by_load(&view, &loads), [], "{count} nodes");
+        assert_eq!(balance_by_load(&view, &loads), [], "{count} nodes");
     }
 }
 
 #[test]
-fn a_rebalance_without_load_asks_for_nothing() {
+fn a_rebalance_without_load_requests_nothing() {
     let view = view(&[1, 2, 3, 4], 16, 3);
-    assert_eq!(even_by_load(&view, &BTreeMap::new()), []);
+    assert_eq!(balance_by_load(&view, &BTreeMap::new()), []);
     let mut one_sided = view;
-    one_sided.nodes.insert(node(4), Health::Silent);
-    assert!(even_by_load(&one_sided, &BTreeMap::new()).len() < 16);
-    assert_eq!(even_by_load(&View::default(), &BTreeMap::new()), []);
+    one_sided.nodes.insert(node(4), Health::Unreachable);
+    assert!(balance_by_load(&one_sided, &BTreeMap::new()).len() < 16);
+    assert_eq!(balance_by_load(&View::default(), &BTreeMap::new()), []);
 }
 
 #[test]
-fn a_place_that_cannot_be_had_has_no_effect() {
+fn an_impossible_placement_has_no_effect() {
     let mut view = view(&[1, 2, 3, 4], 8, 3);
     let stranger = view.shards[0].clone();
     let out = view.nodes.keys().find(|id| !stranger.replicas.contains(id));
-    view.shards[0].place = Some(Place {
+    view.shards[0].placement = Some(Placement {
         leader: out.copied(),
         replicas: vec![node(1), node(9), node(10)],
-        wish: Wish::Rebalance,
+        reason: PlacementReason::Rebalance,
     });
     assert_eq!(next_moves(&view, 100), []);
 }
 
 #[test]
-fn a_shard_with_a_silent_replica_gives_no_live_one_away() {
+fn a_shard_with_an_unreachable_replica_loses_no_live_one() {
     let mut view = view(&[1, 2, 3], 6, 3);
-    view.nodes.insert(node(3), Health::Silent);
+    view.nodes.insert(node(3), Health::Unreachable);
     view.nodes.insert(node(4), Health::Alive);
     view.shards[0].leader = Some(node(1));
     for shard in &mut view.shards {
@@ -419,20 +423,20 @@ fn a_shard_with_a_silent_replica_gives_no_live_one_away() {
     let moves = next_moves(&view, 100);
     let replicas = moves
         .iter()
-        .filter(|step| !matches!(step, Move::TransferLead { .. }));
+        .filter(|step| !matches!(step, Move::TransferLeadership { .. }));
     assert_eq!(replicas.count(), 0, "{moves:?}");
 }
 
 #[test]
-fn a_silent_node_that_was_asked_to_drain_is_replaced_at_once() {
-    let silent = Signs {
-        is_silent: true,
-        ..Signs::default()
+fn an_unreachable_draining_node_is_replaced_immediately() {
+    let unreachable = HealthSignals {
+        is_unreachable: true,
+        ..HealthSignals::default()
     };
-    assert_eq!(Health::from(silent), Health::Silent);
-    let draining = Signs {
+    assert_eq!(Health::from(unreachable), Health::Unreachable);
+    let draining = HealthSignals {
         is_draining: true,
-        ..silent
+        ..unreachable
     };
     assert_eq!(Health::from(draining), Health::Gone);
     let mut view = view(&[1, 2, 3], 1, 3);

@@ -5,14 +5,14 @@ use transport::MessageId;
 use vm::CallId;
 
 use crate::keys::{self, QueryError, decode};
-use crate::record::{AttemptError, RequestPlace, RequestRecord};
+use crate::record::{AttemptError, RequestRecord, RequestState};
 use crate::store::StateRead;
 
 /// The status of the request of an open call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestStatus {
     /// The request's state.
-    pub place: RequestPlace,
+    pub state: RequestState,
     /// The number of failed attempts.
     pub attempts: u32,
     /// The error of the latest failed attempt.
@@ -31,7 +31,7 @@ pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestSta
         return Ok(None);
     };
     Ok(Some(RequestStatus {
-        place: request.place,
+        state: request.state,
         attempts: request.attempts,
         last_error: read(reader, &keys::call_error(call))?,
         expires_ms: request.expires_ms,

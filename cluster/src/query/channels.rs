@@ -66,7 +66,7 @@ pub fn sent(reader: &dyn StateRead, target: ShardId) -> Result<u64, QueryError> 
 /// # Errors
 ///
 /// Fails if the store fails or a record is corrupt.
-pub fn taken(reader: &dyn StateRead, source: ShardId) -> Result<u64, QueryError> {
+pub fn received(reader: &dyn StateRead, source: ShardId) -> Result<u64, QueryError> {
     let from = keys::inbound(source, Incarnation(0));
     let until = keys::inbound(ShardId(source.0 + 1), Incarnation(0));
     let mut latest = 0;

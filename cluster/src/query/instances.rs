@@ -8,7 +8,7 @@ use crate::large;
 use crate::limits::{FRAME_EVERY, PAGE_ROWS_MAX};
 use crate::message::{Body, ProgramId};
 use crate::record::{
-    Failure, FrameRecord, HistoryRecord, InstanceRecord, InstanceStatus, Standing,
+    DisplayStatus, Failure, FrameRecord, HistoryRecord, InstanceRecord, InstanceStatus,
 };
 use crate::store::{Pair, StateRead, prefix_end, successor};
 
@@ -36,7 +36,7 @@ pub struct InstanceView {
     /// The number of consecutive failures.
     pub failures: u32,
     /// The end of the current backoff, in milliseconds of shard time.
-    pub rests_until_ms: Option<u64>,
+    pub backoff_until_ms: Option<u64>,
     /// Whether it is paused.
     pub is_paused: bool,
     /// When its run started, in milliseconds of shard time.
@@ -54,8 +54,8 @@ pub struct InstanceView {
 impl InstanceView {
     /// Returns the status shown to users.
     #[must_use]
-    pub fn standing(&self) -> Standing {
-        Standing::new(self.status, self.is_paused, self.rests_until_ms.is_some())
+    pub fn display_status(&self) -> DisplayStatus {
+        DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms.is_some())
     }
 }
 
@@ -87,7 +87,10 @@ pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u6
 /// # Errors
 ///
 /// Fails if the store fails or a record is corrupt.
-pub fn keeps(reader: &dyn StateRead, address: &Address) -> Result<bool, QueryError> {
+pub fn has_only_deferred_messages(
+    reader: &dyn StateRead,
+    address: &Address,
+) -> Result<bool, QueryError> {
     let mailbox = record(reader, address)?.map(|record| record.mailbox);
     Ok(mailbox.is_some_and(|mailbox| mailbox.waiting > 0 && !mailbox.has_more()))
 }
@@ -114,11 +117,11 @@ pub fn instances(
     };
     let until = prefix_end(&prefix);
     let page = reader.scan(&from, until.as_deref(), limit.min(PAGE_ROWS_MAX))?;
-    let whole = |(key, bytes): Pair| {
-        let (record, _) = large::whole(reader, &key, bytes)?;
+    let to_view = |(key, bytes): Pair| {
+        let (record, _) = large::assemble(reader, &key, bytes)?;
         decode::<InstanceRecord>(&key, &record).map(view)
     };
-    page.into_iter().map(whole).collect()
+    page.into_iter().map(to_view).collect()
 }
 
 /// Returns up to `limit` history steps, starting at `from`. Empty if the instance does not exist.
@@ -229,7 +232,7 @@ pub(super) fn view(record: InstanceRecord) -> InstanceView {
         snapshot: record.snapshot,
         mailbox: record.mailbox.waiting,
         failures: record.failures,
-        rests_until_ms: record.rests_until_ms,
+        backoff_until_ms: record.backoff_until_ms,
         is_paused: record.is_paused,
         started_ms: record.started_ms,
         ended_ms: record.ended_ms,

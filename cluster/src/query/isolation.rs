@@ -6,11 +6,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
 
-use super::census::backlog;
+use super::instance_counts::backlog;
 use crate::keys::{self, QueryError, decode};
 use crate::large;
 use crate::limits::{PAGE_BYTES_MAX, PAGE_ROWS_MAX};
-use crate::record::{Census, ControlRecord, InstanceRecord, LaneRecord, QuotaRecord};
+use crate::record::{ControlRecord, InstanceCounts, InstanceRecord, LaneRecord, QuotaRecord};
 use crate::store::{Pair, StateRead, prefix_end, successor};
 
 /// Rows that one call of [`stored_bytes`] reads from one range.
@@ -134,7 +134,7 @@ pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, Que
     let row = reader
         .get(&key)?
         .map(|bytes| decode::<(Namespace, QuotaRecord)>(&key, &bytes));
-    let names = values::<(Address, Census)>(reader, &keys::censuses_of(namespace))?;
+    let names = values::<(Address, InstanceCounts)>(reader, &keys::instance_counts_of(namespace))?;
     let has_backlog = backlogs(reader)?.iter().any(|(name, backlog)| {
         let is_waiting = backlog.lane.as_ref().is_some_and(|lane| lane.is_worker);
         name.namespace() == namespace && is_waiting && !backlog.is_paused
@@ -142,7 +142,7 @@ pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, Que
     Ok(Usage {
         has_backlog,
         record: row.transpose()?.map(|(_, record)| record),
-        instances: names.iter().map(|(_, census)| census.running()).sum(),
+        instances: names.iter().map(|(_, counts)| counts.running()).sum(),
     })
 }
 
@@ -175,7 +175,7 @@ pub fn stored_bytes(
         let Some((key, value)) = reader.scan(&cursor.instance, until.as_deref(), 1)?.pop() else {
             return Ok((bytes, None));
         };
-        let (value, _) = large::whole(reader, &key, value)?;
+        let (value, _) = large::assemble(reader, &key, value)?;
         let record: InstanceRecord = decode(&key, &value)?;
         if cursor.data.is_empty() || cursor.instance != key {
             cursor.data.clear();

@@ -10,7 +10,7 @@ use crate::record::{MessageFate, MessageRecord, TurnInput};
 use crate::store::StateRead;
 
 /// The maximum number of characters of a `type` to show.
-const TYPE_LETTERS_MAX: usize = 64;
+const TYPE_CHARS_MAX: usize = 64;
 
 /// Returns the label of a message in this shard.
 ///
@@ -29,10 +29,10 @@ pub fn kind(reader: &dyn StateRead, message: &MessageRecord) -> Result<String, Q
                 Some(TurnInput::Timer { .. }) => (None, "timer"),
                 Some(TurnInput::Idle) => (None, "idle"),
                 Some(TurnInput::Kill { .. }) => (None, "kill"),
-                Some(TurnInput::Told { .. }) => (None, "value"),
+                Some(TurnInput::SourceUpdate { .. }) => (None, "value"),
                 Some(TurnInput::Progress { body, .. }) => (type_of(&body), "progress"),
                 Some(TurnInput::Attempt { .. }) => (None, "attempt"),
-                Some(TurnInput::Moved { .. }) => (None, "moved"),
+                Some(TurnInput::Migrated { .. }) => (None, "moved"),
                 Some(TurnInput::Cancel { .. }) => (None, "cancel"),
                 None => (None, "message"),
             }
@@ -69,6 +69,6 @@ fn type_of(body: &Body) -> Option<String> {
     let letters = named
         .chars()
         .map(|letter| if letter.is_control() { ' ' } else { letter });
-    let shown: String = letters.take(TYPE_LETTERS_MAX).collect();
+    let shown: String = letters.take(TYPE_CHARS_MAX).collect();
     (!shown.trim().is_empty()).then_some(shown)
 }

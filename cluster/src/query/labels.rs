@@ -47,8 +47,8 @@ pub fn labelled(
         let address: Address = decode(key, bytes)?;
         let mut has_others = true;
         for (name, value) in others {
-            let place = keys::labelled((name, value), &address);
-            has_others = has_others && reader.get(&place)?.is_some();
+            let index_key = keys::labelled((name, value), &address);
+            has_others = has_others && reader.get(&index_key)?.is_some();
         }
         if has_others {
             found.extend(record(reader, &address)?.map(view));

@@ -44,7 +44,7 @@ pub fn reply(reader: &dyn StateRead, message: MessageId) -> Result<Option<Body>,
 /// # Errors
 ///
 /// Fails if the store fails.
-pub fn is_asked(reader: &dyn StateRead, id: MessageId) -> Result<bool, QueryError> {
+pub fn is_open_request(reader: &dyn StateRead, id: MessageId) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::request(id))?.is_some())
 }
 
@@ -69,7 +69,7 @@ pub fn story(
     };
     let until = prefix_end(&prefix);
     let limit = limit.min(PAGE_ROWS_MAX);
-    let follows = |input: &TurnInput| !matches!(input, TurnInput::Moved { .. });
+    let follows = |input: &TurnInput| !matches!(input, TurnInput::Migrated { .. });
     let mut records = Vec::with_capacity(limit);
     // Replace omitted records, so that a short page is always the last one.
     while records.len() < limit {
@@ -104,7 +104,7 @@ fn complete(
     let from = match turn.input {
         TurnInput::Message { from, .. }
         | TurnInput::Reply { from, .. }
-        | TurnInput::Told { from, .. }
+        | TurnInput::SourceUpdate { from, .. }
         | TurnInput::Progress { from, .. }
         | TurnInput::Attempt { from, .. }
         | TurnInput::Cancel { from }
@@ -112,7 +112,7 @@ fn complete(
         TurnInput::Start { .. }
         | TurnInput::Restart { .. }
         | TurnInput::Timer { .. }
-        | TurnInput::Moved { .. }
+        | TurnInput::Migrated { .. }
         | TurnInput::Idle => None,
     };
     Ok(Some(MessageRecord {
@@ -133,8 +133,11 @@ fn complete(
 /// # Errors
 ///
 /// Fails if the store fails.
-pub fn answer_token(reader: &dyn StateRead, step: StepKey) -> Result<Option<[u8; 32]>, QueryError> {
-    let secret = reader.get(&keys::answers())?;
+pub fn webhook_token(
+    reader: &dyn StateRead,
+    step: StepKey,
+) -> Result<Option<[u8; 32]>, QueryError> {
+    let secret = reader.get(&keys::webhook_secret())?;
     let secret = secret.and_then(|secret| <[u8; 32]>::try_from(&*secret).ok());
     Ok(secret.map(|secret| *blake3::keyed_hash(&secret, &step.0).as_bytes()))
 }

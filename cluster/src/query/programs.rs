@@ -82,7 +82,7 @@ pub fn shown_result(
     instance: &InstanceView,
 ) -> Result<Option<vm::Data>, QueryError> {
     let run = run(program, instance)?;
-    Ok(run.and_then(|run| run.shown_result()))
+    Ok(run.and_then(|run| run.reactive_result()))
 }
 
 /// Returns the program that serves a name in this shard.

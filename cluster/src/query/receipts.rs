@@ -9,7 +9,7 @@ use vm::StepKey;
 
 use crate::codes;
 use crate::entries::command::Idempotency;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys::{self, QueryError, decode};
 use crate::store::StateRead;
 
@@ -21,7 +21,7 @@ pub(crate) struct Record {
 }
 
 /// Returns the outcome of an earlier request with this key, or a rejection if that was a different request.
-pub(crate) fn known(
+pub(crate) fn lookup(
     store: &dyn StateRead,
     scope: &[u8; 32],
     idempotency: &Idempotency,
@@ -36,7 +36,7 @@ pub(crate) fn known(
         return Ok(None);
     }
     if record.digest != idempotency.digest {
-        return Ok(Some(Outcome::Refused(Refusal::new(
+        return Ok(Some(Outcome::Rejected(Rejection::new(
             codes::KEY_REUSED,
             format!(
                 "the idempotency key {:?} was used for another request to this target; \
@@ -73,7 +73,7 @@ pub(crate) fn message(
 ) -> Result<Option<MessageId>, QueryError> {
     let key = String::new();
     Ok(
-        match known(store, scope, &Idempotency { key, digest }, 0)? {
+        match lookup(store, scope, &Idempotency { key, digest }, 0)? {
             Some(Outcome::Accepted(receipt)) => Some(receipt.message),
             _ => None,
         },

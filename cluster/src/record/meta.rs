@@ -31,7 +31,7 @@ pub(crate) struct Meta {
     /// The number of runs started.
     pub runs: u64,
     /// The number of messages that the shard itself has generated.
-    pub made: u64,
+    pub generated: u64,
     /// The number of slots assigned to instances and services.
     pub slots: u64,
     /// Number of the next job of the run queue.
@@ -58,7 +58,7 @@ impl Meta {
             time_ms: 0,
             hybrid: HybridTime::default(),
             runs: 0,
-            made: 0,
+            generated: 0,
             slots: 0,
             queue_next: 1,
             dead_letters: Span::default(),
@@ -71,8 +71,8 @@ impl Meta {
     }
 
     /// Adds bytes to the chain.
-    pub(crate) fn link(&mut self, what: u8, bytes: &[u8]) {
-        self.chain = linked(&self.chain, what, bytes);
+    pub(crate) fn link(&mut self, tag: u8, bytes: &[u8]) {
+        self.chain = linked(&self.chain, tag, bytes);
     }
 
     /// Replaces one instance's hash in the sum.

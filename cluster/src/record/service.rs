@@ -17,7 +17,7 @@ pub(crate) struct DispatcherRecord {
     /// The number of open requests.
     pub waiting: u64,
     /// The current limit on concurrent requests.
-    pub room: u64,
+    pub concurrency: u64,
 }
 
 /// One request.
@@ -25,7 +25,7 @@ pub(crate) struct DispatcherRecord {
 pub(crate) struct RequestRecord {
     /// The message, whose id identifies the request.
     pub message: Message,
-    pub place: RequestPlace,
+    pub state: RequestState,
     /// Its number in the request index.
     pub number: u64,
     /// The number of failed attempts.
@@ -36,13 +36,13 @@ pub(crate) struct RequestRecord {
 
 /// The state of a service request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RequestPlace {
+pub enum RequestState {
     /// Waiting to be sent, or in flight.
     Ready,
     /// Backing off after an error, until this time.
-    Resting(u64),
+    BackingOff(u64),
     /// Accepted by the service, which has until this time to reply.
-    Taken(u64),
+    Accepted(u64),
     /// Blocked by an earlier request of its sender.
     Held,
 }

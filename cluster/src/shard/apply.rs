@@ -8,7 +8,7 @@ use crate::entries::action::{Action, Applied};
 use crate::entries::agreement::Verdict;
 use crate::entries::command::Command;
 use crate::entries::entry::Entry;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys;
 use crate::shard::commands;
 use crate::shard::{Outbox, Records, Shard, ShardError, Workers};
@@ -50,10 +50,10 @@ impl Shard {
     fn apply_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
         let is_about_agreement = matches!(
             command,
-            Command::Agreed(_) | Command::Checkpoint | Command::BeginLife(_)
+            Command::Agreed(_) | Command::Checkpoint | Command::BeginIncarnation(_)
         );
         if self.agreement.is_stopped() && !is_about_agreement {
-            return Ok(Outcome::Refused(self.stopped()));
+            return Ok(Outcome::Rejected(self.stopped()));
         }
         let outcome = match command {
             Command::Deliver(deliver) => commands::deliver::apply(self, deliver),
@@ -63,30 +63,40 @@ impl Shard {
             Command::Kill(request) => commands::kill::apply(self, request),
             Command::Cancel(request) => commands::kill::cancel(self, request),
             Command::TimerFired => commands::timer::apply(&mut self.workers),
-            Command::EffectDone(done) if self.workers.outbox.records.keeps_requests() => {
-                commands::heard::apply_earlier(&mut self.workers, done)
+            Command::EffectDone(done) if self.workers.outbox.records.uses_dispatchers() => {
+                commands::service_report::apply_legacy(&mut self.workers, done)
             }
             Command::EffectDone(done) => commands::effect::apply(&mut self.workers, done),
-            Command::Heard(heard) => commands::heard::apply(&mut self.workers, heard),
+            Command::ServiceReport(report) => {
+                commands::service_report::apply(&mut self.workers, report)
+            }
             Command::ChannelAcked(acked) => commands::channel::apply(&mut self.workers, acked),
             Command::Install(install) => commands::install::apply(&mut self.workers, install),
             Command::Activate(activate) => commands::activate::apply(&mut self.workers, activate),
             Command::Configure(limits) => commands::configure::apply(&mut self.workers, limits),
-            Command::Continue => commands::go_on::apply(&mut self.workers),
+            Command::Continue => commands::backlog::apply(&mut self.workers),
             Command::Checkpoint => commands::checkpoint::apply(self),
             Command::RetryDeadLetter(request) => commands::dead_letter::retry(self, request),
             Command::DiscardDeadLetter(request) => commands::dead_letter::discard(self, request),
             Command::Agreed(verdict) => commands::agreed::apply(self, verdict),
             Command::Read(request) => commands::read::apply(self, request),
             Command::Prune(prune) => commands::prune::apply(&mut self.workers, prune),
-            Command::BeginLife(life) => commands::begin_life::apply(self, *life),
-            Command::Meet(meet) => commands::meet::meet(&mut self.workers, meet),
-            Command::Met(met) => commands::meet::met(&mut self.workers, met),
-            Command::Hear(request) => commands::send::hear(self, request),
+            Command::BeginIncarnation(incarnation) => {
+                commands::begin_incarnation::apply(self, *incarnation)
+            }
+            Command::Handshake(handshake) => {
+                commands::handshake::handshake(&mut self.workers, handshake)
+            }
+            Command::HandshakeAck(handshake_ack) => {
+                commands::handshake::handshake_ack(&mut self.workers, handshake_ack)
+            }
+            Command::BusMessage(request) => commands::send::from_bus(self, request),
             Command::Call(request) => commands::call::apply(self, request),
             Command::Cut(number) => commands::cut::apply(self, *number),
             Command::Pause(request) => commands::pause::apply(self, request),
-            Command::Follow(version) => commands::follow::apply(&mut self.workers, *version),
+            Command::SetSemantics(version) => {
+                commands::set_semantics::apply(&mut self.workers, *version)
+            }
             Command::Schedule(request) => commands::schedule::apply(self, request),
             Command::Restart(request) => commands::restart::apply(self, request),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),
@@ -95,7 +105,7 @@ impl Shard {
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
         }?;
-        self.workers.tell_refused()?;
+        self.workers.send_error_replies()?;
         self.workers.arm_lane_timer();
         self.workers.outbox.records.trim_messages()?;
         Ok(outcome)
@@ -104,15 +114,15 @@ impl Shard {
     /// Writes the changes of the entry to the store's open unit.
     fn write(&mut self) {
         self.workers.write(self.last_cut);
-        if self.agreement.is_stopped() || self.awaits_life() {
+        if self.agreement.is_stopped() || self.awaits_incarnation() {
             self.workers.outbox.records.actions.clear();
         }
     }
 
     /// Records a verdict, unless it is outdated.
-    pub(crate) fn agree(&mut self, verdict: &Verdict) {
-        if self.agreement.is_news(verdict) {
-            self.agreement.take(verdict);
+    pub(crate) fn record_verdict(&mut self, verdict: &Verdict) {
+        if self.agreement.is_superseded_by(verdict) {
+            self.agreement.record(verdict);
             let record = keys::encode_record(&self.agreement);
             self.workers
                 .outbox
@@ -123,30 +133,30 @@ impl Shard {
     }
 
     /// Returns the rejection for all commands while the replicas have no majority.
-    fn stopped(&self) -> Refusal {
+    fn stopped(&self) -> Rejection {
         let unit = self.agreement.unit;
         let reason = format!(
             "shard {} has stopped: its replicas diverged at unit {unit}, and no state has a majority; see \
              `cluster status`",
             self.workers.outbox.records.identity.shard
         );
-        Refusal::new(codes::DISAGREEMENT, reason)
+        Rejection::new(codes::DISAGREEMENT, reason)
     }
 }
 
 impl Workers {
     /// Writes changed instances and updates the sum of their hashes, so that scans and the state hash are current in
     /// the middle of an entry.
-    pub(crate) fn fold(&mut self) {
+    pub(crate) fn write_instances(&mut self) {
         let store = &mut *self.outbox.records.store;
-        self.hot
+        self.cache
             .write(store, &mut self.outbox.records.meta, &mut self.counts);
     }
 }
 
 impl Records {
     /// Raises the semantics version.
-    pub(crate) fn follow(&mut self, version: u32) {
+    pub(crate) fn set_semantics(&mut self, version: u32) {
         if version > self.semantics {
             self.semantics = version;
             let record = keys::encode_record(&version);
@@ -170,22 +180,22 @@ impl Workers {
             lanes,
             controls,
             channels,
-            lives,
+            incarnations,
             ..
         } = &mut self.outbox;
         #[cfg(feature = "mutants")]
-        if records.is_mutant(crate::shard::Mutant::ForgetQueue) {
+        if records.is_mutant(crate::shard::Mutant::DropQueue) {
             while queue.pop(&mut *records.store).is_some() {}
         }
         let store = &mut *records.store;
-        self.hot.write(store, &mut records.meta, &mut self.counts);
+        self.cache.write(store, &mut records.meta, &mut self.counts);
         self.counts.write(store);
-        self.hot.evict(self.hot_bytes_max);
+        self.cache.evict(self.cache_bytes_max);
         queue.write(store);
         lanes.write(store);
         controls.write(store);
         records.quotas.write(store);
-        channels.write(store, lives, last_cut, &mut records.actions);
+        channels.write(store, incarnations, last_cut, &mut records.actions);
         self.services.write(store);
         self.dispatchers.write(store);
         store.put(&[keys::META], keys::encode_record(&records.meta));

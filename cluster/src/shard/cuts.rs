@@ -13,7 +13,7 @@ use crate::system::{System, SystemError};
 
 /// An error from [`Shard::lacks`].
 #[derive(Debug, thiserror::Error)]
-pub enum LackError {
+pub enum CatchUpError {
     /// The shard's state cannot be read.
     #[error(transparent)]
     Shard(#[from] ShardError),
@@ -58,7 +58,7 @@ impl Shard {
             .workers
             .outbox
             .records
-            .is_mutant(crate::shard::Mutant::ForgetTail)
+            .is_mutant(crate::shard::Mutant::DropTail)
         {
             let nothing = Entry {
                 stamp: entry.stamp,
@@ -94,21 +94,21 @@ impl Shard {
     /// # Errors
     ///
     /// Fails if the store fails or a record is corrupt.
-    pub fn lacks(&self, system: &System) -> Result<Vec<Command>, LackError> {
+    pub fn missing_deploys(&self, system: &System) -> Result<Vec<Command>, CatchUpError> {
         let (state, store) = (system.state(), self.store());
-        let mut lacking = Vec::new();
+        let mut missing = Vec::new();
         for id in state.programs.keys() {
             let held = query::installed_program(store, *id).map_err(ShardError::from)?;
             if held.is_none()
                 && let Some(program) = system.program(*id)?
             {
-                lacking.push(Command::Install(Install { program }));
+                missing.push(Command::Install(Install { program }));
             }
         }
         for ((namespace, name), active) in &state.names {
             let own = query::active_program(store, namespace, name);
             if own.map_err(ShardError::from)? != Some(active.program) {
-                lacking.push(Command::Activate(Activate {
+                missing.push(Command::Activate(Activate {
                     namespace: namespace.clone(),
                     version: active.version,
                     names: vec![(name.clone(), active.program)],
@@ -120,13 +120,13 @@ impl Shard {
             if state.names.contains_key(&(namespace.clone(), name.clone())) {
                 continue;
             }
-            lacking.push(Command::Activate(Activate {
+            missing.push(Command::Activate(Activate {
                 namespace: namespace.clone(),
                 version: state.version,
                 names: Vec::new(),
                 removed: vec![name.clone()],
             }));
         }
-        Ok(lacking)
+        Ok(missing)
     }
 }

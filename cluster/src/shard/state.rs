@@ -1,11 +1,11 @@
 //! The in-memory state of a shard: cached instances, timers, queues and channels.
 
-pub(super) mod census;
+pub(super) mod cache;
 pub(super) mod channels;
-pub(super) mod hot;
+pub(super) mod incarnations;
+pub(super) mod instance_counts;
 pub(super) mod lanes;
-pub(super) mod lives;
-pub(super) mod places;
 pub(super) mod queue;
+pub(super) mod slot_map;
 pub(super) mod table;
 pub(super) mod timers;

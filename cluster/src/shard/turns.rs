@@ -2,7 +2,7 @@
 
 pub(super) mod admission;
 pub(super) mod deliver;
-pub(super) mod due;
+pub(super) mod due_timers;
 pub(super) mod effects;
 pub(super) mod events;
 pub(super) mod fairness;
@@ -12,6 +12,6 @@ pub(super) mod kills;
 pub(super) mod labels;
 pub(super) mod mailbox;
 pub(super) mod pauses;
-pub(super) mod scheduled;
+pub(super) mod scheduled_runs;
 pub(super) mod schedules;
 pub(super) mod turn;

@@ -8,10 +8,10 @@ use super::GroupId;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// Reading or writing failed.
-    #[error("state store could not {what}: {reason}")]
+    #[error("state store could not {operation}: {reason}")]
     Io {
         /// The operation, phrased to follow "could not".
-        what: &'static str,
+        operation: &'static str,
         /// The error from the operating system or the storage engine.
         reason: Arc<str>,
     },
@@ -57,7 +57,7 @@ pub enum StoreError {
     },
     /// The index of a commit did not increase.
     #[error("unit {index} cannot follow unit {committed}: log indexes must grow")]
-    IndexBack {
+    StaleIndex {
         /// The index of the rejected unit.
         index: u64,
         /// The index of the last unit.
@@ -98,7 +98,7 @@ impl StoreError {
             Self::Corrupt { .. } | Self::Unreadable { .. } => "E-store-corrupt",
             Self::InUse { .. } => "E-store-in-use",
             Self::Closed { .. } => "E-store-closed",
-            Self::IndexBack { .. } => "E-store-index",
+            Self::StaleIndex { .. } => "E-store-index",
             Self::Limit { .. } => "E-store-limit",
             Self::Order { .. } => "E-store-order",
             Self::Source { .. } => "E-store-snapshot",

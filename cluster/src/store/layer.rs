@@ -122,12 +122,12 @@ impl Layer {
         self.bytes += (key.length() + value.len()) as u64;
         let value = Some(value);
         match self.changes.entry(key) {
-            Entry::Vacant(place) => {
-                place.insert(Change { value, is_new });
+            Entry::Vacant(entry) => {
+                entry.insert(Change { value, is_new });
             }
-            Entry::Occupied(mut place) => {
-                let length = place.key().length();
-                let old = std::mem::replace(&mut place.get_mut().value, value);
+            Entry::Occupied(mut entry) => {
+                let length = entry.key().length();
+                let old = std::mem::replace(&mut entry.get_mut().value, value);
                 self.bytes -= pair_bytes(length, &old);
             }
         }
@@ -137,17 +137,17 @@ impl Layer {
     pub fn delete(&mut self, key: Key) {
         self.bytes += key.length() as u64;
         match self.changes.entry(key) {
-            Entry::Vacant(place) => {
-                place.insert(Change {
+            Entry::Vacant(entry) => {
+                entry.insert(Change {
                     value: None,
                     is_new: false,
                 });
             }
-            Entry::Occupied(mut place) => {
-                let length = place.key().length();
-                self.bytes -= pair_bytes(length, &place.get_mut().value.take());
-                if place.get().is_new {
-                    place.remove();
+            Entry::Occupied(mut entry) => {
+                let length = entry.key().length();
+                self.bytes -= pair_bytes(length, &entry.get_mut().value.take());
+                if entry.get().is_new {
+                    entry.remove();
                     self.bytes -= length as u64;
                 }
             }
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_new_leaves_nothing_when_it_goes_unless_something_lies_below() {
+    fn deleting_a_new_key_leaves_no_tombstone_unless_one_is_needed() {
         let key = || Key::new(b"key");
         let value = |text: &'static str| Bytes::from_static(text.as_bytes());
         let gone = vec![(Bytes::from_static(b"key"), None)];
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_layer_laid_over_another_says_what_both_said_one_after_the_other() {
+    fn merged_layers_equal_their_changes_applied_in_order() {
         let work = |steps: &[u8], layer: &mut Layer| {
             for step in steps {
                 let (key, value) = (

@@ -415,9 +415,9 @@ impl StoreView for MemoryView {
         let range = Range::forward(&start, None, usize::MAX);
         let mut bytes = 0;
         let page = range.of(&self.content).take_while(|(key, value)| {
-            let room = bytes < bytes_max || bytes == 0;
+            let fits = bytes < bytes_max || bytes == 0;
             bytes += key.len() + value.len();
-            room
+            fits
         });
         Ok(page
             .map(|(key, value)| (key.clone(), value.clone()))

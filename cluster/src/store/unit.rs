@@ -10,7 +10,7 @@ use super::{Key, Layer, StoreError, check_pair};
 #[derive(Debug, Default)]
 pub struct Unit {
     changes: Layer,
-    refused: Option<StoreError>,
+    rejected: Option<StoreError>,
 }
 
 impl Unit {
@@ -18,7 +18,7 @@ impl Unit {
     pub fn put(&mut self, key: &[u8], value: Bytes, is_new: bool) {
         match check_pair(key, Some(&value)) {
             Ok(()) => self.changes.put(Key::new(key), value, is_new),
-            Err(refused) => self.refused = Some(refused),
+            Err(rejected) => self.rejected = Some(rejected),
         }
     }
 
@@ -26,7 +26,7 @@ impl Unit {
     pub fn delete(&mut self, key: &[u8]) {
         match check_pair(key, None) {
             Ok(()) => self.changes.delete(Key::new(key)),
-            Err(refused) => self.refused = Some(refused),
+            Err(rejected) => self.rejected = Some(rejected),
         }
     }
 
@@ -39,12 +39,12 @@ impl Unit {
     ///
     /// # Errors
     ///
-    /// `IndexBack`, or the `Limit` of the last rejected pair.
+    /// `StaleIndex`, or the `Limit` of the last rejected pair.
     pub fn check(&self, index: u64, committed: u64) -> Result<(), StoreError> {
         if index <= committed {
-            return Err(StoreError::IndexBack { index, committed });
+            return Err(StoreError::StaleIndex { index, committed });
         }
-        self.refused.clone().map_or(Ok(()), Err)
+        self.rejected.clone().map_or(Ok(()), Err)
     }
 
     /// Takes the changes and starts the next unit.

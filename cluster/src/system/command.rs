@@ -8,10 +8,10 @@ use transport::{ClusterId, DecodeError, EncodeError, Incarnation, Namespace, Nod
 
 use super::state::{Member, MemberState, SystemSettings};
 use crate::entries::entry::EntryStamp;
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::limits::ENTRY_BYTES_MAX;
 use crate::message::ProgramId;
-use crate::placement::{Move, Place, Reason};
+use crate::placement::{Move, MoveReason, Placement};
 
 /// One entry of the system group's log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -108,7 +108,7 @@ pub enum SystemCommand {
         /// The move.
         step: Move,
         /// The reason for the move.
-        reason: Reason,
+        reason: MoveReason,
     },
     /// End a move. The command names the move, so that a late repeat does not end the next one.
     EndMove {
@@ -134,7 +134,7 @@ pub enum SystemCommand {
         from: NodeId,
     },
     /// Set the requested placements of shards. `None` clears a shard's request.
-    Place(Vec<(ShardId, Option<Place>)>),
+    SetPlacements(Vec<(ShardId, Option<Placement>)>),
     /// Raise the semantics version. Rejected if a member does not support it.
     RaiseSemantics {
         /// The version.
@@ -142,7 +142,7 @@ pub enum SystemCommand {
     },
     /// Record a replica number that is higher than the known one, because the system group was recovered from a stale
     /// node.
-    KnowReplica {
+    RecordReplica {
         /// The shard.
         shard: ShardId,
         /// The node.
@@ -161,5 +161,5 @@ pub enum SystemOutcome {
         version: u64,
     },
     /// The command was rejected and had no effect.
-    Refused(Refusal),
+    Rejected(Rejection),
 }

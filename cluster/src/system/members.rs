@@ -11,7 +11,7 @@ use super::state::{
     Member, MemberState, ShardAssignment, SystemSettings, SystemState, require_cluster,
 };
 use crate::codes;
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::keys;
 use crate::limits::{NODES_MAX, SHARDS_MAX};
 use crate::placement;
@@ -21,15 +21,15 @@ pub(super) fn initialise(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     first: &Initialise,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     if let Some(cluster) = state.cluster {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-cluster-exists",
             format!("this group is already the cluster {cluster}"),
         ));
     }
     if first.shard_count == 0 || first.shard_count > SHARDS_MAX || first.members.is_empty() {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-cluster-shape",
             format!("a cluster needs 1 to {SHARDS_MAX} shards and at least one member"),
         ));
@@ -55,7 +55,7 @@ pub(super) fn initialise(
             created: false,
             step: None,
             reason: None,
-            place: None,
+            placement: None,
         };
         shards::put_shard(state, store, shard, assignment);
     }
@@ -66,16 +66,16 @@ pub(super) fn join(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     member: &Member,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     require_cluster(state)?;
     if state.members.len() >= NODES_MAX && !state.members.contains_key(&member.id) {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-cluster-full",
             format!("a cluster has at most {NODES_MAX} members; remove one that is gone"),
         ));
     }
     if !member.semantics.contains(state.semantics) {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             codes::SEMANTICS,
             format!(
                 "the cluster uses semantics version {}, but node {} ({}) supports version {}",
@@ -88,14 +88,14 @@ pub(super) fn join(
 }
 
 /// Raises the semantics version. It never decreases, because results computed under a newer version persist.
-pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Refusal> {
+pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Rejection> {
     require_cluster(state)?;
     if to == state.semantics {
         return Ok(());
     }
-    let refused = |message: String| Err(Refusal::new(codes::SEMANTICS, message));
+    let reject = |message: String| Err(Rejection::new(codes::SEMANTICS, message));
     if to < state.semantics {
-        return refused(format!(
+        return reject(format!(
             "semantics version {} is active and cannot be lowered to {to}",
             state.semantics
         ));
@@ -108,7 +108,7 @@ pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Re
         .map(|member| format!("{} supports {}", member.name, member.semantics))
         .collect();
     if !lacking.is_empty() {
-        return refused(format!(
+        return reject(format!(
             "semantics version {to} is not supported by every member: {}",
             lacking.join(", ")
         ));
@@ -122,7 +122,7 @@ pub(super) fn set_state(
     store: &mut dyn StateStore,
     node: NodeId,
     member_state: MemberState,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let mut member = known(state, node)?.clone();
     member.state = member_state;
     put_member(state, store, member);
@@ -133,32 +133,35 @@ pub(super) fn remove(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     node: NodeId,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     known(state, node)?;
     let holds = |assignment: &ShardAssignment| assignment.replicas.contains(&node);
     if let Some((shard, _)) = state.shards.iter().find(|(_, shard)| holds(shard)) {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             codes::MEMBER_IN_USE,
             format!("node {node} still holds a replica of shard {shard}; drain it first"),
         ));
     }
-    shards::forget_places(state, store, node);
-    replicas::forget_node(state, store, node);
+    shards::clear_placements(state, store, node);
+    replicas::remove_node(state, store, node);
     state.members.remove(&node);
     store.delete(&keys::system_member(node));
     Ok(())
 }
 
-pub(super) fn configure(state: &mut SystemState, settings: &SystemSettings) -> Result<(), Refusal> {
+pub(super) fn configure(
+    state: &mut SystemState,
+    settings: &SystemSettings,
+) -> Result<(), Rejection> {
     require_cluster(state)?;
     check_settings(settings)?;
     state.settings = settings.clone();
     Ok(())
 }
 
-fn check_settings(settings: &SystemSettings) -> Result<(), Refusal> {
+fn check_settings(settings: &SystemSettings) -> Result<(), Rejection> {
     if settings.replicas == 0 || settings.replicas > 7 {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-setting",
             format!("`replicas` is {}; expected 1 to 7", settings.replicas),
         ));
@@ -166,9 +169,9 @@ fn check_settings(settings: &SystemSettings) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn known(state: &SystemState, node: NodeId) -> Result<&Member, Refusal> {
+fn known(state: &SystemState, node: NodeId) -> Result<&Member, Rejection> {
     state.members.get(&node).ok_or_else(|| {
-        Refusal::new(
+        Rejection::new(
             codes::MEMBER_UNKNOWN,
             format!("node {node} is not a member"),
         )

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use super::command::ActivateNames;
 use super::state::{ActiveName, ProgramInfo, SystemError, SystemState, require_cluster};
 use crate::codes;
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::keys;
 use crate::message::ProgramId;
 use crate::program;
@@ -16,7 +16,7 @@ pub(super) fn install(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     bytes: &Bytes,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     require_cluster(state)?;
     let program::Inspected {
         id,
@@ -42,17 +42,17 @@ pub(super) fn activate(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     change: &ActivateNames,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     require_cluster(state)?;
     for (name, id) in &change.names {
         let Some(info) = state.programs.get(id) else {
-            return Err(Refusal::new(
+            return Err(Rejection::new(
                 codes::UNKNOWN_PROGRAM,
                 format!("the program {id} for {name} is not installed; install it first"),
             ));
         };
         if !info.workers.contains(name) {
-            return Err(Refusal::new(
+            return Err(Rejection::new(
                 codes::UNKNOWN_WORKER,
                 format!("the program {id} exports no worker {name}"),
             ));

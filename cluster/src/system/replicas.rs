@@ -27,7 +27,7 @@ pub(super) fn count(
 }
 
 /// Records the number of a node's replica. A lower number than the known one is outdated.
-pub(super) fn know(
+pub(super) fn record(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     (shard, node): (ShardId, NodeId),
@@ -40,7 +40,7 @@ pub(super) fn know(
 }
 
 /// Removes the numbers of a removed member.
-pub(super) fn forget_node(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
+pub(super) fn remove_node(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
     let of_node = state.replicas.iter_mut();
     let of_node = of_node.filter_map(|(shard, numbers)| numbers.remove(&node).map(|_| *shard));
     let changed: Vec<ShardId> = of_node.collect();
@@ -50,7 +50,7 @@ pub(super) fn forget_node(state: &mut SystemState, store: &mut dyn StateStore, n
 }
 
 /// Removes all numbers.
-pub(super) fn forget_all(state: &mut SystemState, store: &mut dyn StateStore) {
+pub(super) fn remove_all(state: &mut SystemState, store: &mut dyn StateStore) {
     for shard in std::mem::take(&mut state.replicas).into_keys() {
         store.delete(&keys::system_replicas(shard));
     }

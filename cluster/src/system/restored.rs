@@ -33,7 +33,7 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
         state.members.remove(&member);
         store.delete(&keys::system_member(member));
     }
-    replicas::forget_all(state, store);
+    replicas::remove_all(state, store);
     put_member(state, store, restored.member.clone());
     for (shard, old) in state.shards.clone() {
         let assignment = ShardAssignment {
@@ -44,7 +44,7 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
             created: true,
             step: None,
             reason: None,
-            place: None,
+            placement: None,
         };
         put_shard(state, store, shard, assignment);
     }

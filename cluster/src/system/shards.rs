@@ -5,9 +5,9 @@ use transport::{Incarnation, NodeId, ShardId};
 use super::replicas;
 use super::state::{ShardAssignment, SystemState, require_cluster};
 use crate::codes;
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::keys;
-use crate::placement::{Move, Place, Reason, Wish};
+use crate::placement::{Move, MoveReason, Placement, PlacementReason};
 use crate::store::StateStore;
 
 pub(super) fn assign(
@@ -15,28 +15,28 @@ pub(super) fn assign(
     store: &mut dyn StateStore,
     shard: ShardId,
     replicas: &[NodeId],
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     require_cluster(state)?;
     let mut assignment = known(state, shard)?.clone();
     if assignment.created {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-shard-created",
             format!("shard {shard} already exists; only moves change its replicas"),
         ));
     }
     let Some(first) = replicas.first() else {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-shard-replicas",
             format!("shard {shard} needs at least one replica"),
         ));
     };
-    if let Some(stranger) = replicas
+    if let Some(unknown) = replicas
         .iter()
         .find(|node| !state.members.contains_key(node))
     {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             codes::MEMBER_UNKNOWN,
-            format!("node {stranger} is not a member"),
+            format!("node {unknown} is not a member"),
         ));
     }
     assignment.preferred_leader = *first;
@@ -49,7 +49,7 @@ pub(super) fn created(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     shard: ShardId,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let mut assignment = known(state, shard)?.clone();
     assignment.created = true;
     put_shard(state, store, shard, assignment);
@@ -60,14 +60,14 @@ pub(super) fn begin_move(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     step: Move,
-    reason: Reason,
-) -> Result<(), Refusal> {
+    reason: MoveReason,
+) -> Result<(), Rejection> {
     let shard = step.shard();
     let mut assignment = known(state, shard)?.clone();
-    if let Some(under_way) = assignment.step.filter(|under_way| *under_way != step) {
-        return Err(Refusal::new(
+    if let Some(current) = assignment.step.filter(|current| *current != step) {
+        return Err(Rejection::new(
             "E-move-under-way",
-            format!("shard {shard} already has a move in progress: {under_way}"),
+            format!("shard {shard} already has a move in progress: {current}"),
         ));
     }
     check_move(state, &assignment, step)?;
@@ -86,18 +86,18 @@ pub(super) fn end_move(
     store: &mut dyn StateStore,
     step: Move,
     done: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let shard = step.shard();
     let mut assignment = known(state, shard)?.clone();
     if assignment.step.take() != Some(step) {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             "E-move-unknown",
             format!("this move is not in progress: {step}"),
         ));
     }
     assignment.reason = None;
     if done {
-        carry_out(&mut assignment, step);
+        apply_move(&mut assignment, step);
     }
     put_shard(state, store, shard, assignment);
     Ok(())
@@ -109,10 +109,10 @@ pub(super) fn recover(
     store: &mut dyn StateStore,
     (shard, incarnation): (ShardId, Incarnation),
     from: NodeId,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let assignment = known(state, shard)?.clone();
     if assignment.incarnation != incarnation {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             codes::WRONG_INCARNATION,
             format!(
                 "shard {shard} is in incarnation {}, not {incarnation}; it was already recovered",
@@ -121,7 +121,7 @@ pub(super) fn recover(
         ));
     }
     if !assignment.replicas.contains(&from) {
-        return Err(Refusal::new(
+        return Err(Rejection::new(
             codes::MOVE_IMPOSSIBLE,
             format!("cannot recover from node {from}: it has no replica of shard {shard}"),
         ));
@@ -134,7 +134,7 @@ pub(super) fn recover(
         created: true,
         step: None,
         reason: None,
-        place: None,
+        placement: None,
     };
     put_shard(state, store, shard, recovered);
     Ok(())
@@ -144,42 +144,42 @@ pub(super) fn recover(
 pub(super) fn set_placements(
     state: &mut SystemState,
     store: &mut dyn StateStore,
-    places: &[(ShardId, Option<Place>)],
-) -> Result<(), Refusal> {
+    placements: &[(ShardId, Option<Placement>)],
+) -> Result<(), Rejection> {
     require_cluster(state)?;
-    for (shard, place) in places {
+    for (shard, placement) in placements {
         let assignment = known(state, *shard)?;
-        if let Some(place) = place {
-            check_place(state, *shard, assignment, place)?;
+        if let Some(placement) = placement {
+            check_placement(state, *shard, assignment, placement)?;
         }
     }
-    for (shard, place) in places {
+    for (shard, placement) in placements {
         let mut assignment = known(state, *shard)?.clone();
-        assignment.place.clone_from(place);
+        assignment.placement.clone_from(placement);
         put_shard(state, store, *shard, assignment);
     }
     Ok(())
 }
 
-fn check_place(
+fn check_placement(
     state: &SystemState,
     shard: ShardId,
     assignment: &ShardAssignment,
-    place: &Place,
-) -> Result<(), Refusal> {
-    let mut named = place.replicas.iter().chain(&place.leader);
-    if let Some(stranger) = named.find(|node| !state.members.contains_key(node)) {
-        return Err(Refusal::new(
+    placement: &Placement,
+) -> Result<(), Rejection> {
+    let mut named = placement.replicas.iter().chain(&placement.leader);
+    if let Some(unknown) = named.find(|node| !state.members.contains_key(node)) {
+        return Err(Rejection::new(
             codes::MEMBER_UNKNOWN,
-            format!("node {stranger} is not a member"),
+            format!("node {unknown} is not a member"),
         ));
     }
-    let held = match place.replicas.is_empty() {
+    let held = match placement.replicas.is_empty() {
         true => &assignment.replicas,
-        false => &place.replicas,
+        false => &placement.replicas,
     };
-    match place.leader {
-        Some(leader) if !held.contains(&leader) => Err(Refusal::new(
+    match placement.leader {
+        Some(leader) if !held.contains(&leader) => Err(Rejection::new(
             codes::MOVE_IMPOSSIBLE,
             format!("node {leader} holds no replica of shard {shard}, so it cannot be the leader"),
         )),
@@ -188,16 +188,18 @@ fn check_place(
 }
 
 /// Clears the requested placements that mention a removed member.
-pub(super) fn forget_places(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
-    let names = |place: &Place| place.leader == Some(node) || place.replicas.contains(&node);
+pub(super) fn clear_placements(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
+    let names = |placement: &Placement| {
+        placement.leader == Some(node) || placement.replicas.contains(&node)
+    };
     let of_node = state.shards.iter();
     let of_node: Vec<ShardId> = of_node
-        .filter(|(_, one)| one.place.as_ref().is_some_and(names))
+        .filter(|(_, one)| one.placement.as_ref().is_some_and(names))
         .map(|(shard, _)| *shard)
         .collect();
     for shard in of_node {
         if let Some(mut assignment) = state.shards.get(&shard).cloned() {
-            assignment.place = None;
+            assignment.placement = None;
             put_shard(state, store, shard, assignment);
         }
     }
@@ -207,7 +209,7 @@ fn check_move(
     state: &SystemState,
     assignment: &ShardAssignment,
     step: Move,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let fine = match step {
         Move::AddReplica { node, .. } => {
             state.members.contains_key(&node) && !assignment.replicas.contains(&node)
@@ -215,19 +217,19 @@ fn check_move(
         Move::RemoveReplica { node, .. } => {
             assignment.replicas.len() > 1 && assignment.replicas.contains(&node)
         }
-        Move::TransferLead { to, .. } => assignment.replicas.contains(&to),
+        Move::TransferLeadership { to, .. } => assignment.replicas.contains(&to),
     };
     if fine {
         Ok(())
     } else {
-        Err(Refusal::new(
+        Err(Rejection::new(
             codes::MOVE_IMPOSSIBLE,
             format!("the shard map does not allow: {step}"),
         ))
     }
 }
 
-fn carry_out(assignment: &mut ShardAssignment, step: Move) {
+fn apply_move(assignment: &mut ShardAssignment, step: Move) {
     match step {
         Move::AddReplica { node, .. } => {
             assignment.replicas.push(node);
@@ -236,15 +238,17 @@ fn carry_out(assignment: &mut ShardAssignment, step: Move) {
         Move::RemoveReplica { node, .. } => {
             assignment.replicas.retain(|replica| *replica != node);
             // A request for leadership ends with the replica.
-            let led = |place: &Place| place.wish == Wish::Transfer && place.leader == Some(node);
-            if assignment.place.as_ref().is_some_and(led) {
-                assignment.place = None;
+            let led = |placement: &Placement| {
+                placement.reason == PlacementReason::Transfer && placement.leader == Some(node)
+            };
+            if assignment.placement.as_ref().is_some_and(led) {
+                assignment.placement = None;
             }
             if assignment.preferred_leader == node {
                 assignment.preferred_leader = assignment.replicas[0];
             }
         }
-        Move::TransferLead { to, .. } => assignment.preferred_leader = to,
+        Move::TransferLeadership { to, .. } => assignment.preferred_leader = to,
     }
 }
 
@@ -255,9 +259,9 @@ pub(super) fn ascending(replicas: &[NodeId]) -> Vec<NodeId> {
     sorted
 }
 
-fn known(state: &SystemState, shard: ShardId) -> Result<&ShardAssignment, Refusal> {
+fn known(state: &SystemState, shard: ShardId) -> Result<&ShardAssignment, Rejection> {
     state.shards.get(&shard).ok_or_else(|| {
-        Refusal::new(
+        Rejection::new(
             codes::SHARD_UNKNOWN,
             format!(
                 "there is no shard {shard}; this cluster has {}",

@@ -7,10 +7,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, Namespace, NodeId, ShardId};
 
-use crate::entries::outcome::{Refusal, StateHash};
+use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
-use crate::placement::{Move, Place, Reason};
+use crate::placement::{Move, MoveReason, Placement};
 use crate::store::{StateRead, StateStore, StoreError};
 
 /// An error that stops the system group on this node.
@@ -128,9 +128,9 @@ pub struct ShardAssignment {
     /// The move in progress.
     pub step: Option<Move>,
     /// The reason for that move.
-    pub reason: Option<Reason>,
+    pub reason: Option<MoveReason>,
     /// The requested placement.
-    pub place: Option<Place>,
+    pub placement: Option<Placement>,
 }
 
 /// The metadata of a program.
@@ -234,10 +234,10 @@ impl SystemState {
     }
 }
 
-pub(super) fn require_cluster(state: &SystemState) -> Result<(), Refusal> {
+pub(super) fn require_cluster(state: &SystemState) -> Result<(), Rejection> {
     match state.cluster {
         Some(_) => Ok(()),
-        None => Err(Refusal::new(
+        None => Err(Rejection::new(
             "E-cluster-missing",
             "the cluster is not initialised yet",
         )),

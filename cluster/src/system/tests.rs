@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::entries::entry::EntryStamp;
-use crate::placement::{Move, Place, Reason, Wish};
+use crate::placement::{Move, MoveReason, Placement, PlacementReason};
 use crate::store::memory::{FlushMode, MemoryStores};
 use crate::store::{GroupId, StoreProvider};
 use transport::{ClusterId, Namespace, NodeId, ShardId};
@@ -72,17 +72,17 @@ impl Bench {
     fn done(&mut self, command: SystemCommand) -> u64 {
         match self.apply(command) {
             SystemOutcome::Done { version } => version,
-            SystemOutcome::Refused(refusal) => panic!("{refusal:?}"),
+            SystemOutcome::Rejected(rejection) => panic!("{rejection:?}"),
         }
     }
 
-    fn refused(&mut self, command: SystemCommand) -> String {
+    fn rejected(&mut self, command: SystemCommand) -> String {
         let before = self.system.state().clone();
         match self.apply(command) {
-            SystemOutcome::Refused(refusal) => {
+            SystemOutcome::Rejected(rejection) => {
                 assert_eq!(self.system.state().version, before.version);
                 assert_eq!(self.system.state().shards, before.shards);
-                refusal.code
+                rejection.code
             }
             SystemOutcome::Done { .. } => panic!("it was not rejected"),
         }
@@ -103,7 +103,7 @@ impl Bench {
 fn a_cluster_is_made_once_with_all_its_shards() {
     let mut bench = Bench::empty();
     assert_eq!(
-        bench.refused(SystemCommand::Join(member(1))),
+        bench.rejected(SystemCommand::Join(member(1))),
         "E-cluster-missing"
     );
     let mut bench = Bench::new();
@@ -118,7 +118,7 @@ fn a_cluster_is_made_once_with_all_its_shards() {
         settings: SystemSettings::default(),
         semantics: 1,
     });
-    assert_eq!(bench.refused(again), "E-cluster-exists");
+    assert_eq!(bench.rejected(again), "E-cluster-exists");
     bench.reopen();
 }
 
@@ -134,9 +134,9 @@ fn members_join_drain_and_leave() {
     let draining = bench.system.state().members[&NodeId(4)].state;
     assert_eq!(draining, MemberState::Draining);
     bench.done(SystemCommand::Remove { node: NodeId(4) });
-    let in_use = bench.refused(SystemCommand::Remove { node: NodeId(1) });
+    let in_use = bench.rejected(SystemCommand::Remove { node: NodeId(1) });
     assert_eq!(in_use, "E-member-in-use");
-    let unknown = bench.refused(SystemCommand::Remove { node: NodeId(9) });
+    let unknown = bench.rejected(SystemCommand::Remove { node: NodeId(9) });
     assert_eq!(unknown, "E-member-unknown");
     bench.reopen();
 }
@@ -151,24 +151,24 @@ fn moves_change_the_map_when_they_are_done() {
         shard,
         replicas: vec![NodeId(1)],
     };
-    assert_eq!(bench.refused(assign), "E-shard-created");
+    assert_eq!(bench.rejected(assign), "E-shard-created");
     let add = Move::AddReplica {
         shard,
         node: NodeId(4),
     };
     bench.done(SystemCommand::BeginMove {
         step: add,
-        reason: Reason::Uneven,
+        reason: MoveReason::Unbalanced,
     });
-    let other = Move::TransferLead {
+    let other = Move::TransferLeadership {
         shard,
         to: NodeId(2),
     };
-    let refused = bench.refused(SystemCommand::BeginMove {
+    let rejected = bench.rejected(SystemCommand::BeginMove {
         step: other,
-        reason: Reason::Uneven,
+        reason: MoveReason::Unbalanced,
     });
-    assert_eq!(refused, "E-move-under-way");
+    assert_eq!(rejected, "E-move-under-way");
     let mut bench = bench.reopen();
     let added = SystemCommand::EndMove {
         step: add,
@@ -180,10 +180,10 @@ fn moves_change_the_map_when_they_are_done() {
     let remove = Move::RemoveReplica { shard, node: first };
     bench.done(SystemCommand::BeginMove {
         step: remove,
-        reason: Reason::Uneven,
+        reason: MoveReason::Unbalanced,
     });
     // A late repeat of the previous move's end changes nothing.
-    assert_eq!(bench.refused(added), "E-move-unknown");
+    assert_eq!(bench.rejected(added), "E-move-unknown");
     let under_way = &bench.system.state().shards[&shard];
     assert_eq!(under_way.step, Some(remove));
     assert!(under_way.replicas.contains(&first));
@@ -195,7 +195,7 @@ fn moves_change_the_map_when_they_are_done() {
     let after = &bench.system.state().shards[&shard];
     assert!(after.replicas.contains(&after.preferred_leader));
     assert!(!after.replicas.contains(&first));
-    let twice = bench.refused(removed);
+    let twice = bench.rejected(removed);
     assert_eq!(twice, "E-move-unknown");
 }
 
@@ -210,7 +210,7 @@ fn a_move_that_failed_changes_nothing() {
     };
     bench.done(SystemCommand::BeginMove {
         step: remove,
-        reason: Reason::Uneven,
+        reason: MoveReason::Unbalanced,
     });
     bench.done(SystemCommand::EndMove {
         step: remove,
@@ -221,11 +221,11 @@ fn a_move_that_failed_changes_nothing() {
         shard,
         node: before[0],
     };
-    let refused = bench.refused(SystemCommand::BeginMove {
+    let rejected = bench.rejected(SystemCommand::BeginMove {
         step: impossible,
-        reason: Reason::Uneven,
+        reason: MoveReason::Unbalanced,
     });
-    assert_eq!(refused, "E-move-impossible");
+    assert_eq!(rejected, "E-move-impossible");
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn a_node_that_is_given_a_shard_again_has_another_replica() {
     let shard = ShardId(1);
     let node = NodeId(3);
     let move_of = |bench: &mut Bench, step: Move, done: bool| {
-        let reason = Reason::Uneven;
+        let reason = MoveReason::Unbalanced;
         for _ in 0..2 {
             // Repeating a move in progress does not start another.
             bench.done(SystemCommand::BeginMove { step, reason });
@@ -266,7 +266,7 @@ fn a_node_that_is_given_a_shard_again_has_another_replica() {
     assert_eq!(number(&bench), 2);
     for held in [5, 3] {
         let number = held;
-        bench.done(SystemCommand::KnowReplica {
+        bench.done(SystemCommand::RecordReplica {
             shard,
             node,
             number,
@@ -296,13 +296,13 @@ fn names_are_given_to_programs_that_export_them() {
             removed: Vec::new(),
         })
     };
-    assert_eq!(bench.refused(name("Hello", id)), "E-unknown-program");
+    assert_eq!(bench.rejected(name("Hello", id)), "E-unknown-program");
     let install = SystemCommand::InstallProgram {
         program: program.clone(),
     };
     bench.done(install.clone());
     bench.done(install);
-    assert_eq!(bench.refused(name("Other", id)), "E-unknown-worker");
+    assert_eq!(bench.rejected(name("Other", id)), "E-unknown-worker");
     let version = bench.done(name("Hello", id));
     let mut bench = bench.reopen();
     let key = (Namespace::default(), "Hello".to_owned());
@@ -317,12 +317,12 @@ fn names_are_given_to_programs_that_export_them() {
 }
 
 #[test]
-fn bytes_that_are_no_program_are_refused() {
+fn an_invalid_program_is_rejected() {
     let mut bench = Bench::new();
     let install = SystemCommand::InstallProgram {
         program: bytes::Bytes::from_static(b"nonsense"),
     };
-    assert_eq!(bench.refused(install), "E-bad-program");
+    assert_eq!(bench.rejected(install), "E-bad-program");
 }
 
 #[test]
@@ -334,72 +334,78 @@ fn settings_are_checked() {
             ..SystemSettings::default()
         })
     };
-    assert_eq!(bench.refused(settings(0)), "E-setting");
+    assert_eq!(bench.rejected(settings(0)), "E-setting");
     bench.done(settings(5));
     assert_eq!(bench.reopen().system.state().settings.replicas, 5);
 }
 
 #[test]
-fn places_are_taken_whole_or_not_and_end_with_their_node() {
+fn placements_are_set_atomically_and_end_with_their_node() {
     let mut bench = Bench::new();
     bench.done(SystemCommand::Join(member(4)));
     let shard = ShardId(2);
-    let place = |leader: u64, replicas: &[u64]| Place {
+    let placement = |leader: u64, replicas: &[u64]| Placement {
         leader: Some(NodeId(leader)),
         replicas: replicas.iter().map(|node| NodeId(*node)).collect(),
-        wish: Wish::Rebalance,
+        reason: PlacementReason::Rebalance,
     };
-    let mut refused = |place: Place| {
+    let mut rejected = |placement: Placement| {
         let fine = (
             ShardId(1),
-            Some(Place {
+            Some(Placement {
                 leader: None,
-                ..place.clone()
+                ..placement.clone()
             }),
         );
-        bench.refused(SystemCommand::Place(vec![fine, (shard, Some(place))]))
+        bench.rejected(SystemCommand::SetPlacements(vec![
+            fine,
+            (shard, Some(placement)),
+        ]))
     };
-    assert_eq!(refused(place(4, &[])), "E-move-impossible");
-    assert_eq!(refused(place(9, &[1, 9])), "E-member-unknown");
-    assert!(bench.system.state().shards[&ShardId(1)].place.is_none());
-    let with_fourth = place(4, &[1, 2, 4]);
-    bench.done(SystemCommand::Place(vec![(
+    assert_eq!(rejected(placement(4, &[])), "E-move-impossible");
+    assert_eq!(rejected(placement(9, &[1, 9])), "E-member-unknown");
+    assert!(bench.system.state().shards[&ShardId(1)].placement.is_none());
+    let with_fourth = placement(4, &[1, 2, 4]);
+    bench.done(SystemCommand::SetPlacements(vec![(
         shard,
         Some(with_fourth.clone()),
     )]));
     let mut bench = bench.reopen();
-    assert_eq!(bench.system.state().shards[&shard].place, Some(with_fourth));
+    assert_eq!(
+        bench.system.state().shards[&shard].placement,
+        Some(with_fourth)
+    );
     bench.done(SystemCommand::Remove { node: NodeId(4) });
-    assert_eq!(bench.system.state().shards[&shard].place, None);
+    assert_eq!(bench.system.state().shards[&shard].placement, None);
     bench.reopen();
 }
 
 #[test]
-fn a_lead_that_was_asked_for_ends_with_the_replica() {
+fn a_requested_leader_ends_with_its_replica() {
     let mut bench = Bench::new();
     let shard = ShardId(0);
     let node = bench.system.state().shards[&shard].replicas[1];
-    let place = Place {
+    let placement = Placement {
         leader: Some(node),
         replicas: Vec::new(),
-        wish: Wish::Transfer,
+        reason: PlacementReason::Transfer,
     };
-    bench.done(SystemCommand::Place(vec![(shard, Some(place))]));
+    bench.done(SystemCommand::SetPlacements(vec![(shard, Some(placement))]));
     let step = Move::RemoveReplica { shard, node };
-    let reason = Reason::Leaves;
+    let reason = MoveReason::NodeLeaving;
     bench.done(SystemCommand::BeginMove { step, reason });
     assert_eq!(bench.system.state().shards[&shard].reason, Some(reason));
     bench.done(SystemCommand::EndMove { step, done: true });
     let after = &bench.system.state().shards[&shard];
-    assert_eq!((after.reason, after.place.clone()), (None, None));
+    assert_eq!((after.reason, after.placement.clone()), (None, None));
 }
 
 #[test]
-fn what_scripts_mean_changes_once_all_members_support_it() {
+fn the_semantics_version_rises_once_all_members_support_it() {
     let mut bench = Bench::new();
     let raise = |to| SystemCommand::RaiseSemantics { to };
-    let refused = |outcome: SystemOutcome| match outcome {
-        SystemOutcome::Refused(refusal) => (refusal.code, refusal.message),
+    let rejected = |outcome: SystemOutcome| match outcome {
+        SystemOutcome::Rejected(rejection) => (rejection.code, rejection.message),
         done => panic!("{done:?}"),
     };
     let upgraded = |id: u64| {
@@ -409,7 +415,7 @@ fn what_scripts_mean_changes_once_all_members_support_it() {
     };
     bench.done(upgraded(1));
     bench.done(upgraded(2));
-    let (code, message) = refused(bench.apply(raise(2)));
+    let (code, message) = rejected(bench.apply(raise(2)));
     assert_eq!(code, "E-semantics");
     assert!(
         message.contains("n3 supports 1") && !message.contains("n1"),
@@ -419,8 +425,8 @@ fn what_scripts_mean_changes_once_all_members_support_it() {
     bench.done(raise(2));
     bench.done(raise(2));
     assert_eq!(bench.system.state().semantics, 2);
-    assert_eq!(refused(bench.apply(raise(1))).0, "E-semantics");
-    let (code, message) = refused(bench.apply(SystemCommand::Join(member(4))));
+    assert_eq!(rejected(bench.apply(raise(1))).0, "E-semantics");
+    let (code, message) = rejected(bench.apply(SystemCommand::Join(member(4))));
     assert_eq!(code, "E-semantics");
     assert!(message.contains("n4"), "{message}");
     bench.done(upgraded(4));

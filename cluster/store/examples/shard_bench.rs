@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use cluster::command::{Activate, DoorHeader, DoorSequence, Install, SendRequest};
+use cluster::command::{Activate, GatewayHeader, GatewaySequence, Install, SendRequest};
 use cluster::store::conformance::Random;
 use cluster::store::{GroupId, StoreProvider};
 use cluster::{Body, Command, Entry, EntryStamp, Outcome, ProgramId, Shard, ShardIdentity, query};
 use cluster_store::{DiskSettings, DiskStores};
 use transport::{
-    Address, ClusterId, DoorOrigin, HybridTime, Incarnation, MessageId, Namespace, NodeId, ShardId,
-    Stamp,
+    Address, ClusterId, GatewayOrigin, HybridTime, Incarnation, MessageId, Namespace, NodeId,
+    ShardId, Stamp,
 };
 
 /// A counter, and a worker that never accepts a message.
@@ -29,12 +29,12 @@ export const Busy = act(self => whileLoop(() => delay(1000000000)), { daemon: tr
 /// Messages per entry.
 const BATCH: u64 = 64;
 /// Messages to existing workers, for each worker count.
-const AGAIN: u64 = 50_000;
+const REPEAT_MESSAGES: u64 = 50_000;
 /// Cache for decoded workers: one of 16 shards' share of a node's 256 MiB.
 const WORKER_BYTES: usize = 16 << 20;
 
 struct Bench {
-    folder: PathBuf,
+    directory: PathBuf,
     stores: DiskStores,
     shard: Option<Shard>,
     index: u64,
@@ -43,8 +43,8 @@ struct Bench {
 
 fn main() -> anyhow::Result<()> {
     let mut arguments = std::env::args().skip(1);
-    let folder = match arguments.next() {
-        Some(folder) => tempfile::TempDir::new_in(folder)?,
+    let directory = match arguments.next() {
+        Some(directory) => tempfile::TempDir::new_in(directory)?,
         None => tempfile::TempDir::new()?,
     };
     let numbers: Result<Vec<u64>, _> = arguments.map(|number| number.parse()).collect();
@@ -52,33 +52,33 @@ fn main() -> anyhow::Result<()> {
     if numbers.is_empty() {
         numbers = vec![1_000, 10_000, 100_000, 1_000_000];
     }
-    workers(&folder.path().join("workers"), &numbers)?;
-    messages(&folder.path().join("messages"), &numbers)?;
-    waiting(&folder.path().join("waiting"))
+    workers(&directory.path().join("workers"), &numbers)?;
+    messages(&directory.path().join("messages"), &numbers)?;
+    waiting(&directory.path().join("waiting"))
 }
 
 /// Measures a growing number of workers.
-fn workers(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
+fn workers(directory: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     println!(
         "workers  new us  again us  hash us  memory MiB  decoded MiB  files MiB  opens ms  memory then"
     );
-    let mut bench = Bench::open(folder)?;
+    let mut bench = Bench::open(directory)?;
     bench.deploy()?;
     let mut made = 0;
     for &number in numbers {
         let new = bench.add(made..number)?;
         let mut random = Random::new(number);
-        let again = bench.add((0..AGAIN).map(|_| random.below(number)))?;
+        let again = bench.add((0..REPEAT_MESSAGES).map(|_| random.below(number)))?;
         let hash = bench.hash();
         bench.flush()?;
-        let (memory, decoded) = (resident_mib(), mib(bench.shard().hot_bytes() as u64));
+        let (memory, decoded) = (resident_mib(), mib(bench.shard().cache_bytes() as u64));
         let files = mib(bench.stores.stats().disk_bytes);
         let opening;
         (bench, opening) = bench.reopen()?;
         println!(
             "{number:7} {:7.1} {:9.1} {:8.1} {memory:11.0} {decoded:12.1} {files:10.0} {:9.1} {:12.0}",
             each(new, number - made),
-            each(again, AGAIN),
+            each(again, REPEAT_MESSAGES),
             hash.as_secs_f64() * 1e6,
             opening.as_secs_f64() * 1e3,
             resident_mib(),
@@ -89,9 +89,9 @@ fn workers(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
 }
 
 /// Measures a growing number of messages to one worker.
-fn messages(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
+fn messages(directory: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     println!("messages to one  us each  kept steps  memory MiB  files MiB");
-    let mut bench = Bench::open(folder)?;
+    let mut bench = Bench::open(directory)?;
     bench.deploy()?;
     let mut sent = 0;
     for &number in numbers {
@@ -112,9 +112,9 @@ fn messages(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
 }
 
 /// Measures a growing mailbox, up to the gateway's limit.
-fn waiting(folder: &Path) -> anyhow::Result<()> {
+fn waiting(directory: &Path) -> anyhow::Result<()> {
     println!("   queued messages  us each  memory MiB");
-    let mut bench = Bench::open(folder)?;
+    let mut bench = Bench::open(directory)?;
     bench.deploy()?;
     let mut sent = 0;
     for number in [1_000, 5_000, 10_000] {
@@ -130,8 +130,8 @@ fn waiting(folder: &Path) -> anyhow::Result<()> {
 }
 
 impl Bench {
-    fn open(folder: &Path) -> anyhow::Result<Bench> {
-        let stores = DiskStores::open(folder, DiskSettings::default())?;
+    fn open(directory: &Path) -> anyhow::Result<Bench> {
+        let stores = DiskStores::open(directory, DiskSettings::default())?;
         let identity = ShardIdentity {
             cluster: ClusterId([7; 16]),
             shard: ShardId(0),
@@ -139,9 +139,9 @@ impl Bench {
             shard_count: 1,
         };
         let mut shard = Shard::open(identity, stores.open(GroupId(1))?)?;
-        shard.keep_hot(WORKER_BYTES);
+        shard.set_cache_budget(WORKER_BYTES);
         Ok(Bench {
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             stores,
             index: shard.store().committed(),
             shard: Some(shard),
@@ -157,12 +157,12 @@ impl Bench {
 
     /// Drops the shard without flushing, as in a crash, and reopens it.
     fn reopen(mut self) -> anyhow::Result<(Bench, Duration)> {
-        let (folder, sequence) = (self.folder.clone(), self.sequence);
+        let (directory, sequence) = (self.directory.clone(), self.sequence);
         self.shard = None;
         drop(self);
-        let begun = Instant::now();
-        let bench = Bench::open(&folder)?;
-        Ok((Bench { sequence, ..bench }, begun.elapsed()))
+        let started = Instant::now();
+        let bench = Bench::open(&directory)?;
+        Ok((Bench { sequence, ..bench }, started.elapsed()))
     }
 
     fn flush(&mut self) -> anyhow::Result<()> {
@@ -173,9 +173,9 @@ impl Bench {
     fn hash(&mut self) -> Duration {
         let mut took: Vec<Duration> = (0..9)
             .map(|_| {
-                let begun = Instant::now();
+                let started = Instant::now();
                 std::hint::black_box(self.shard().state_hash());
-                begun.elapsed()
+                started.elapsed()
             })
             .collect();
         took.sort_unstable();
@@ -222,19 +222,19 @@ impl Bench {
 
     fn message(&mut self, to: Address, body: &Body) -> Command {
         self.sequence += 1;
-        let origin = DoorSequence {
+        let origin = GatewaySequence {
             node: NodeId(5),
             incarnation: Incarnation(1),
             sequence: self.sequence,
         };
-        let id = MessageId::root(&DoorOrigin {
+        let id = MessageId::root(&GatewayOrigin {
             cluster: ClusterId([7; 16]),
             node: origin.node,
             node_incarnation: origin.incarnation,
             sequence: origin.sequence,
         });
         Command::Send(SendRequest {
-            door: DoorHeader {
+            gateway: GatewayHeader {
                 origin,
                 stamp: Stamp::root(id, HybridTime::new(self.index, 0), None),
                 idempotency: None,

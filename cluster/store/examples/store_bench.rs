@@ -22,37 +22,37 @@ const VALUE_BYTES: usize = 200;
 
 /// A stopwatch for wall time and CPU time.
 struct Lap {
-    begun: Instant,
+    started: Instant,
     cpu: Duration,
 }
 
 impl Lap {
-    fn begin() -> Self {
+    fn start() -> Self {
         Self {
-            begun: Instant::now(),
+            started: Instant::now(),
             cpu: cpu_time(),
         }
     }
 
     fn end(&self) -> (Duration, Duration) {
-        (self.begun.elapsed(), cpu_time() - self.cpu)
+        (self.started.elapsed(), cpu_time() - self.cpu)
     }
 }
 
 fn main() -> anyhow::Result<()> {
     let mut arguments = std::env::args().skip(1).peekable();
     if arguments.next_if_eq("--open").is_some() {
-        let folder = arguments.next().unwrap_or_default();
-        return open_here(Path::new(&folder));
+        let directory = arguments.next().unwrap_or_default();
+        return open_here(Path::new(&directory));
     }
     if arguments.next_if_eq("--messages").is_some() {
-        let folder = arguments.next().unwrap_or_default();
+        let directory = arguments.next().unwrap_or_default();
         let mebibytes = arguments.next().map_or(Ok(0), |count| count.parse())?;
-        return messages_until_killed(Path::new(&folder), mebibytes);
+        return messages_until_killed(Path::new(&directory), mebibytes);
     }
     let temporary = tempfile::TempDir::new()?;
-    let folder = match arguments.next() {
-        Some(folder) => tempfile::TempDir::new_in(folder)?,
+    let directory = match arguments.next() {
+        Some(directory) => tempfile::TempDir::new_in(directory)?,
         None => temporary,
     };
     let units: u64 = arguments
@@ -60,76 +60,76 @@ fn main() -> anyhow::Result<()> {
         .map_or(Ok(1_000_000), |units| units.parse())?;
     println!(
         "directory {}, {units} units of one put, values of {VALUE_BYTES} bytes",
-        folder.path().display()
+        directory.path().display()
     );
 
     for mebibytes in [0, 8, 35, 60, 200] {
         killed(
-            &folder.path().join(format!("killed-{mebibytes}")),
+            &directory.path().join(format!("killed-{mebibytes}")),
             mebibytes,
         )?;
     }
-    idle(&folder.path().join("idle"))?;
-    let busy = folder.path().join("busy");
+    idle(&directory.path().join("idle"))?;
+    let busy = directory.path().join("busy");
     write(&busy, units, "new keys, 16 groups", GROUPS, u64::MAX)?;
     open(&busy, "after the writes")?;
     write(&busy, units, "1000 keys, 16 groups", GROUPS, 1000)?;
     write(
-        &folder.path().join("one"),
+        &directory.path().join("one"),
         units,
         "new keys, 1 group",
         1,
         u64::MAX,
     )?;
-    read(&folder.path().join("one"), units)?;
-    replace(&folder.path().join("one"), units)?;
+    read(&directory.path().join("one"), units)?;
+    replace(&directory.path().join("one"), units)?;
     Ok(())
 }
 
 /// Measures an idle node.
-fn idle(folder: &Path) -> anyhow::Result<()> {
+fn idle(directory: &Path) -> anyhow::Result<()> {
     let before = resident_kib();
-    let begun = Instant::now();
-    let stores = DiskStores::open(folder, DiskSettings::default())?;
+    let started = Instant::now();
+    let stores = DiskStores::open(directory, DiskSettings::default())?;
     let groups: Vec<_> = (0..=GROUPS)
         .map(|group| stores.open(GroupId(group)))
         .collect::<Result<_, _>>()?;
-    let first = begun.elapsed();
+    let first = started.elapsed();
     let mut groups = groups;
     for store in &mut groups {
         store.put(b"key", Bytes::from_static(b"value"));
         store.commit(1)?;
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     for store in &mut groups {
         store.flush()?;
     }
     println!(
         "first start with 17 groups {first:.1?}; first flush of all {:.1?}; {} KiB more resident",
-        begun.elapsed(),
+        started.elapsed(),
         resident_kib() - before
     );
-    let lap = Lap::begin();
+    let lap = Lap::start();
     std::thread::sleep(Duration::from_secs(2));
     let (took, cpu) = lap.end();
     println!("idle: {:.4} cores", cpu.as_secs_f64() / took.as_secs_f64());
     drop((groups, stores));
-    open(folder, "with 17 groups of one key")
+    open(directory, "with 17 groups of one key")
 }
 
 /// Opens the stores in a new process, to measure the memory of a fresh start.
-fn open(folder: &Path, what: &str) -> anyhow::Result<()> {
-    print!("open {what}: ");
+fn open(directory: &Path, label: &str) -> anyhow::Result<()> {
+    print!("open {label}: ");
     std::io::stdout().flush()?;
     let mut child = std::process::Command::new(std::env::current_exe()?);
-    let status = child.arg("--open").arg(folder).status()?;
+    let status = child.arg("--open").arg(directory).status()?;
     anyhow::ensure!(status.success(), "opening failed: {status}");
     Ok(())
 }
 
-fn open_here(folder: &Path) -> anyhow::Result<()> {
-    let lap = Lap::begin();
-    let stores = DiskStores::open(folder, DiskSettings::default())?;
+fn open_here(directory: &Path) -> anyhow::Result<()> {
+    let lap = Lap::start();
+    let stores = DiskStores::open(directory, DiskSettings::default())?;
     let mut units = 0;
     for group in 0..=GROUPS {
         units += stores.open(GroupId(group))?.committed();
@@ -143,9 +143,9 @@ fn open_here(folder: &Path) -> anyhow::Result<()> {
 }
 
 /// Lets a child process write `mebibytes` of messages, kills it with SIGKILL, and opens its files.
-fn killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
+fn killed(directory: &Path, mebibytes: u64) -> anyhow::Result<()> {
     let mut child = std::process::Command::new(std::env::current_exe()?)
-        .args([OsStr::new("--messages"), folder.as_os_str()])
+        .args([OsStr::new("--messages"), directory.as_os_str()])
         .arg(mebibytes.to_string())
         .stdout(Stdio::piped())
         .spawn()?;
@@ -158,20 +158,20 @@ fn killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
     child.kill()?;
     child.wait()?;
     print!("{line}  ");
-    open(folder, "after a kill")
+    open(directory, "after a kill")
 }
 
 /// Each message rewrites the state of one worker and appends to history. Like a node, waits if the disk falls behind.
-fn messages_until_killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
+fn messages_until_killed(directory: &Path, mebibytes: u64) -> anyhow::Result<()> {
     const WORKERS: u64 = 10_000;
     const UNFLUSHED_BYTES_MAX: u64 = 16 << 20;
-    let stores = DiskStores::open(folder, DiskSettings::default())?;
+    let stores = DiskStores::open(directory, DiskSettings::default())?;
     let mut open: Vec<_> = (0..GROUPS)
         .map(|group| stores.open(GroupId(group)))
         .collect::<Result<_, _>>()?;
     let mut random = Random::new(4);
     let (mut bytes, mut units, written) = (0, 0_u64, written_bytes());
-    let lap = Lap::begin();
+    let lap = Lap::start();
     while bytes < mebibytes << 20 {
         let store = &mut open[(units % u64::from(GROUPS)) as usize];
         let state = format!("state/{}", key_of(random.below(WORKERS)));
@@ -201,8 +201,8 @@ fn messages_until_killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
     }
 }
 
-fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyhow::Result<()> {
-    let stores = DiskStores::open(folder, DiskSettings::default())?;
+fn write(directory: &Path, units: u64, label: &str, groups: u32, keys: u64) -> anyhow::Result<()> {
+    let stores = DiskStores::open(directory, DiskSettings::default())?;
     let mut open: Vec<_> = (0..groups)
         .map(|group| stores.open(GroupId(group)))
         .collect::<Result<_, _>>()?;
@@ -210,7 +210,7 @@ fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyho
     let mut slowest = Duration::ZERO;
     let mut most_unflushed = 0;
     let written = written_bytes();
-    let lap = Lap::begin();
+    let lap = Lap::start();
     for unit in 0..units {
         let store = &mut open[(unit % u64::from(groups)) as usize];
         let key = if keys == u64::MAX {
@@ -218,10 +218,10 @@ fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyho
         } else {
             random.below(keys)
         };
-        let begun = Instant::now();
+        let started = Instant::now();
         store.put(key_of(key).as_bytes(), value(&mut random));
         store.commit(store.committed() + 1)?;
-        slowest = slowest.max(begun.elapsed());
+        slowest = slowest.max(started.elapsed());
         if unit % 10_000 == 0 {
             most_unflushed = stores.stats().unflushed_bytes.max(most_unflushed);
         }
@@ -232,7 +232,7 @@ fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyho
     }
     let (durable, cpu) = lap.end();
     let stats = stores.stats();
-    println!("{what}:");
+    println!("{label}:");
     println!(
         "  {:.0} units/s visible, {:.0} units/s durable, {:.2} us of CPU per unit, slowest commit {slowest:.1?}",
         units as f64 / visible.as_secs_f64(),
@@ -255,17 +255,17 @@ fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyho
     Ok(())
 }
 
-fn read(folder: &Path, units: u64) -> anyhow::Result<()> {
-    let stores = DiskStores::open(folder, DiskSettings::default())?;
+fn read(directory: &Path, units: u64) -> anyhow::Result<()> {
+    let stores = DiskStores::open(directory, DiskSettings::default())?;
     let store = stores.open(GroupId(0))?;
     let mut random = Random::new(2);
-    let lap = Lap::begin();
+    let lap = Lap::start();
     for _ in 0..100_000 {
         let key = key_of(random.below(units));
         anyhow::ensure!(store.get(key.as_bytes())?.is_some(), "{key} is missing");
     }
     let gets = lap.end().0;
-    let lap = Lap::begin();
+    let lap = Lap::start();
     for _ in 0..20_000 {
         let found = store.scan(key_of(random.below(units)).as_bytes(), None, 1)?;
         anyhow::ensure!(
@@ -274,7 +274,7 @@ fn read(folder: &Path, units: u64) -> anyhow::Result<()> {
         );
     }
     let scans = lap.end().0;
-    let lap = Lap::begin();
+    let lap = Lap::start();
     let view = store.reader().view()?;
     let (mut after, mut pairs) = (None, 0);
     loop {
@@ -292,11 +292,11 @@ fn read(folder: &Path, units: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn replace(folder: &Path, units: u64) -> anyhow::Result<()> {
-    let stores = DiskStores::open(folder, DiskSettings::default())?;
+fn replace(directory: &Path, units: u64) -> anyhow::Result<()> {
+    let stores = DiskStores::open(directory, DiskSettings::default())?;
     let mut store = stores.open(GroupId(0))?;
     let mut random = Random::new(3);
-    let lap = Lap::begin();
+    let lap = Lap::start();
     let mut pairs = (0..units).map(|unit| Ok((key_of(unit).into(), value(&mut random))));
     store.replace(1, &mut pairs)?;
     println!(

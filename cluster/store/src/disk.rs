@@ -76,9 +76,9 @@ impl DiskStores {
     ///
     /// `Io` if the directory cannot be opened or another process has it open, `Corrupt` if a group's record cannot be
     /// read, `Unreadable` if the directory is damaged.
-    pub fn open(folder: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
+    pub fn open(directory: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let settings = settings.bounded();
-        let database = Database::builder(folder)
+        let database = Database::builder(directory)
             .cache_size(settings.cache_bytes)
             .worker_threads(MERGING_THREADS)
             .max_cached_files(Some(settings.open_files))
@@ -94,10 +94,10 @@ impl DiskStores {
             settings,
             database,
             records,
-            folder.join(DAMAGE_MARKER),
+            directory.join(DAMAGE_MARKER),
         ));
         engine
-            .number_above_all()
+            .advance_sequence_number()
             .map_err(|error| io_error("advance its sequence number", &error))?;
         sweep(&engine)?;
         let thread = Arc::clone(&engine);
@@ -120,35 +120,35 @@ impl DiskStores {
     /// # Errors
     ///
     /// Those of `open`, and `Io` if the damaged directory cannot be renamed.
-    pub fn open_or_replace(folder: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
-        let reason = match std::fs::read_to_string(folder.join(DAMAGE_MARKER)) {
+    pub fn open_or_replace(directory: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
+        let reason = match std::fs::read_to_string(directory.join(DAMAGE_MARKER)) {
             Ok(reason) => reason.into(),
-            Err(_) => match Self::open(folder, settings.clone()) {
+            Err(_) => match Self::open(directory, settings.clone()) {
                 Err(StoreError::Unreadable { reason }) => reason,
                 opened => return opened,
             },
         };
-        let kept = Self::damaged_folder(folder);
+        let moved_to = Self::damaged_directory(directory);
         tracing::error!(
-            code = "E-store-corrupt", %reason, kept = %kept.display(),
+            code = "E-store-corrupt", %reason, moved_to = %moved_to.display(),
             "state directory is damaged; moving it aside and rebuilding the replicas"
         );
-        let removed = match kept.exists() {
-            true => std::fs::remove_dir_all(&kept),
+        let removed = match moved_to.exists() {
+            true => std::fs::remove_dir_all(&moved_to),
             false => Ok(()),
         };
-        let renamed = removed.and_then(|()| std::fs::rename(folder, &kept));
+        let renamed = removed.and_then(|()| std::fs::rename(directory, &moved_to));
         renamed.map_err(|error| StoreError::Io {
-            what: "move its damaged directory aside",
+            operation: "move its damaged directory aside",
             reason: error.to_string().into(),
         })?;
-        Self::open(folder, settings)
+        Self::open(directory, settings)
     }
 
     /// Returns the path to which [`DiskStores::open_or_replace`] moves a damaged directory.
     #[must_use]
-    pub fn damaged_folder(folder: &Path) -> PathBuf {
-        folder.with_extension("damaged")
+    pub fn damaged_directory(directory: &Path) -> PathBuf {
+        directory.with_extension("damaged")
     }
 
     /// Returns counters and sizes for metrics.
@@ -217,7 +217,7 @@ impl StoreProvider for DiskStores {
                 .map_err(|error| engine.poison("remove a group", &error))?;
             discard(engine, group, record)?;
         }
-        engine.damaged.forget(group);
+        engine.damaged.clear(group);
         drop(writing);
         engine.end_round();
         Ok(())
@@ -246,7 +246,7 @@ impl StoreProvider for DiskStores {
         batch
             .commit()
             .map_err(|error| engine.poison("set a group aside", &error))?;
-        engine.damaged.forget(group);
+        engine.damaged.clear(group);
         if let Some(before) = before {
             discard(engine, group, before)?;
         }
@@ -317,7 +317,7 @@ fn all_records(engine: &Engine) -> Result<Vec<(GroupId, Record)>, StoreError> {
             continue;
         }
         let group = record_group(&key).ok_or_else(|| StoreError::Io {
-            what: "read its records",
+            operation: "read its records",
             reason: format!("a record has a key of {} bytes", key.len()).into(),
         })?;
         records.push((group, Record::decode(group, &value)?));
@@ -345,7 +345,7 @@ fn discard(engine: &Engine, group: GroupId, record: Record) -> Result<(), StoreE
 fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StoreError> {
     let thread = std::thread::Builder::new().name(name.to_owned());
     thread.spawn(run).map_err(|error| StoreError::Io {
-        what: "start a thread",
+        operation: "start a thread",
         reason: error.to_string().into(),
     })
 }

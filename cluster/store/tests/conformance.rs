@@ -8,17 +8,17 @@ use cluster_store::{DiskSettings, DiskStores};
 use tempfile::TempDir;
 
 struct Disk {
-    folder: TempDir,
+    directory: TempDir,
     settings: DiskSettings,
     stores: Option<DiskStores>,
 }
 
 impl Disk {
     fn new(settings: DiskSettings) -> Self {
-        let folder = TempDir::new().unwrap();
-        let stores = Some(DiskStores::open(folder.path(), settings.clone()).unwrap());
+        let directory = TempDir::new().unwrap();
+        let stores = Some(DiskStores::open(directory.path(), settings.clone()).unwrap());
         Self {
-            folder,
+            directory,
             settings,
             stores,
         }
@@ -34,7 +34,7 @@ impl Subject for Disk {
     fn crash(&mut self, open: Vec<Box<dyn StateStore>>, _seed: u64) {
         drop(open);
         self.stores = None;
-        self.stores = Some(DiskStores::open(self.folder.path(), self.settings.clone()).unwrap());
+        self.stores = Some(DiskStores::open(self.directory.path(), self.settings.clone()).unwrap());
     }
 }
 

@@ -16,13 +16,13 @@ use cluster_store::{DiskSettings, DiskStores};
 use tempfile::TempDir;
 
 /// The child's directory. Without this variable the child tests do nothing.
-const FOLDER: &str = "STORE_CRASH_FOLDER";
+const DIRECTORY: &str = "STORE_CRASH_FOLDER";
 /// The seed for the child.
 const SEED: &str = "STORE_CRASH_SEED";
 const GROUPS: u32 = 3;
 
-fn open(folder: &Path) -> DiskStores {
-    DiskStores::open(folder, DiskSettings::tiny()).unwrap()
+fn open(directory: &Path) -> DiskStores {
+    DiskStores::open(directory, DiskSettings::tiny()).unwrap()
 }
 
 /// Unit `index` sets one of 64 keys and a counter. Every seventh also deletes a key.
@@ -59,12 +59,12 @@ fn check_group(stores: &DiskStores, group: GroupId) -> u64 {
 /// units.
 #[test]
 fn child_writes_until_it_aborts() {
-    let Some(folder) = std::env::var_os(FOLDER) else {
+    let Some(directory) = std::env::var_os(DIRECTORY) else {
         return;
     };
-    let folder = PathBuf::from(folder);
+    let directory = PathBuf::from(directory);
     let mut random = Random::new(std::env::var(SEED).unwrap().parse().unwrap());
-    let stores = open(&folder.join("state"));
+    let stores = open(&directory.join("state"));
     let mut groups: Vec<_> = (0..GROUPS)
         .map(|group| stores.open(GroupId(group)).unwrap())
         .collect();
@@ -76,25 +76,29 @@ fn child_writes_until_it_aborts() {
         if random.below(100) == 0 {
             store.flush().unwrap();
             assert_eq!(store.flushed(), index);
-            std::fs::write(folder.join(format!("flushed-{group}")), index.to_string()).unwrap();
+            std::fs::write(
+                directory.join(format!("flushed-{group}")),
+                index.to_string(),
+            )
+            .unwrap();
         }
     }
     std::process::abort();
 }
 
-fn child(test: &str, folder: &Path, seed: u64) -> Command {
+fn child(test: &str, directory: &Path, seed: u64) -> Command {
     let mut child = Command::new(std::env::current_exe().unwrap());
     child
         .args(["--exact", test, "--nocapture"])
-        .env(FOLDER, folder)
+        .env(DIRECTORY, directory)
         .env(SEED, seed.to_string())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     child
 }
 
-fn run_child(folder: &Path, seed: u64) {
-    let status = child("child_writes_until_it_aborts", folder, seed)
+fn run_child(directory: &Path, seed: u64) {
+    let status = child("child_writes_until_it_aborts", directory, seed)
         .status()
         .unwrap();
     assert!(!status.success(), "the child aborts");
@@ -105,8 +109,8 @@ fn run_child(folder: &Path, seed: u64) {
     );
 }
 
-fn flushed(folder: &Path, group: u32) -> u64 {
-    let note = std::fs::read_to_string(folder.join(format!("flushed-{group}")));
+fn flushed(directory: &Path, group: u32) -> u64 {
+    let note = std::fs::read_to_string(directory.join(format!("flushed-{group}")));
     note.map_or(0, |note| note.parse().unwrap())
 }
 
@@ -119,14 +123,14 @@ fn seed() -> u64 {
 fn an_aborted_process_leaves_a_prefix_of_its_units() {
     let seed = seed();
     println!("seed {seed}");
-    let folder = TempDir::new().unwrap();
+    let directory = TempDir::new().unwrap();
     let mut written = 0;
     for round in 0..8 {
-        run_child(folder.path(), seed + round);
-        let stores = open(&folder.path().join("state"));
+        run_child(directory.path(), seed + round);
+        let stores = open(&directory.path().join("state"));
         for group in 0..GROUPS {
             let index = check_group(&stores, GroupId(group));
-            let flushed = flushed(folder.path(), group);
+            let flushed = flushed(directory.path(), group);
             assert!(
                 index >= flushed,
                 "group {group}: {index} is before {flushed}"
@@ -150,12 +154,12 @@ fn always_writing() -> DiskSettings {
 /// Child process: writes until it is killed, recording flushed indexes in files.
 #[test]
 fn child_writes_until_it_is_killed() {
-    let (Some(folder), Ok(seed)) = (std::env::var_os(FOLDER), std::env::var(SEED)) else {
+    let (Some(directory), Ok(seed)) = (std::env::var_os(DIRECTORY), std::env::var(SEED)) else {
         return;
     };
-    let folder = PathBuf::from(folder);
+    let directory = PathBuf::from(directory);
     let mut random = Random::new(seed.parse().unwrap());
-    let stores = DiskStores::open(&folder.join("state"), always_writing()).unwrap();
+    let stores = DiskStores::open(&directory.join("state"), always_writing()).unwrap();
     let mut groups: Vec<_> = (0..GROUPS)
         .map(|group| stores.open(GroupId(group)).unwrap())
         .collect();
@@ -168,9 +172,9 @@ fn child_writes_until_it_is_killed() {
         let flushed = store.flushed();
         if flushed > noted[group] {
             noted[group] = flushed;
-            let note = folder.join(format!("flushed-{group}"));
+            let note = directory.join(format!("flushed-{group}"));
             // Rename, so that a kill cannot leave a partial file.
-            let new = folder.join("new-note");
+            let new = directory.join("new-note");
             std::fs::write(&new, flushed.to_string()).unwrap();
             std::fs::rename(new, note).unwrap();
         }
@@ -185,8 +189,8 @@ fn child_writes_until_it_is_killed() {
 fn remove_unfinished_tables(state: &Path) -> usize {
     let tables = || -> BTreeSet<PathBuf> {
         let keyspaces = std::fs::read_dir(state.join("keyspaces")).unwrap();
-        let folders = keyspaces.map(|entry| entry.unwrap().path().join("tables"));
-        let files = folders.filter_map(|folder| std::fs::read_dir(folder).ok());
+        let directories = keyspaces.map(|entry| entry.unwrap().path().join("tables"));
+        let files = directories.filter_map(|directory| std::fs::read_dir(directory).ok());
         files.flatten().map(|entry| entry.unwrap().path()).collect()
     };
     let before = tables();
@@ -200,24 +204,24 @@ fn a_process_that_is_killed_in_the_middle_of_a_table_leaves_a_prefix_of_its_unit
     let seed = seed();
     println!("seed {seed}");
     let mut random = Random::new(seed);
-    let folder = TempDir::new().unwrap();
-    let state = folder.path().join("state");
+    let directory = TempDir::new().unwrap();
+    let state = directory.path().join("state");
     let (mut written, mut unfinished) = (0, 0);
     for round in 0..12 {
         let mut child = child(
             "child_writes_until_it_is_killed",
-            folder.path(),
+            directory.path(),
             seed + round,
         )
         .spawn()
         .unwrap();
         let before: Vec<u64> = (0..GROUPS)
-            .map(|group| flushed(folder.path(), group))
+            .map(|group| flushed(directory.path(), group))
             .collect();
-        let mut patience = 0;
-        while (0..GROUPS).all(|group| flushed(folder.path(), group) == before[group as usize]) {
-            patience += 1;
-            assert!(patience < 20_000, "the child does not write");
+        let mut polls = 0;
+        while (0..GROUPS).all(|group| flushed(directory.path(), group) == before[group as usize]) {
+            polls += 1;
+            assert!(polls < 20_000, "the child does not write");
             assert_eq!(child.try_wait().unwrap(), None, "the child has ended");
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -228,7 +232,7 @@ fn a_process_that_is_killed_in_the_middle_of_a_table_leaves_a_prefix_of_its_unit
         let stores = DiskStores::open(&state, always_writing()).unwrap();
         for group in 0..GROUPS {
             let index = check_group(&stores, GroupId(group));
-            let flushed = flushed(folder.path(), group);
+            let flushed = flushed(directory.path(), group);
             assert!(
                 index >= flushed,
                 "group {group}: {index} is before {flushed}"
@@ -242,27 +246,29 @@ fn a_process_that_is_killed_in_the_middle_of_a_table_leaves_a_prefix_of_its_unit
 
 /// Truncates the journal within the entry that records the second group.
 #[test]
-fn a_torn_journal_leaves_the_groups_before() {
+fn a_torn_journal_keeps_the_earlier_groups() {
     let mut random = Random::new(seed());
     let mut seen = BTreeSet::new();
     for round in 0..12 {
-        let folder = TempDir::new().unwrap();
-        let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+        let directory = TempDir::new().unwrap();
+        let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
         let mut lengths = [0; 2];
         for (group, length) in (1..).zip(&mut lengths) {
             let mut store = stores.open(GroupId(group)).unwrap();
             write_unit(&mut *store, 1);
             store.flush().unwrap();
-            *length = journal_length(&journal(folder.path()));
+            *length = journal_length(&journal(directory.path()));
         }
         drop(stores);
         let torn = match round {
             0 => 0,
             _ => 1 + random.below(lengths[1] - lengths[0]),
         };
-        let journal = OpenOptions::new().write(true).open(journal(folder.path()));
+        let journal = OpenOptions::new()
+            .write(true)
+            .open(journal(directory.path()));
         journal.unwrap().set_len(lengths[1] - torn).unwrap();
-        let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+        let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
         assert_eq!(check_group(&stores, GroupId(1)), 1);
         seen.insert((torn == 0, check_group(&stores, GroupId(2))));
         for group in [GroupId(1), GroupId(2)] {
@@ -277,11 +283,11 @@ fn a_torn_journal_leaves_the_groups_before() {
 
 /// Simulates a power loss that truncates a new table and the list that would name it.
 #[test]
-fn a_torn_table_that_no_list_names_is_as_if_it_were_not_there() {
-    let folder = TempDir::new().unwrap();
+fn an_unlisted_torn_table_is_ignored() {
+    let directory = TempDir::new().unwrap();
     let group = GroupId(1);
     for round in 1..=6 {
-        let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+        let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
         assert_eq!(check_group(&stores, group), (round - 1) * 10);
         let mut store = stores.open(group).unwrap();
         for index in (round - 1) * 10 + 1..=round * 10 {
@@ -289,29 +295,29 @@ fn a_torn_table_that_no_list_names_is_as_if_it_were_not_there() {
         }
         store.flush().unwrap();
         drop((store, stores));
-        let keyspace = folder.path().join("keyspaces/2");
+        let keyspace = directory.path().join("keyspaces/2");
         let table = newest(&keyspace.join("tables"), "");
         let list = newest(&keyspace, "v");
-        for (folder, prefix, number) in
+        for (directory, prefix, number) in
             [(keyspace.join("tables"), "", table), (keyspace, "v", list)]
         {
-            let whole = std::fs::read(folder.join(format!("{prefix}{number}"))).unwrap();
+            let whole = std::fs::read(directory.join(format!("{prefix}{number}"))).unwrap();
             let torn = &whole[..whole.len() * (round as usize - 1) / 5];
-            std::fs::write(folder.join(format!("{prefix}{}", number + 1)), torn).unwrap();
+            std::fs::write(directory.join(format!("{prefix}{}", number + 1)), torn).unwrap();
         }
     }
 }
 
 /// Returns the highest number among the files named `prefix` plus a number.
-fn newest(folder: &Path, prefix: &str) -> u64 {
-    let names = std::fs::read_dir(folder).unwrap();
+fn newest(directory: &Path, prefix: &str) -> u64 {
+    let names = std::fs::read_dir(directory).unwrap();
     let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let numbers = names.filter_map(|name| name.strip_prefix(prefix)?.parse().ok());
     numbers.max().unwrap()
 }
 
-fn journal(folder: &Path) -> PathBuf {
-    let mut journals: Vec<PathBuf> = std::fs::read_dir(folder)
+fn journal(directory: &Path) -> PathBuf {
+    let mut journals: Vec<PathBuf> = std::fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .filter(|path| path.extension().is_some_and(|kind| kind == "jnl"))
@@ -327,14 +333,14 @@ fn journal_length(journal: &Path) -> u64 {
 }
 
 #[test]
-fn a_second_opening_of_the_folder_is_refused() {
-    let folder = TempDir::new().unwrap();
-    let first = open(folder.path());
-    let refused = DiskStores::open(folder.path(), DiskSettings::tiny())
+fn opening_the_directory_twice_fails() {
+    let directory = TempDir::new().unwrap();
+    let first = open(directory.path());
+    let refused = DiskStores::open(directory.path(), DiskSettings::tiny())
         .err()
         .unwrap();
     assert_eq!(refused.code(), "E-store-io");
     assert!(refused.to_string().contains("another process"), "{refused}");
     drop(first);
-    open(folder.path());
+    open(directory.path());
 }

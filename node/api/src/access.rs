@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 /// The identity and permissions of the calling client.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct WhoView {
+pub struct IdentityView {
     /// The client's name. Absent on an unsecured node, which allows every request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

@@ -123,15 +123,15 @@ pub struct ShardView {
     pub load: u64,
     /// The replicas that lag behind the leader.
     #[serde(default)]
-    pub behind: Vec<BehindView>,
+    pub behind: Vec<LaggingReplicaView>,
     /// The placement requested by an operator, until it is reached or superseded.
     #[serde(default)]
-    pub asked: Option<PlaceView>,
+    pub asked: Option<PlacementView>,
 }
 
 /// A replica that lags behind its leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct BehindView {
+pub struct LaggingReplicaView {
     /// The id of the replica's node.
     pub node: u64,
     /// The number of log entries that the replica has not applied yet.
@@ -142,7 +142,7 @@ pub struct BehindView {
 
 /// A requested placement of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct PlaceView {
+pub struct PlacementView {
     /// The shard's number.
     pub shard: u32,
     /// The operation that requested it: `transfer` or `rebalance`.
@@ -225,7 +225,7 @@ pub struct RebalanceRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RebalanceView {
     /// The new placement of each shard that moves.
-    pub changes: Vec<PlaceView>,
+    pub changes: Vec<PlacementView>,
     /// The current state of the cluster.
     pub cluster: ClusterView,
 }

@@ -35,7 +35,7 @@ pub struct DeadLetterFilter {
 
 /// The result of retrying or discarding dead letters in bulk.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct DeadLettersDone {
+pub struct DeadLettersResult {
     /// The number of dead letters that were retried or discarded.
     pub letters: u64,
 }
@@ -71,7 +71,7 @@ impl DeadLetterView {
 
 /// The identifier of a dead letter.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
-pub struct DeadLetterId {
+pub struct DeadLetterRef {
     /// The shard that stores it.
     pub shard: u32,
     /// Its number in that shard.

@@ -115,7 +115,7 @@ impl UnresolvedView {
 
 /// The result of a function in the worker's `query` option.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct QueriedView {
+pub struct QueryResultView {
     /// The returned value; absent for `undefined`.
     #[serde(
         default,
@@ -277,7 +277,7 @@ mod tests {
 
     #[test]
     fn null_is_a_value() {
-        let value = |body| serde_json::from_str::<QueriedView>(body).unwrap().value;
+        let value = |body| serde_json::from_str::<QueryResultView>(body).unwrap().value;
         assert_eq!(value(r#"{"value":null}"#).unwrap().as_str(), "null");
         assert!(value("{}").is_none());
     }

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_rust_cannot_hold_passes_as_it_is() {
+    fn unpaired_surrogates_and_deep_nesting_round_trip() {
         let deep = format!("{}{}", "[".repeat(250), "]".repeat(250));
         for text in ["\"caf\\ud83d\"", "{\"\\udc00\":1}", &deep] {
             let body = format!("{{\"state\":[{text}]}}");

@@ -14,43 +14,43 @@ mod instances;
 mod isolation;
 mod json;
 mod messages;
-mod past;
 mod problem;
 mod programs;
 mod reactive;
+mod replay;
 mod schedules;
 mod services;
 
-pub use access::WhoView;
+pub use access::IdentityView;
 pub use calls::{CallErrorView, CallView, FailCallRequest};
 pub use cluster::{
-    BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
-    RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest, ShardView,
-    TransferRequest,
+    ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
+    RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest,
+    ShardView, TransferRequest,
 };
 pub use dead_letters::{
-    DeadLetterFilter, DeadLetterId, DeadLetterPage, DeadLetterView, DeadLettersDone,
+    DeadLetterFilter, DeadLetterPage, DeadLetterRef, DeadLetterView, DeadLettersResult,
 };
 pub use health::{FailingSubscription, Readiness};
 pub use instances::{
     CountPage, CountView, ErrorView, HistoryEvent, HistoryPage, InstancePage, InstanceSummary,
-    InstanceView, LineView, OutboxMessage, OutboxPage, QueriedView, StackFrame, StartRequest,
+    InstanceView, LineView, OutboxMessage, OutboxPage, QueryResultView, StackFrame, StartRequest,
     UnresolvedView,
 };
 pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
 pub use json::JsonText;
-pub use messages::{Accepted, LeftView, MessageView, Outcome, StoryMessage, StoryView};
-pub use past::{
-    ChosenView, CommandView, ForkRequest, ForkView, ForkedView, FoundView, MomentRequest,
-    MomentView, PastPage, PastStep, QueryPage, QueryRequest, RecordRequest, SaidView, SentView,
-    StepView, StoodView, TurnView, VerificationView,
-};
+pub use messages::{Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView};
 pub use problem::Problem;
 pub use programs::{
-    Accept, ChangedStates, DeployRequest, DeployResponse, LintView, MigrateRequest, MigratedView,
-    OlderView, ProgramView, ReplacedView, RollbackResponse, ServedPage, DeployedWorkerView, SourceFile,
-    WaitView, WorkerView,
+    Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
+    LintView, MigrateRequest, MigratedView, OutdatedInstancesView, ProgramView, ReplacedView,
+    RollbackResponse, SourceFile, WaitView, WorkerView,
 };
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};
+pub use replay::{
+    CommandView, ForkInstanceView, ForkMessageView, ForkRequest, ForkView, InstanceAtView,
+    MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
+    RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
+};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{ServicePage, ServiceView};

@@ -30,12 +30,12 @@ pub struct Accepted {
     pub outcome: Option<Outcome>,
     /// The work left behind by a kill or cancellation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub left: Option<LeftView>,
+    pub left: Option<TerminationView>,
 }
 
 /// The saga steps, children and side effects that a killed or cancelled instance leaves behind.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct LeftView {
+pub struct TerminationView {
     /// The number of steps in open sagas. A cancellation undoes them; a kill does not.
     pub undos: usize,
     /// The number of children that the instance started, including ended ones.

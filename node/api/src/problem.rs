@@ -33,7 +33,7 @@ pub struct Problem {
 impl Problem {
     /// Returns whether a retry may succeed soon, for example after node startup or a leader election.
     #[must_use]
-    pub fn is_passing(&self) -> bool {
+    pub fn is_retryable(&self) -> bool {
         self.status == 503
     }
 

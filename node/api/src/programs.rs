@@ -81,7 +81,7 @@ pub struct DeployResponse {
     pub replaced: Vec<ReplacedView>,
     /// The running instances of replaced workers that keep an older program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub older: Vec<OlderView>,
+    pub older: Vec<OutdatedInstancesView>,
     /// The results of the migration, if one was requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
@@ -164,7 +164,7 @@ pub struct ReplacedView {
 
 /// The running instances of a worker that keep an older program.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct OlderView {
+pub struct OutdatedInstancesView {
     /// The worker's name.
     pub name: String,
     /// The source file of the older program.
@@ -240,7 +240,7 @@ pub struct DeployedWorkerView {
 
 /// The deployed workers of a namespace.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct ServedPage {
+pub struct DeployedWorkerPage {
     /// The workers, ordered by name.
     pub workers: Vec<DeployedWorkerView>,
 }

@@ -122,8 +122,8 @@ pub struct BenchArguments {
     pub picture: Option<PathBuf>,
 
     /// Output format
-    #[arg(long, short, value_enum, default_value_t = Form::Table, help_heading = "Results")]
-    pub output: Form,
+    #[arg(long, short, value_enum, default_value_t = OutputFormat::Table, help_heading = "Results")]
+    pub output: OutputFormat,
     /// Save the results to this JSON file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Results")]
     pub save: Option<PathBuf>,
@@ -134,7 +134,7 @@ pub struct BenchArguments {
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Form {
+pub enum OutputFormat {
     /// Human-readable text
     Table,
     /// JSON, as written by --save

@@ -5,7 +5,7 @@ use super::report::{Figure, Ratio, Report, Row};
 /// Sets the ratio of each row and figure of `report` that has a match in `other`.
 pub(super) fn compare(report: &mut Report, other: &Report) {
     for row in &mut report.rows {
-        let twin = twin(row, &other.rows);
+        let twin = baseline(row, &other.rows);
         row.ratio = twin.map(|twin| ratio(row, twin));
     }
     for figure in &mut report.figures {
@@ -15,7 +15,7 @@ pub(super) fn compare(report: &mut Report, other: &Report) {
     }
 }
 
-fn twin<'a>(row: &Row, others: &'a [Row]) -> Option<&'a Row> {
+fn baseline<'a>(row: &Row, others: &'a [Row]) -> Option<&'a Row> {
     let same = |other: &&Row| {
         (&other.work, other.nodes, other.clients, other.rate)
             == (&row.work, row.nodes, row.clients, row.rate)
@@ -46,7 +46,7 @@ fn quotient(now: f64, then: f64) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{OperationCosts, Waits};
+    use crate::report::{Latencies, OperationCosts};
 
     fn row(work: &str, per_second: f64, p99: f64) -> Row {
         Row {
@@ -54,9 +54,9 @@ mod tests {
             nodes: 1,
             clients: 64,
             per_second,
-            waits_ms: Some(Waits {
+            waits_ms: Some(Latencies {
                 p99,
-                ..Waits::default()
+                ..Latencies::default()
             }),
             costs: Some(OperationCosts {
                 node_cpu_us: 30.0,
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_divided_by_its_twin() {
+    fn row_is_divided_by_its_baseline() {
         let of = |rows: Vec<Row>| Report {
             rows,
             ..Report::default()
@@ -85,14 +85,14 @@ mod tests {
     }
 
     #[test]
-    fn another_load_is_no_twin_and_the_same_kind_of_cluster_is_the_closest() {
+    fn baseline_has_the_same_load_and_the_closest_cluster() {
         let mut others = vec![row("add", 1.0, 1.0), row("add", 2.0, 1.0)];
         others[1].direct = true;
         let mut mine = row("add", 10.0, 1.0);
         mine.direct = true;
-        assert_eq!(twin(&mine, &others).unwrap().per_second, 2.0);
+        assert_eq!(baseline(&mine, &others).unwrap().per_second, 2.0);
         mine.rate = Some(5);
-        assert!(twin(&mine, &others).is_none());
+        assert!(baseline(&mine, &others).is_none());
     }
 
     #[test]

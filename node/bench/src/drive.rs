@@ -11,9 +11,9 @@ use hyper::StatusCode;
 use tokio::task::JoinSet;
 
 use super::pace::{Load, Pace};
-use super::seen::{Request, Seen};
 use super::servers::Servers;
-use super::work::{Operation, Work};
+use super::stats::{ClientStats, Request};
+use super::work::{Operation, Workload};
 use crate::traffic::{Client, Connection};
 
 /// The time after which an operation counts as failed.
@@ -29,7 +29,7 @@ pub(super) struct Job<W> {
     next: AtomicU64,
 }
 
-impl<W: Work> Job<W> {
+impl<W: Workload> Job<W> {
     pub(super) fn new(work: W) -> Arc<Job<W>> {
         Arc::new(Job {
             work,
@@ -39,18 +39,18 @@ impl<W: Work> Job<W> {
 }
 
 /// Sends the load and waits for all responses. Clients connect first, so latencies exclude connection setup.
-pub(super) async fn drive<W: Work>(
+pub(super) async fn drive<W: Workload>(
     job: &Arc<Job<W>>,
     servers: &Servers,
     load: &Load,
-    seen: &Arc<Seen>,
+    stats: &Arc<ClientStats>,
 ) -> anyhow::Result<()> {
     let callers = callers(&servers.addresses, load).await;
     drive_at(
         Pace::start(load),
         Arc::clone(job),
         callers,
-        Arc::clone(seen),
+        Arc::clone(stats),
     )
     .await
 }
@@ -59,10 +59,10 @@ pub(super) async fn drive<W: Work>(
 pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
     let each = (0..load.clients as usize).map(|number| async move {
         let node = nodes[number % nodes.len()];
-        match load.careful {
-            Some(patience) => {
+        match load.attempt_timeout {
+            Some(timeout) => {
                 let client = Client::new(nodes.to_vec(), number);
-                Caller::Careful(client.attempting_for(patience))
+                Caller::Retrying(client.with_timeout(timeout))
             }
             None => Caller::Plain {
                 node,
@@ -75,11 +75,11 @@ pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
 }
 
 /// Sends from `callers` at a pace that another task can stop.
-pub(super) async fn drive_at<W: Work>(
+pub(super) async fn drive_at<W: Workload>(
     pace: Arc<Pace>,
     job: Arc<Job<W>>,
     callers: Vec<Caller>,
-    seen: Arc<Seen>,
+    stats: Arc<ClientStats>,
 ) -> anyhow::Result<()> {
     let mut clients = JoinSet::new();
     for (number, caller) in callers.into_iter().enumerate() {
@@ -88,24 +88,24 @@ pub(super) async fn drive_at<W: Work>(
             caller,
             Arc::clone(&job),
             Arc::clone(&pace),
-            Arc::clone(&seen),
+            Arc::clone(&stats),
         ));
     }
     while let Some(ended) = clients.join_next().await {
         ended?;
     }
-    seen.add_unsent(pace.unsent());
+    stats.add_unsent(pace.unsent());
     Ok(())
 }
 
-async fn client<W: Work>(
+async fn client<W: Workload>(
     client: usize,
     mut caller: Caller,
     job: Arc<Job<W>>,
     pace: Arc<Pace>,
-    seen: Arc<Seen>,
+    stats: Arc<ClientStats>,
 ) {
-    let meant = job.work.meant();
+    let intended_delay = job.work.intended_delay();
     while let Some(due) = pace.next().await {
         let number = job.next.fetch_add(1, Ordering::Relaxed);
         let operation = job.work.operation(number);
@@ -113,32 +113,32 @@ async fn client<W: Work>(
             client,
             due,
             sent: Instant::now(),
-            meant,
+            intended_delay,
         };
         match caller.call(operation, number).await {
-            Came::Done(body) => match job.work.done(number, &body) {
-                Ok(()) => seen.done(&request),
-                Err(wrong) => seen.failed(|| wrong),
+            Outcome::Done(body) => match job.work.done(number, &body) {
+                Ok(()) => stats.done(&request),
+                Err(wrong) => stats.failed(|| wrong),
             },
-            Came::Refused(retry_after) => {
-                seen.refused(&request, retry_after.is_some());
+            Outcome::Rejected(retry_after) => {
+                stats.refused(&request, retry_after.is_some());
                 if !pace.is_open() {
                     tokio::time::sleep(retry_after.unwrap_or(RECONNECT)).await;
                 }
             }
-            Came::Unknown(why) => {
+            Outcome::Unknown(why) => {
                 job.work.unknown(number);
-                seen.failed(|| why);
+                stats.failed(|| why);
             }
         }
     }
 }
 
 /// The outcome of an operation.
-enum Came {
+enum Outcome {
     Done(Bytes),
-    /// Not applied. Contains the `Retry-After` delay.
-    Refused(Option<Duration>),
+    /// Not applied. Contains the `Retry-EngineState` delay.
+    Rejected(Option<Duration>),
     /// May or may not have been applied.
     Unknown(String),
 }
@@ -152,53 +152,53 @@ pub(super) enum Caller {
         connection: Option<Connection>,
     },
     /// Retries on other nodes with an idempotency key.
-    Careful(Client),
+    Retrying(Client),
 }
 
 impl Caller {
-    async fn call(&mut self, operation: Operation, number: u64) -> Came {
+    async fn call(&mut self, operation: Operation, number: u64) -> Outcome {
         match self {
             Caller::Plain { node, connection } => {
-                let came = once(*node, connection, operation).await;
-                if matches!(came, Came::Unknown(_)) && connection.is_none() {
+                let outcome = once(*node, connection, operation).await;
+                if matches!(outcome, Outcome::Unknown(_)) && connection.is_none() {
                     tokio::time::sleep(RECONNECT).await;
                 }
-                came
+                outcome
             }
-            Caller::Careful(client) => {
+            Caller::Retrying(client) => {
                 let key = format!("bench-{number}");
                 let Operation { method, path, body } = operation;
                 match client.call(method, &path, Some(&key), body).await {
-                    Ok(reply) if reply.status.is_success() => Came::Done(reply.body),
-                    Ok(reply) => Came::Unknown(failure(reply.status, &reply.body)),
-                    Err(error) => Came::Unknown(error.to_string()),
+                    Ok(reply) if reply.status.is_success() => Outcome::Done(reply.body),
+                    Ok(reply) => Outcome::Unknown(failure(reply.status, &reply.body)),
+                    Err(error) => Outcome::Unknown(error.to_string()),
                 }
             }
         }
     }
 }
 
-async fn once(node: SocketAddr, place: &mut Option<Connection>, operation: Operation) -> Came {
-    let mut connection = match place.take() {
+async fn once(node: SocketAddr, slot: &mut Option<Connection>, operation: Operation) -> Outcome {
+    let mut connection = match slot.take() {
         Some(connection) => connection,
         None => match Connection::open(node).await {
             Ok(connection) => connection,
-            Err(error) => return Came::Unknown(error.to_string()),
+            Err(error) => return Outcome::Unknown(error.to_string()),
         },
     };
     let Operation { method, path, body } = operation;
     match connection.call(method, &path, None, body, DEADLINE).await {
-        Ok(answer) => {
-            *place = Some(connection);
-            match answer.status {
-                status if status.is_success() => Came::Done(answer.body),
+        Ok(response) => {
+            *slot = Some(connection);
+            match response.status {
+                status if status.is_success() => Outcome::Done(response.body),
                 StatusCode::TOO_MANY_REQUESTS => {
-                    Came::Refused(answer.retry_after_s.map(Duration::from_secs))
+                    Outcome::Rejected(response.retry_after_s.map(Duration::from_secs))
                 }
-                status => Came::Unknown(failure(status, &answer.body)),
+                status => Outcome::Unknown(failure(status, &response.body)),
             }
         }
-        Err(error) => Came::Unknown(error.to_string()),
+        Err(error) => Outcome::Unknown(error.to_string()),
     }
 }
 

@@ -6,6 +6,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod arguments;
+mod chart;
 mod compare;
 mod distribution;
 mod drive;
@@ -13,34 +14,35 @@ mod machine;
 mod measure;
 mod mode;
 mod pace;
-mod picture;
 mod print;
 mod process;
 mod progress;
 mod report;
 mod rounds;
 mod schedule;
-mod seen;
 mod series;
 mod servers;
+mod stats;
 mod traffic;
 mod work;
 
-pub use arguments::{BenchArguments, Fault, Form, Work};
+pub use arguments::{BenchArguments, Fault, OutputFormat, Work};
 pub use machine::Machine;
-pub use report::{Figure, OperationCosts, Ratio, Report, Row, Waits};
+pub use report::{Figure, Latencies, OperationCosts, Ratio, Report, Row};
 pub use traffic::{Client, Reply};
 
 use futures::future::LocalBoxFuture;
-use mode::{beside, curves, failover, isolation, load, migrate, overload, past, start, ways};
+use mode::{
+    background, failover, faults, isolation, load, migrate, overload, past, scaling, start,
+};
 use servers::{Servers, Settings};
 use work::adds::Adds;
 use work::fan_in::FanIn;
 use work::mixed::Mixed;
-use work::workflow::{Steps, Workflows};
+use work::workflow::{StepPlacement, Workflows};
 
 /// The results of one benchmark.
-type Found = (Vec<Row>, Vec<Figure>);
+type Results = (Vec<Row>, Vec<Figure>);
 
 /// The functions that print results.
 #[derive(Clone, Copy)]
@@ -67,11 +69,11 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
     // Read the baseline first, so that a wrong path fails before minutes of measurement.
     let other = arguments.compare.as_deref().map(Report::read);
     let other = other.transpose()?;
-    if let Some(folder) = &arguments.secrets {
-        traffic::secure(folder)?;
+    if let Some(directory) = &arguments.secrets {
+        traffic::secure(directory)?;
     }
     let mut report = Report {
-        machine: Machine::look(arguments.data.as_deref())?,
+        machine: Machine::inspect(arguments.data.as_deref())?,
         ..Report::default()
     };
     progress::note(&report.machine.line());
@@ -82,7 +84,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
         }
     }
     if work.contains(&Work::Overload) {
-        overload::allow_many_files()?;
+        overload::raise_file_limit()?;
     }
     for &nodes in &arguments.nodes {
         measure(arguments, output, nodes, &work, &mut report).await?;
@@ -107,10 +109,10 @@ async fn measure(
     let settings = Settings::new(arguments, nodes);
     let mut shared = None;
     for &work in all {
-        let found = match work {
+        let results = match work {
             Work::Start => of_figures(start::start(arguments, nodes).await?),
             Work::Restart => of_figures(start::restart(arguments, nodes).await?),
-            Work::Shards => of_rows(curves::shards(arguments, nodes).await?),
+            Work::Shards => of_rows(scaling::shards(arguments, nodes).await?),
             // These benchmarks need a fresh cluster.
             Work::Idle => {
                 let servers = Servers::start(&settings).await?;
@@ -120,15 +122,15 @@ async fn measure(
             }
             Work::Failover | Work::Workers | Work::Isolation => {
                 let mut settings = settings.clone();
-                settings.apart = work == Work::Failover && ways::cuts(arguments);
+                settings.uses_namespaces = work == Work::Failover && faults::cuts(arguments);
                 let mut servers = Servers::start(&settings).await?;
-                let found = match work {
-                    Work::Workers => curves::workers(&mut servers, arguments).await?,
+                let results = match work {
+                    Work::Workers => scaling::workers(&mut servers, arguments).await?,
                     Work::Isolation => isolation::isolation(&servers, arguments).await?,
                     _ => failover::failover(&mut servers, arguments, output).await?,
                 };
                 servers.stop()?;
-                found
+                results
             }
             Work::Adds
             | Work::FanIn
@@ -148,21 +150,21 @@ async fn measure(
                     Some(servers) => servers,
                     None => Servers::start(&settings).await?,
                 };
-                let found = on_servers(&servers, arguments, work).await?;
+                let results = on_servers(&servers, arguments, work).await?;
                 shared = Some(servers);
-                found
+                results
             }
         };
-        report.extend(found.0, found.1);
+        report.extend(results.0, results.1);
     }
     shared.map_or(Ok(()), Servers::stop)
 }
 
-fn of_rows(rows: Vec<Row>) -> Found {
+fn of_rows(rows: Vec<Row>) -> Results {
     (rows, Vec::new())
 }
 
-fn of_figures(figures: Vec<Figure>) -> Found {
+fn of_figures(figures: Vec<Figure>) -> Results {
     (Vec::new(), figures)
 }
 
@@ -171,27 +173,27 @@ async fn on_servers(
     servers: &Servers,
     arguments: &BenchArguments,
     work: Work,
-) -> anyhow::Result<Found> {
+) -> anyhow::Result<Results> {
     let count = arguments.workers;
     Ok(of_rows(match work {
         Work::FanIn => load::requests(servers, arguments, FanIn::new(count), &[64]).await?,
         Work::Workflow => {
-            let workflows = Workflows::new("w", Steps::Together, count);
+            let workflows = Workflows::new("w", StepPlacement::Colocated, count);
             load::requests(servers, arguments, workflows, &[64]).await?
         }
         Work::WorkflowAcross => {
-            let workflows = Workflows::new("a", Steps::Apart, count);
+            let workflows = Workflows::new("a", StepPlacement::Distributed, count);
             load::requests(servers, arguments, workflows, &[64]).await?
         }
         Work::Mixed => load::requests(servers, arguments, Mixed::new(count), &[64]).await?,
         Work::Ring => vec![load::ring(servers, arguments).await?],
-        Work::Messages => curves::messages(servers, arguments).await?,
+        Work::Messages => scaling::messages(servers, arguments).await?,
         Work::Timers => return load::timers(servers, arguments).await,
         Work::Overload => return overload::overload(servers, arguments).await,
         Work::Migrate => return migrate::migrate(servers, arguments).await,
         Work::Past => return past::past(servers, arguments).await,
         Work::Backup | Work::Large | Work::Query => {
-            return beside::beside(servers, arguments, work).await;
+            return background::beside(servers, arguments, work).await;
         }
         _ => {
             let adds = Adds::new("durable add", "c", count);

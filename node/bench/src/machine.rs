@@ -33,7 +33,7 @@ pub struct Machine {
 
 impl Machine {
     /// Inspects this machine and times flushes in `data`, or in the temporary directory.
-    pub(super) fn look(data: Option<&Path>) -> anyhow::Result<Machine> {
+    pub(super) fn inspect(data: Option<&Path>) -> anyhow::Result<Machine> {
         let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let flushes_us = flushes_us(data.unwrap_or(&std::env::temp_dir()))?;
         let ms = |quantile| flushes_us.value_at_quantile(quantile) as f64 / 1000.0;
@@ -62,13 +62,13 @@ impl Machine {
 }
 
 /// Times flushes of single blocks in a preallocated file.
-fn flushes_us(folder: &Path) -> anyhow::Result<Histogram<u64>> {
-    let folder = tempfile::tempdir_in(folder)
-        .with_context(|| format!("cannot write to `{}`", folder.display()))?;
+fn flushes_us(directory: &Path) -> anyhow::Result<Histogram<u64>> {
+    let directory = tempfile::tempdir_in(directory)
+        .with_context(|| format!("cannot write to `{}`", directory.display()))?;
     let file = OpenOptions::new()
         .create_new(true)
         .write(true)
-        .open(folder.path().join("flushes"))?;
+        .open(directory.path().join("flushes"))?;
     let block = vec![1; BLOCK];
     for number in 0..FLUSHES {
         file.write_all_at(&block, number * BLOCK as u64)?;
@@ -89,8 +89,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_says_what_it_is() {
-        let machine = Machine::look(None).unwrap();
+    fn inspects_this_machine() {
+        let machine = Machine::inspect(None).unwrap();
         assert!(machine.cores > 0 && machine.flush_p99_ms >= machine.flush_ms);
         assert!(machine.line().contains(&format!("{} cores", machine.cores)));
     }

@@ -14,7 +14,7 @@ const TICK: Duration = Duration::from_millis(10);
 
 /// A snapshot of cumulative resource usage.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Costs {
+pub(super) struct UsageSnapshot {
     at: Instant,
     node_cpu: Duration,
     load_cpu: Duration,
@@ -25,7 +25,7 @@ pub(super) struct Costs {
 
 /// The resource usage of a period.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Spent {
+pub(super) struct Usage {
     /// The length of the period.
     pub took: Duration,
     /// CPU time of the nodes and of NATS.
@@ -40,16 +40,16 @@ pub(super) struct Spent {
     pub flushes: u64,
 }
 
-impl Costs {
+impl UsageSnapshot {
     /// Takes a snapshot. Fails if a node is unreachable.
-    pub(super) async fn now(servers: &Servers) -> anyhow::Result<Costs> {
+    pub(super) async fn now(servers: &Servers) -> anyhow::Result<UsageSnapshot> {
         let flushes = servers.flushes().await?;
         let (mut node_cpu, mut written_bytes) = (Duration::ZERO, 0);
         for process in servers.processes() {
             node_cpu += cpu(&process.to_string())?;
             written_bytes += written(process)?;
         }
-        Ok(Costs {
+        Ok(UsageSnapshot {
             at: Instant::now(),
             node_cpu,
             load_cpu: cpu("self")?,
@@ -60,9 +60,9 @@ impl Costs {
     }
 
     /// Returns the usage since this snapshot.
-    pub(super) async fn spent(self, servers: &Servers) -> anyhow::Result<Spent> {
-        let now = Costs::now(servers).await?;
-        Ok(Spent {
+    pub(super) async fn spent(self, servers: &Servers) -> anyhow::Result<Usage> {
+        let now = UsageSnapshot::now(servers).await?;
+        Ok(Usage {
             took: now.at - self.at,
             node_cpu: now.node_cpu.saturating_sub(self.node_cpu),
             load_cpu: now.load_cpu.saturating_sub(self.load_cpu),
@@ -73,9 +73,9 @@ impl Costs {
     }
 }
 
-impl Spent {
+impl Usage {
     /// Divides the usage by `count` operations.
-    pub(super) fn of_each(&self, count: f64) -> OperationCosts {
+    pub(super) fn per_operation(&self, count: f64) -> OperationCosts {
         OperationCosts {
             node_cpu_us: self.node_cpu.as_secs_f64() * 1e6 / count,
             load_cpu_us: self.load_cpu.as_secs_f64() * 1e6 / count,
@@ -103,9 +103,9 @@ fn cpu(process: &str) -> anyhow::Result<Duration> {
         .rsplit_once(')')
         .context("a stat line has a name in brackets")?;
     let fields: Vec<&str> = fields.split_whitespace().collect();
-    let ticks = |place: usize| {
+    let ticks = |index: usize| {
         fields
-            .get(place)
+            .get(index)
             .and_then(|field| field.parse::<u32>().ok())
     };
     let (user, system) = ticks(11)
@@ -156,10 +156,10 @@ pub(super) fn resident_bytes(process: u32) -> anyhow::Result<u64> {
 }
 
 /// Returns the disk space that a directory's files occupy.
-pub(super) fn stored_bytes(folder: &Path) -> anyhow::Result<u64> {
+pub(super) fn stored_bytes(directory: &Path) -> anyhow::Result<u64> {
     let mut sum = 0;
-    for entry in
-        std::fs::read_dir(folder).with_context(|| format!("cannot read `{}`", folder.display()))?
+    for entry in std::fs::read_dir(directory)
+        .with_context(|| format!("cannot read `{}`", directory.display()))?
     {
         let Ok(entry) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?))) else {
             // Nodes delete files concurrently.
@@ -192,20 +192,20 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_takes_what_its_files_take() {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join("inner")).unwrap();
-        std::fs::write(folder.path().join("inner/file"), vec![1; 100_000]).unwrap();
-        let file = std::fs::File::open(folder.path().join("inner/file")).unwrap();
+    fn directory_size_is_the_sum_of_its_files() {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join("inner")).unwrap();
+        std::fs::write(directory.path().join("inner/file"), vec![1; 100_000]).unwrap();
+        let file = std::fs::File::open(directory.path().join("inner/file")).unwrap();
         file.sync_all().unwrap();
-        let bytes = stored_bytes(folder.path()).unwrap();
+        let bytes = stored_bytes(directory.path()).unwrap();
         assert!((100_000..200_000).contains(&bytes), "{bytes}");
-        assert!(stored_bytes(&folder.path().join("missing")).is_err());
+        assert!(stored_bytes(&directory.path().join("missing")).is_err());
     }
 
     #[test]
     fn costs_are_divided_by_operations() {
-        let spent = Spent {
+        let spent = Usage {
             took: Duration::from_secs(2),
             node_cpu: Duration::from_secs(1),
             load_cpu: Duration::from_millis(500),
@@ -213,7 +213,7 @@ mod tests {
             written_bytes: 8_000,
             flushes: 250,
         };
-        let each = spent.of_each(1_000.0);
+        let each = spent.per_operation(1_000.0);
         assert_eq!(each.node_cpu_us, 1_000.0);
         assert_eq!(each.load_cpu_us, 500.0);
         assert_eq!((each.flushes, each.written_bytes), (0.25, 8.0));

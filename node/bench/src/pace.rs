@@ -23,7 +23,7 @@ pub(super) struct Load {
     /// The maximum number of requests.
     pub count: Option<u64>,
     /// The time after which a client retries on the next node with the same idempotency key. `None` disables retries.
-    pub careful: Option<Duration>,
+    pub attempt_timeout: Option<Duration>,
 }
 
 impl Load {
@@ -34,7 +34,7 @@ impl Load {
             rate: None,
             length,
             count: None,
-            careful: None,
+            attempt_timeout: None,
         }
     }
 }
@@ -144,8 +144,8 @@ impl Pace {
         let Some((_, released)) = &self.open else {
             return;
         };
-        let patience = Instant::now() + Duration::from_secs(1);
-        while self.handed.load(Ordering::Relaxed) < count && Instant::now() < patience {
+        let deadline = Instant::now() + Duration::from_secs(1);
+        while self.handed.load(Ordering::Relaxed) < count && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(1));
         }
         released.close();

@@ -2,10 +2,10 @@
 
 use super::report::{Figure, Report, Row};
 use crate::Output;
-use crate::arguments::Form;
+use crate::arguments::OutputFormat;
 
-pub(super) fn print(report: &Report, form: Form, output: Output) -> anyhow::Result<()> {
-    if form == Form::Json {
+pub(super) fn print(report: &Report, form: OutputFormat, output: Output) -> anyhow::Result<()> {
+    if form == OutputFormat::Json {
         (output.line)(&serde_json::to_string_pretty(report)?);
         return Ok(());
     }
@@ -38,8 +38,13 @@ pub(super) fn print(report: &Report, form: Form, output: Output) -> anyhow::Resu
     Ok(())
 }
 
-fn table(output: Output, form: Form, heading: &[&str], rows: impl Iterator<Item = Vec<String>>) {
-    if form != Form::Markdown {
+fn table(
+    output: Output,
+    form: OutputFormat,
+    heading: &[&str],
+    rows: impl Iterator<Item = Vec<String>>,
+) {
+    if form != OutputFormat::Markdown {
         (output.table)(heading, rows.collect());
         return;
     }
@@ -59,16 +64,16 @@ fn markdown<T: AsRef<str>>(cells: &[T]) -> String {
 }
 
 /// The optional columns that have a value in at least one row.
-struct Shown {
+struct OptionalColumns {
     rate: bool,
     refused: bool,
     unsent: bool,
     ratio: bool,
 }
 
-fn shown(report: &Report) -> Shown {
-    let any = |tells: fn(&Row) -> bool| report.rows.iter().any(tells);
-    Shown {
+fn shown(report: &Report) -> OptionalColumns {
+    let any = |has_value: fn(&Row) -> bool| report.rows.iter().any(has_value);
+    OptionalColumns {
         rate: any(|row| row.rate.is_some()),
         refused: any(|row| row.refused > 0),
         unsent: any(|row| row.unsent > 0),
@@ -183,8 +188,8 @@ fn times(ratio: f64) -> String {
 pub(super) fn grouped(number: f64) -> String {
     let digits = format!("{:.0}", number.abs());
     let mut text = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place) % 3 == 0 {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index) % 3 == 0 {
             text.push(',');
         }
         text.push(digit);

@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 
 use super::print::grouped;
 use super::report::Row;
-use super::seen::Seen;
+use super::stats::ClientStats;
 
 /// The refresh interval of the bar.
 const EVERY: Duration = Duration::from_millis(250);
@@ -21,9 +21,9 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Starts a bar that shows the statistics in `stats`.
-    pub(super) fn of(title: String, length: Duration, seen: &Arc<Seen>) -> Progress {
+    pub(super) fn of(title: String, length: Duration, stats: &Arc<ClientStats>) -> Progress {
         let bar = bar(length);
-        let task = tokio::spawn(follow(bar.clone(), title, Arc::clone(seen)));
+        let task = tokio::spawn(follow(bar.clone(), title, Arc::clone(stats)));
         Progress { bar, task }
     }
 
@@ -49,7 +49,7 @@ fn bar(length: Duration) -> ProgressBar {
     }
 }
 
-async fn follow(bar: ProgressBar, title: String, seen: Arc<Seen>) {
+async fn follow(bar: ProgressBar, title: String, stats: Arc<ClientStats>) {
     if bar.is_hidden() {
         return;
     }
@@ -57,16 +57,16 @@ async fn follow(bar: ProgressBar, title: String, seen: Arc<Seen>) {
     let mut last = (start, 0);
     loop {
         tokio::time::sleep(EVERY).await;
-        let (now, count) = (Instant::now(), seen.count());
+        let (now, count) = (Instant::now(), stats.count());
         let rate = (count - last.1) as f64 / (now - last.0).as_secs_f64();
         last = (now, count);
-        let p99 = seen.waits().from_due_us.value_at_quantile(0.99) as f64 / 1000.0;
+        let p99 = stats.latencies().from_due_us.value_at_quantile(0.99) as f64 / 1000.0;
         bar.set_position(u64::try_from((now - start).as_millis()).unwrap_or(u64::MAX));
         bar.set_message(format!(
             "{title}: {} ops/s, p99 {p99:.1} ms, {} rejected, {} failed",
             grouped(rate),
-            grouped(seen.refusals().0 as f64),
-            grouped(seen.failures() as f64),
+            grouped(stats.rejections().0 as f64),
+            grouped(stats.failures() as f64),
         ));
     }
 }

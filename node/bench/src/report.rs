@@ -41,7 +41,7 @@ pub struct Row {
     pub per_second: f64,
     /// The latencies, or `None` if no client waits for an operation.
     #[serde(default)]
-    pub waits_ms: Option<Waits>,
+    pub waits_ms: Option<Latencies>,
     /// The cost per operation, or `None` if nodes were killed and their counters lost.
     #[serde(default)]
     pub costs: Option<OperationCosts>,
@@ -64,7 +64,7 @@ pub struct Row {
 
 /// Latency percentiles in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Waits {
+pub struct Latencies {
     /// The median.
     pub p50: f64,
     /// The 95th percentile.
@@ -78,12 +78,12 @@ pub struct Waits {
     pub max: f64,
 }
 
-impl Waits {
+impl Latencies {
     /// Computes the percentiles of a histogram in microseconds.
     #[must_use]
-    pub fn of(waits_us: &Histogram<u64>) -> Waits {
+    pub fn of(waits_us: &Histogram<u64>) -> Latencies {
         let at = |quantile: f64| waits_us.value_at_quantile(quantile) as f64 / 1000.0;
-        Waits {
+        Latencies {
             p50: at(0.5),
             p95: at(0.95),
             p99: at(0.99),
@@ -225,15 +225,15 @@ mod tests {
     }
 
     #[test]
-    fn what_was_saved_is_read_again() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("report.json");
+    fn saved_report_round_trips() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("report.json");
         let mut report = Report::default();
         report.rows.push(Row {
             work: "add".to_owned(),
-            waits_ms: Some(Waits {
+            waits_ms: Some(Latencies {
                 p99: 2.5,
-                ..Waits::default()
+                ..Latencies::default()
             }),
             costs: Some(OperationCosts::default()),
             ..Row::default()

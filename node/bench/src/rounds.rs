@@ -6,28 +6,31 @@ use std::time::Duration;
 use anyhow::ensure;
 
 use super::drive::{Job, callers, drive, drive_at};
-use super::measure::Costs;
+use super::measure::UsageSnapshot;
 use super::pace::{Load, Pace};
 use super::progress::{self, Progress};
-use super::report::{Row, Waits, median};
-use super::seen::Seen;
+use super::report::{Latencies, Row, median};
 use super::servers::Servers;
-use super::work::Work;
+use super::stats::ClientStats;
+use super::work::Workload;
 
 /// The duration of the unmeasured load that creates instances and opens files.
 const WARM_UP: Duration = Duration::from_secs(1);
 
 /// Deploys a workload's scripts and warms it up.
-pub(super) async fn prepare<W: Work>(servers: &Servers, work: W) -> anyhow::Result<Arc<Job<W>>> {
+pub(super) async fn prepare<W: Workload>(
+    servers: &Servers,
+    work: W,
+) -> anyhow::Result<Arc<Job<W>>> {
     servers.deploy(&work.scripts()).await?;
     let job = Job::new(work);
-    drive(&job, servers, &Load::closed(64, WARM_UP), &seen()).await?;
+    drive(&job, servers, &Load::closed(64, WARM_UP), &stats()).await?;
     job.work.settle(servers).await?;
     Ok(job)
 }
 
 /// Runs `rounds` rounds and returns the median.
-pub(super) async fn measure<W: Work>(
+pub(super) async fn measure<W: Workload>(
     servers: &Servers,
     job: &Arc<Job<W>>,
     load: &Load,
@@ -43,25 +46,25 @@ pub(super) async fn measure<W: Work>(
 }
 
 /// Runs one round and returns its row and client statistics.
-pub(super) async fn round<W: Work>(
+pub(super) async fn round<W: Workload>(
     servers: &Servers,
     job: &Arc<Job<W>>,
     load: &Load,
-) -> anyhow::Result<(Row, Arc<Seen>)> {
-    let (row, seen, ()) = round_beside(servers, job, load, async |_| Ok(())).await?;
-    Ok((row, seen))
+) -> anyhow::Result<(Row, Arc<ClientStats>)> {
+    let (row, stats, ()) = round_beside(servers, job, load, async |_| Ok(())).await?;
+    Ok((row, stats))
 }
 
 /// Runs one round concurrently with `beside`, which can end the round by stopping the pace.
-pub(super) async fn round_beside<W: Work, T>(
+pub(super) async fn round_beside<W: Workload, T>(
     servers: &Servers,
     job: &Arc<Job<W>>,
     load: &Load,
     beside: impl AsyncFnOnce(&Pace) -> anyhow::Result<T>,
-) -> anyhow::Result<(Row, Arc<Seen>, T)> {
-    let seen = seen();
+) -> anyhow::Result<(Row, Arc<ClientStats>, T)> {
+    let seen = stats();
     let callers = callers(&servers.addresses, load).await;
-    let before = Costs::now(servers).await?;
+    let before = UsageSnapshot::now(servers).await?;
     let progress = Progress::of(job.work.name(), load.length, &seen);
     let pace = Pace::start(load);
     let driving = drive_at(
@@ -87,9 +90,13 @@ pub(super) async fn round_beside<W: Work, T>(
         progress::note(&format!("{} failed; first error: {why}", seen.failures()));
     }
     let row = Row {
-        per_second: count / spent.took.saturating_sub(job.work.meant()).as_secs_f64(),
-        waits_ms: Some(Waits::of(&seen.waits().from_due_us)),
-        costs: Some(spent.of_each(count)),
+        per_second: count
+            / spent
+                .took
+                .saturating_sub(job.work.intended_delay())
+                .as_secs_f64(),
+        waits_ms: Some(Latencies::of(&seen.latencies().from_due_us)),
+        costs: Some(spent.per_operation(count)),
         other_cores: Some(spent.other_cores()),
         ..row(servers, job, load, &seen)
     };
@@ -97,7 +104,12 @@ pub(super) async fn round_beside<W: Work, T>(
 }
 
 /// Builds a row without throughput, latencies or costs.
-pub(super) fn row<W: Work>(servers: &Servers, job: &Job<W>, load: &Load, seen: &Seen) -> Row {
+pub(super) fn row<W: Workload>(
+    servers: &Servers,
+    job: &Job<W>,
+    load: &Load,
+    stats: &ClientStats,
+) -> Row {
     Row {
         work: job.work.name(),
         nodes: servers.settings.nodes,
@@ -105,20 +117,20 @@ pub(super) fn row<W: Work>(servers: &Servers, job: &Job<W>, load: &Load, seen: &
         direct: servers.settings.direct,
         clients: load.clients,
         rate: load.rate,
-        refused: seen.refusals().0,
-        failed: seen.failures(),
-        unsent: seen.unsent(),
+        refused: stats.rejections().0,
+        failed: stats.failures(),
+        unsent: stats.unsent(),
         ..Row::default()
     }
 }
 
 /// Verifies that no operation was lost or applied twice, and prints the result.
-pub(super) async fn check<W: Work>(servers: &Servers, job: &Job<W>) -> anyhow::Result<()> {
-    let found = job.work.check(servers).await?;
-    progress::note(&format!("{}: checked: {found}", job.work.name()));
+pub(super) async fn check<W: Workload>(servers: &Servers, job: &Job<W>) -> anyhow::Result<()> {
+    let summary = job.work.check(servers).await?;
+    progress::note(&format!("{}: checked: {summary}", job.work.name()));
     Ok(())
 }
 
-fn seen() -> Arc<Seen> {
-    Arc::new(Seen::new())
+fn stats() -> Arc<ClientStats> {
+    Arc::new(ClientStats::new())
 }

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn as_many_are_due_as_their_moments_say() {
+    fn due_count_matches_due_times() {
         let start = Instant::now();
         for per_second in [1, 7, 1_000, 33_333] {
             let schedule = Schedule::new(start, per_second);
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_of_nothing_is_one_a_second() {
+    fn zero_rate_is_treated_as_one() {
         let start = Instant::now();
         assert_eq!(
             Schedule::new(start, 0).due(2),

@@ -9,7 +9,7 @@ pub(super) const STEP: Duration = Duration::from_millis(50);
 
 /// The requests of one time bucket.
 #[derive(Clone, Debug)]
-struct Step {
+struct Bucket {
     /// The latencies of requests that were due in it.
     due_us: Histogram<u64>,
     /// The maximum latency of requests that completed in it.
@@ -22,7 +22,7 @@ struct Step {
 #[derive(Clone, Debug)]
 pub(super) struct Series {
     start: Instant,
-    steps: Vec<Step>,
+    steps: Vec<Bucket>,
 }
 
 /// A data point of the chart.
@@ -51,19 +51,19 @@ impl Series {
         step.answered += 1;
     }
 
-    fn step(&mut self, at: Instant) -> &mut Step {
-        let place = self.place(at);
-        while self.steps.len() <= place {
-            self.steps.push(Step {
+    fn step(&mut self, at: Instant) -> &mut Bucket {
+        let index = self.index(at);
+        while self.steps.len() <= index {
+            self.steps.push(Bucket {
                 due_us: Histogram::new(2).expect("two digits are allowed"),
                 longest_us: 0,
                 answered: 0,
             });
         }
-        &mut self.steps[place]
+        &mut self.steps[index]
     }
 
-    fn place(&self, at: Instant) -> usize {
+    fn index(&self, at: Instant) -> usize {
         let since = at.saturating_duration_since(self.start);
         usize::try_from(since.as_millis() / STEP.as_millis()).unwrap_or(usize::MAX)
     }
@@ -91,9 +91,9 @@ impl Series {
         })
     }
 
-    fn between(&self, from: Instant, to: Instant) -> &[Step] {
-        let end = (self.place(to) + 1).min(self.steps.len());
-        let start = self.place(from).min(end);
+    fn between(&self, from: Instant, to: Instant) -> &[Bucket] {
+        let end = (self.index(to) + 1).min(self.steps.len());
+        let start = self.index(from).min(end);
         &self.steps[start..end]
     }
 

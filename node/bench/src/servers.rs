@@ -19,7 +19,7 @@ use crate::traffic::{Client, Connection};
 
 /// The timeout for nodes to become ready. It suffices to load a million instances.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// The simulated machine of the bus. The nodes use the following numbers.
 const BUS_MACHINE: u8 = 0;
 /// The counter that receives the first add.
@@ -39,7 +39,7 @@ pub(super) struct Settings {
     /// Whether nodes use direct connections.
     pub direct: bool,
     /// Whether the bus and each node run in their own network namespace.
-    pub apart: bool,
+    pub uses_namespaces: bool,
     /// The secrets directory.
     pub secrets: Option<PathBuf>,
     /// The NATS server binary, or `None` to search `PATH`.
@@ -54,7 +54,7 @@ impl Settings {
             nodes,
             shards: arguments.shards,
             direct: arguments.direct && nodes > 1,
-            apart: false,
+            uses_namespaces: false,
             secrets: arguments.secrets.clone(),
             nats: arguments.nats.clone(),
             data: arguments.data.clone(),
@@ -71,7 +71,7 @@ pub(super) struct Servers {
     pub addresses: Vec<SocketAddr>,
     /// The time from process start to the first acknowledged add.
     pub first_add_after: Duration,
-    folder: TempDir,
+    directory: TempDir,
     // Declared last, so that it is dropped after the processes inside it.
     network: Option<Network>,
 }
@@ -79,12 +79,12 @@ pub(super) struct Servers {
 impl Servers {
     /// Starts the cluster, deploys the counter script and sends the first add.
     pub(super) async fn start(settings: &Settings) -> anyhow::Result<Servers> {
-        let folder = match &settings.data {
+        let directory = match &settings.data {
             Some(data) => tempfile::tempdir_in(data)
                 .with_context(|| format!("cannot create a directory in `{}`", data.display()))?,
             None => tempfile::tempdir().context("cannot create a temporary directory")?,
         };
-        let network = match settings.apart {
+        let network = match settings.uses_namespaces {
             true => Some(make_network(settings.nodes)?),
             false => None,
         };
@@ -102,17 +102,17 @@ impl Servers {
             nats,
             addresses: Vec::new(),
             first_add_after: Duration::ZERO,
-            folder,
+            directory,
             network,
         };
-        for place in 0..settings.nodes as usize {
-            let host = host(servers.network.as_ref(), machine(place));
+        for index in 0..settings.nodes as usize {
+            let host = host(servers.network.as_ref(), machine(index));
             let address = SocketAddr::from((host, free_port()?));
             servers.addresses.push(address);
         }
         let start = Instant::now();
-        for place in 0..servers.addresses.len() {
-            servers.nodes.push(servers.spawn(place)?);
+        for index in 0..servers.addresses.len() {
+            servers.nodes.push(servers.spawn(index)?);
         }
         servers.wait_until_ready().await?;
         servers.deploy(&[COUNTER]).await?;
@@ -122,9 +122,9 @@ impl Servers {
     }
 
     /// Starts a node on its assigned data directory and address.
-    fn spawn(&self, place: usize) -> anyhow::Result<Process> {
-        let name = Servers::name(place);
-        let data = self.data(place);
+    fn spawn(&self, index: usize) -> anyhow::Result<Process> {
+        let name = Servers::name(index);
+        let data = self.data(index);
         let bus = self.nats.as_ref().map_or("embedded", |nats| &nats.url);
         let mut command = Command::new(std::env::current_exe()?);
         command
@@ -132,48 +132,48 @@ impl Servers {
             .args(["--name", &name])
             .args(["--expect", &self.settings.nodes.to_string()])
             .args(["--shards", &self.settings.shards.to_string()])
-            .args(["--http", &self.addresses[place].to_string()])
+            .args(["--http", &self.addresses[index].to_string()])
             .arg("--data")
             .arg(data)
             .env("TROUPE_LOG", "error,openraft=off,async_nats=off");
         match &self.settings.secrets {
-            Some(folder) => command.arg("--secrets").arg(folder),
+            Some(directory) => command.arg("--secrets").arg(directory),
             None => command.arg("--open"),
         };
         if self.settings.direct {
-            let direct = SocketAddr::from((self.addresses[place].ip(), 0));
+            let direct = SocketAddr::from((self.addresses[index].ip(), 0));
             command.args(["--direct", &direct.to_string()]);
         }
         let mut command = match &self.network {
-            Some(network) => network.inside(machine(place), &command),
+            Some(network) => network.inside(machine(index), &command),
             None => command,
         };
         Process::start(&mut command).context("cannot start a node")
     }
 
     /// Returns a node's data directory.
-    pub(super) fn data(&self, place: usize) -> PathBuf {
-        self.folder.path().join(Servers::name(place))
+    pub(super) fn data(&self, index: usize) -> PathBuf {
+        self.directory.path().join(Servers::name(index))
     }
 
-    pub(super) fn name(place: usize) -> String {
-        format!("node-{}", place + 1)
+    pub(super) fn name(index: usize) -> String {
+        format!("node-{}", index + 1)
     }
 
     /// Kills a node with `SIGKILL`.
-    pub(super) fn kill(&mut self, place: usize) -> anyhow::Result<()> {
-        self.nodes[place].kill()
+    pub(super) fn kill(&mut self, index: usize) -> anyhow::Result<()> {
+        self.nodes[index].kill()
     }
 
-    pub(super) fn signal(&self, place: usize, signal: libc::c_int) -> anyhow::Result<()> {
-        self.nodes[place].signal(signal)
+    pub(super) fn signal(&self, index: usize, signal: libc::c_int) -> anyhow::Result<()> {
+        self.nodes[index].signal(signal)
     }
 
     /// Cuts or heals a node's links to the bus and the other nodes, for outgoing (`out`) and incoming (`back`) packets.
     /// Clients can always reach the node.
     pub(super) fn cut_off(
         &self,
-        place: usize,
+        index: usize,
         (out, back): (bool, bool),
         cut: bool,
     ) -> anyhow::Result<()> {
@@ -181,8 +181,8 @@ impl Servers {
             .network
             .as_ref()
             .context("the nodes do not run in network namespaces")?;
-        let change = if cut { Network::cut } else { Network::mend };
-        let own = machine(place);
+        let change = if cut { Network::cut } else { Network::heal };
+        let own = machine(index);
         let others = (0..=machine(self.nodes.len() - 1)).filter(|other| *other != own);
         for other in others {
             if out {
@@ -201,9 +201,9 @@ impl Servers {
     }
 
     /// Restarts a killed node and returns the time until it is ready.
-    pub(super) async fn restart(&mut self, place: usize) -> anyhow::Result<Duration> {
+    pub(super) async fn restart(&mut self, index: usize) -> anyhow::Result<Duration> {
         let start = Instant::now();
-        self.nodes[place] = self.spawn(place)?;
+        self.nodes[index] = self.spawn(index)?;
         self.wait_until_ready().await?;
         Ok(start.elapsed())
     }
@@ -220,14 +220,14 @@ impl Servers {
                         bail!("a node exited during startup: {status}");
                     }
                 }
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
     }
 
     pub(super) async fn deploy(&self, scripts: &[Script]) -> anyhow::Result<()> {
-        let client = self.client(0).patient();
+        let client = self.client(0).with_long_timeout();
         install(client, scripts, None).await.map(drop)
     }
 
@@ -237,16 +237,16 @@ impl Servers {
         script: Script,
         within: Duration,
     ) -> anyhow::Result<Vec<MigratedView>> {
-        let client = self.client(0).attempting_for(within);
-        let wishes = MigrateRequest::default();
-        let installed = install(client, &[script], Some(wishes)).await?;
+        let client = self.client(0).with_timeout(within);
+        let options = MigrateRequest::default();
+        let installed = install(client, &[script], Some(options)).await?;
         Ok(installed.migrated)
     }
 
     /// Sends one add through a node, to a counter that no workload adds to.
-    pub(super) async fn first_add(&self, place: usize) -> anyhow::Result<()> {
+    pub(super) async fn first_add(&self, index: usize) -> anyhow::Result<()> {
         let add = json!({ "type": "ADD", "amount": 1 });
-        let mut client = Client::new(vec![self.addresses[place]], 0);
+        let mut client = Client::new(vec![self.addresses[index]], 0);
         let reply = client
             .post(&format!("{FIRST}/messages"), None, &add)
             .await?;
@@ -324,7 +324,7 @@ async fn install(
         modules: Vec::new(),
         migrate,
     };
-    let installed = client.ask("/v1/programs", &request).await;
+    let installed = client.post_json("/v1/programs", &request).await;
     installed.context("cannot deploy the benchmark scripts")
 }
 
@@ -337,8 +337,8 @@ fn make_network(nodes: u32) -> anyhow::Result<Network> {
 }
 
 /// Returns the simulated machine of a node.
-fn machine(place: usize) -> u8 {
-    u8::try_from(place).map_or(u8::MAX, |place| place + BUS_MACHINE + 1)
+fn machine(index: usize) -> u8 {
+    u8::try_from(index).map_or(u8::MAX, |index| index + BUS_MACHINE + 1)
 }
 
 /// Returns the IP address of a machine, which is loopback without a simulated network.
@@ -351,6 +351,8 @@ async fn is_ready(address: SocketAddr) -> bool {
     let Ok(mut connection) = Connection::open(address).await else {
         return false;
     };
-    let asked = connection.call(Method::GET, "/readyz", None, Bytes::new(), READY_WITHIN);
-    asked.await.is_ok_and(|answer| answer.status.is_success())
+    let request = connection.call(Method::GET, "/readyz", None, Bytes::new(), READY_WITHIN);
+    request
+        .await
+        .is_ok_and(|response| response.status.is_success())
 }

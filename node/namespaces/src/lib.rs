@@ -14,12 +14,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// The prefix of link and namespace names. It is followed by the process id, network number and machine number.
 const PREFIX: &str = "tn";
 /// An unused MAC address. Frames sent to it are forwarded by the bridge but never received.
-const NOBODY: &str = "02:00:00:00:00:01";
+const UNUSED_MAC: &str = "02:00:00:00:00:01";
 /// The number of /24 subnets in the benchmarking block 198.18.0.0/15 (RFC 2544).
 const SUBNETS: u32 = 512;
 
 /// The number of networks that this process has created.
-static MADE: AtomicU32 = AtomicU32::new(0);
+static CREATED: AtomicU32 = AtomicU32::new(0);
 
 /// An error in creating or changing a network.
 #[derive(Debug, thiserror::Error)]
@@ -28,12 +28,12 @@ pub enum Error {
     #[error("network namespaces require Linux and the `ip` command (iproute2)")]
     Missing,
     /// The `ip` command failed.
-    #[error("`ip {command}` failed (it requires root on Linux): {said}")]
-    Refused {
+    #[error("`ip {command}` failed (it requires root on Linux): {detail}")]
+    Failed {
         /// The arguments of the command.
         command: String,
         /// The command's error output or exit status.
-        said: String,
+        detail: String,
     },
     /// Every subnet is in use.
     #[error("all subnets of 198.18.0.0/15 are in use on this machine")]
@@ -55,7 +55,7 @@ impl Network {
     /// Fails without Linux, root privileges or the `ip` command.
     pub fn new(machines: u8) -> Result<Network, Error> {
         sweep();
-        let number = MADE.fetch_add(1, Ordering::Relaxed);
+        let number = CREATED.fetch_add(1, Ordering::Relaxed);
         let name = format!("{PREFIX}{}x{number}", std::process::id());
         let network = Network {
             subnet: free_subnet(number)?,
@@ -80,15 +80,17 @@ impl Network {
         ip(&format!("link set {host} up"))?;
         ip(&format!("-n {switch} link set host master bridge up"))?;
         for machine in 0..self.machines {
-            let (space, address) = (self.space(machine), self.address(machine));
-            ip(&format!("netns add {space}"))?;
+            let (namespace, address) = (self.namespace(machine), self.address(machine));
+            ip(&format!("netns add {namespace}"))?;
             ip(&format!(
-                "-n {switch} link add {space} type veth peer name eth0 netns {space}"
+                "-n {switch} link add {namespace} type veth peer name eth0 netns {namespace}"
             ))?;
-            ip(&format!("-n {switch} link set {space} master bridge up"))?;
-            ip(&format!("-n {space} addr add {address}/24 dev eth0"))?;
-            ip(&format!("-n {space} link set lo up"))?;
-            ip(&format!("-n {space} link set eth0 up"))?;
+            ip(&format!(
+                "-n {switch} link set {namespace} master bridge up"
+            ))?;
+            ip(&format!("-n {namespace} addr add {address}/24 dev eth0"))?;
+            ip(&format!("-n {namespace} link set lo up"))?;
+            ip(&format!("-n {namespace} link set eth0 up"))?;
         }
         Ok(())
     }
@@ -115,7 +117,7 @@ impl Network {
     pub fn inside(&self, machine: u8, command: &Command) -> Command {
         let mut inside = Command::new("ip");
         inside
-            .args(["netns", "exec", &self.space(machine)])
+            .args(["netns", "exec", &self.namespace(machine)])
             .arg(command.get_program())
             .args(command.get_args());
         for (name, value) in command.get_envs() {
@@ -132,9 +134,9 @@ impl Network {
     /// # Errors
     /// Fails if `ip` fails.
     pub fn cut(&self, from: u8, to: u8) -> Result<(), Error> {
-        let (space, address) = (self.space(from), self.address(to));
+        let (namespace, address) = (self.namespace(from), self.address(to));
         ip(&format!(
-            "-n {space} neigh replace {address} lladdr {NOBODY} nud permanent dev eth0"
+            "-n {namespace} neigh replace {address} lladdr {UNUSED_MAC} nud permanent dev eth0"
         ))
     }
 
@@ -142,12 +144,12 @@ impl Network {
     ///
     /// # Errors
     /// Fails if `ip` fails or the link was not cut.
-    pub fn mend(&self, from: u8, to: u8) -> Result<(), Error> {
-        let (space, address) = (self.space(from), self.address(to));
-        ip(&format!("-n {space} neigh del {address} dev eth0"))
+    pub fn heal(&self, from: u8, to: u8) -> Result<(), Error> {
+        let (namespace, address) = (self.namespace(from), self.address(to));
+        ip(&format!("-n {namespace} neigh del {address} dev eth0"))
     }
 
-    fn space(&self, machine: u8) -> String {
+    fn namespace(&self, machine: u8) -> String {
         format!("{}n{machine}", self.name)
     }
 
@@ -160,8 +162,8 @@ impl Drop for Network {
     fn drop(&mut self) {
         // Errors are ignored, because creation may have failed partway.
         let _ = ip(&format!("link del {}", self.name));
-        for space in (0..self.machines).map(|machine| self.space(machine)) {
-            let _ = ip(&format!("netns del {space}"));
+        for namespace in (0..self.machines).map(|machine| self.namespace(machine)) {
+            let _ = ip(&format!("netns del {namespace}"));
         }
         let _ = ip(&format!("netns del {}", self.switch()));
     }
@@ -178,7 +180,7 @@ fn free_subnet(number: u32) -> Result<[u8; 3], Error> {
 }
 
 /// Returns whether a namespace belongs to a process that no longer exists.
-fn is_left(name: &str) -> bool {
+fn is_orphaned(name: &str) -> bool {
     let rest = name.strip_prefix(PREFIX);
     let process = rest.and_then(|rest| rest.split_once('x'));
     process.is_some_and(|(process, _)| {
@@ -188,11 +190,11 @@ fn is_left(name: &str) -> bool {
 
 /// Removes the namespaces of killed processes, and with them their links.
 fn sweep() {
-    let spaces = output("netns list").unwrap_or_default();
-    let names = spaces
+    let namespaces = output("netns list").unwrap_or_default();
+    let names = namespaces
         .lines()
         .filter_map(|line| line.split_whitespace().next());
-    for name in names.filter(|name| is_left(name)) {
+    for name in names.filter(|name| is_orphaned(name)) {
         let _ = ip(&format!("netns del {name}"));
     }
 }
@@ -207,21 +209,21 @@ fn output(arguments: &str) -> Result<String, Error> {
         .args(arguments.split_whitespace())
         .stdin(Stdio::null())
         .output();
-    let refused = |said: String| Error::Refused {
+    let failed = |detail: String| Error::Failed {
         command: arguments.to_owned(),
-        said,
+        detail,
     };
     let output = ran.map_err(|error| match error.kind() {
         ErrorKind::NotFound => Error::Missing,
-        _ => refused(error.to_string()),
+        _ => failed(error.to_string()),
     })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    Err(refused(match said.is_empty() {
+    let detail = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    Err(failed(match detail.is_empty() {
         true => output.status.to_string(),
-        false => said,
+        false => detail,
     }))
 }
 
@@ -230,10 +232,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_killed_process_left_is_told_from_what_is_in_use() {
-        assert!(is_left("tn4294967295x0n1"));
-        assert!(!is_left(&format!("tn{}x0n1", std::process::id())));
-        assert!(!is_left("tnt") && !is_left("docker0") && !is_left("tnx3"));
+    fn detects_orphaned_namespaces() {
+        assert!(is_orphaned("tn4294967295x0n1"));
+        assert!(!is_orphaned(&format!("tn{}x0n1", std::process::id())));
+        assert!(!is_orphaned("tnt") && !is_orphaned("docker0") && !is_orphaned("tnx3"));
     }
 
     #[test]
@@ -257,12 +259,12 @@ mod tests {
     }
 
     #[test]
-    fn a_tool_that_refuses_is_quoted() {
+    fn error_includes_the_failed_command() {
         match output("link show nothing-of-this-name") {
             Err(Error::Missing) => {}
-            refused => {
-                let said = refused.unwrap_err().to_string();
-                assert!(said.contains("nothing-of-this-name"), "{said}");
+            failed => {
+                let detail = failed.unwrap_err().to_string();
+                assert!(detail.contains("nothing-of-this-name"), "{detail}");
             }
         }
     }

@@ -13,7 +13,7 @@ use anyhow::{Context as _, bail};
 use cluster::engine::script::ScriptEngine;
 use cluster_raft::latencies::Latencies;
 use cluster_raft::membership::discovery::Discovery;
-use cluster_raft::node::beginning::Beginning;
+use cluster_raft::node::startup::Startup;
 use cluster_raft::ports::disk::FileDisk;
 use cluster_raft::ports::{SystemClock, SystemEntropy};
 use cluster_raft::rpc::Buses;
@@ -30,10 +30,10 @@ use transport_memory::MemoryNetwork;
 
 use crate::access::{Access, AllowList};
 use crate::config::{Config, EMBEDDED};
-use crate::door::{Door, DoorLimits, answer_queries, balance_quotas, serve_bus};
+use crate::gateway::{Gateway, GatewayLimits, balance_quotas, serve_bus, serve_queries};
 use crate::http::{Context, Encryption, Hosts, RequestLatencies, Server};
-use crate::outgoing::{OutgoingClient, Outside};
-use crate::restoring;
+use crate::outgoing::{EgressPolicy, OutgoingClient};
+use crate::restore;
 use crate::subscriptions::serve_subscriptions;
 use crate::telemetry::OtlpSink;
 
@@ -47,17 +47,17 @@ const APPLY_THREADS: usize = 2;
 /// The lock file in the data directory.
 pub(crate) const LOCK: &str = "lock";
 /// The subdirectories of the data directory that a restore replaces.
-pub(crate) const FOLDERS: [&str; 4] = ["identity", "log", "received", "state"];
+pub(crate) const SUBDIRECTORIES: [&str; 4] = ["identity", "log", "received", "state"];
 
 /// A running node.
 pub struct Node {
     /// The node's gateway.
-    pub door: Arc<Door>,
+    pub gateway: Arc<Gateway>,
     /// The address of the HTTP server.
     pub http: SocketAddr,
     groups: Groups,
     server: Server,
-    bus_door: JoinHandle<()>,
+    bus_gateway: JoinHandle<()>,
     subscriptions: JoinHandle<()>,
     quotas: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
@@ -77,9 +77,9 @@ impl Node {
 
     async fn compose(config: &Config, buses: Buses) -> anyhow::Result<Node> {
         let lock = lock(&config.data)?;
-        restoring::check_finished(&config.data)?;
+        restore::check_finished(&config.data)?;
         let listener = TcpListener::bind(&config.http).await;
-        let listener = listener.map_err(|error| unserved(&config.http, error))?;
+        let listener = listener.map_err(|error| bind_error(&config.http, error))?;
         let http = listener.local_addr()?;
         let sink = OtlpSink::start(config.otlp.as_deref())?.map(Arc::new);
         let spans: Arc<dyn SpanSink> = match &sink {
@@ -89,11 +89,11 @@ impl Node {
         let (leaving, left) = watch::channel(false);
         let served = Arc::new(OnceLock::new());
         let counts = sink.as_ref().map(|sink| sink.counts());
-        let beginning = Beginning::default();
+        let startup = Startup::default();
         let context = Context {
             cluster: config.cluster.clone(),
-            beginning: beginning.clone(),
-            door: Arc::clone(&served),
+            startup: startup.clone(),
+            gateway: Arc::clone(&served),
             leaving: left,
             spans: counts,
             request_latencies: RequestLatencies::default(),
@@ -101,17 +101,17 @@ impl Node {
             hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
             access: access(config, http)?,
             encryption: match &config.secrets {
-                Some(folder) => Some(Encryption::open(folder)?),
+                Some(directory) => Some(Encryption::open(directory)?),
                 None => None,
             },
         };
         let allowed = AllowList::new(&config.http_allow)?;
-        let outside = Arc::new(Outside::new(allowed, context.access.clone()));
+        let egress = Arc::new(EgressPolicy::new(allowed, context.access.clone()));
         let problems = context.problem_source(&config.data.join("state"));
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
-        let outgoing = (client(config, http, &outside), Arc::clone(&outside));
+        let outgoing = (client(config, http, &egress), Arc::clone(&egress));
         let mut settings = groups_config(config, http)?;
         let ports = ports(
             config,
@@ -120,7 +120,7 @@ impl Node {
             Arc::clone(&spans),
             &settings.latencies,
         )?;
-        settings.beginning = beginning;
+        settings.startup = startup;
         let groups = Groups::start(settings, ports).await?;
         if let Some(sink) = &sink {
             sink.identify(NodeId(groups.local()), &config.name);
@@ -128,20 +128,20 @@ impl Node {
         groups.set_problem_source(problems);
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
-        let limits = door_limits(config);
-        let door = Arc::new(Door::new(groups.clone(), bus, spans, limits, of_turns));
-        answer_queries(&door);
-        let bus_door = serve_bus(&door).await?;
-        let subscriptions = serve_subscriptions(&door, &outside);
+        let limits = gateway_limits(config);
+        let gateway = Arc::new(Gateway::new(groups.clone(), bus, spans, limits, of_turns));
+        serve_queries(&gateway);
+        let bus_gateway = serve_bus(&gateway).await?;
+        let subscriptions = serve_subscriptions(&gateway, &egress);
         // Cannot fail, because this is the only `set`.
-        let _ = served.set(Arc::clone(&door));
+        let _ = served.set(Arc::clone(&gateway));
         Ok(Node {
-            quotas: balance_quotas(&door),
-            door,
+            quotas: balance_quotas(&gateway),
+            gateway,
             http,
             groups,
             server,
-            bus_door,
+            bus_gateway,
             subscriptions,
             sink,
             leaving,
@@ -152,7 +152,7 @@ impl Node {
     /// Transfers leadership, finishes in-flight requests and stops.
     pub async fn stop(self) {
         self.leaving.send_replace(true);
-        self.bus_door.abort();
+        self.bus_gateway.abort();
         self.subscriptions.abort();
         self.quotas.abort();
         if tokio::time::timeout(LEAVE_DEADLINE, self.groups.shutdown())
@@ -177,7 +177,7 @@ impl Node {
     /// Stops immediately without notifying other nodes, like a killed process.
     pub async fn crash(self) {
         self.groups.abort();
-        self.bus_door.abort();
+        self.bus_gateway.abort();
         self.subscriptions.abort();
         self.quotas.abort();
         self.server.abort().await;
@@ -185,8 +185,8 @@ impl Node {
 }
 
 /// Adds a suggested fix to an error from binding the HTTP address.
-fn unserved(http: &str, error: std::io::Error) -> anyhow::Error {
-    let what = match error.kind() {
+fn bind_error(http: &str, error: std::io::Error) -> anyhow::Error {
+    let context = match error.kind() {
         ErrorKind::AddrInUse => {
             format!(
                 "address `{http}` is already in use; stop the other process or choose another address with --http"
@@ -196,13 +196,13 @@ fn unserved(http: &str, error: std::io::Error) -> anyhow::Error {
             "cannot listen for HTTP on `{http}`; expected HOST:PORT, such as 127.0.0.1:7070"
         ),
     };
-    anyhow::Error::new(error).context(what)
+    anyhow::Error::new(error).context(context)
 }
 
 /// Loads the access rules. Without them, a non-loopback address requires `open`.
 fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access>>> {
-    if let Some(folder) = &config.secrets {
-        return Access::open(folder).map(Some);
+    if let Some(directory) = &config.secrets {
+        return Access::open(directory).map(Some);
     }
     if http.ip().is_loopback() {
         return Ok(None);
@@ -237,15 +237,15 @@ pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
 
 /// Creates the directory if it is missing. It holds all messages and state, so only its owner gets access.
 fn make_private(data: &Path) -> std::io::Result<()> {
-    let mut folder = DirBuilder::new();
-    folder.recursive(true);
+    let mut builder = DirBuilder::new();
+    builder.recursive(true);
     #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut folder, 0o700);
-    folder.create(data)
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.create(data)
 }
 
 /// Returns a subdirectory of the data directory, creating it if it is missing.
-pub(crate) fn folder(data: &Path, name: &str) -> anyhow::Result<PathBuf> {
+pub(crate) fn subdirectory(data: &Path, name: &str) -> anyhow::Result<PathBuf> {
     let path = data.join(name);
     std::fs::create_dir_all(&path)
         .with_context(|| format!("cannot create `{}`", path.display()))?;
@@ -255,11 +255,11 @@ pub(crate) fn folder(data: &Path, name: &str) -> anyhow::Result<PathBuf> {
 fn ports(
     config: &Config,
     buses: Buses,
-    (client, outside): (OutgoingClient, Arc<Outside>),
+    (client, egress): (OutgoingClient, Arc<EgressPolicy>),
     spans: Arc<dyn SpanSink>,
     latencies: &Latencies,
 ) -> anyhow::Result<Ports> {
-    let folder = |name: &str| folder(&config.data, name);
+    let folder = |name: &str| subdirectory(&config.data, name);
     let stores = DiskSettings {
         cache_bytes: config.store_cache_mib << 20,
         ..DiskSettings::default()
@@ -283,15 +283,15 @@ fn ports(
         engine: Arc::new(ScriptEngine),
         apply: ThreadPool::start(APPLY_THREADS)?,
         http: Arc::new(client),
-        reach: outside,
+        bus_permissions: egress,
         spans,
     })
 }
 
-fn client(config: &Config, http: SocketAddr, outside: &Arc<Outside>) -> OutgoingClient {
+fn client(config: &Config, http: SocketAddr, egress: &Arc<EgressPolicy>) -> OutgoingClient {
     let public_url = config.public_url.clone();
     let public_url = public_url.unwrap_or_else(|| advertised(config, http));
-    OutgoingClient::new(Arc::clone(outside), public_url)
+    OutgoingClient::new(Arc::clone(egress), public_url)
 }
 
 fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConfig> {
@@ -309,7 +309,7 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     groups.recover_system = config.recover_system;
     groups.log_limits.free_bytes_reserve = config.disk_reserve_mib << 20;
     groups.memory_limits.unflushed_bytes_max = config.unflushed_mib << 20;
-    groups.reach(config.round_trip_ms);
+    groups.set_round_trip(config.round_trip_ms);
     groups.timing.network.snapshot_bytes_per_second = config.snapshot_mib_per_second << 20;
     groups.memory_limits.worker_bytes_max = usize::try_from(config.worker_memory_mib << 20)?;
     groups.driver_limits.history_bytes_max = config.history_mib << 20;
@@ -319,20 +319,20 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
 
 /// Rejects a bus whose maximum payload is too small. The limit is known only once the bus has connected.
 fn check_bus(bus: &dyn Bus) -> anyhow::Result<()> {
-    let most = bus.max_payload();
-    if (1..BUS_BYTES_MIN).contains(&most) {
+    let max = bus.max_payload();
+    if (1..BUS_BYTES_MIN).contains(&max) {
         bail!(
             "the bus limits messages to {} KiB, but nodes exchange up to {} KiB regardless of the size of client \
              messages; set `max_payload: 1MB` in the NATS server's configuration",
-            most >> 10,
+            max >> 10,
             BUS_BYTES_MIN >> 10
         );
     }
     Ok(())
 }
 
-fn door_limits(config: &Config) -> DoorLimits {
-    DoorLimits {
+fn gateway_limits(config: &Config) -> GatewayLimits {
+    GatewayLimits {
         requests_max: config.requests_max as usize,
         waiting_max: config.requests_waiting_max as usize,
         message_bytes_max: (config.message_kib_max as usize) << 10,
@@ -341,8 +341,8 @@ fn door_limits(config: &Config) -> DoorLimits {
 
 /// Returns the URL advertised to others. It uses the node's name if the server listens on all interfaces.
 fn advertised(config: &Config, http: SocketAddr) -> String {
-    let folder = config.secrets.as_deref();
-    let scheme = match folder.is_some_and(Encryption::is_in) {
+    let directory = config.secrets.as_deref();
+    let scheme = match directory.is_some_and(Encryption::is_in) {
         true => "https",
         false => "http",
     };

@@ -32,7 +32,7 @@ fn next_run(name: &str, schedule: &Schedule, now_ms: u64) -> String {
         Some(time_ms) => format!("{name} runs next at {}", tick_name(time_ms)),
         None => format!("{name} has no future runs"),
     };
-    let days = match schedule.takes_either_day() {
+    let days = match schedule.matches_either_day() {
         true => {
             ": its cron expression restricts both the day of the month and the day of the week, so it runs on \
              days that match either"
@@ -48,18 +48,18 @@ mod tests {
     use vm::schedule::Missed;
 
     #[test]
-    fn a_schedule_says_when_it_comes_next_and_what_its_days_mean() {
+    fn the_next_run_and_the_day_rule_are_described() {
         // 2027-01-31T12:00:00Z
         const NOW_MS: u64 = 1_801_396_800_000;
-        let said = |cron: &str| {
+        let describe = |cron: &str| {
             let schedule = Schedule::parse(cron, Missed::Skip).unwrap();
             next_run("Parked", &schedule, NOW_MS)
         };
         assert_eq!(
-            said("0 6 * * *"),
+            describe("0 6 * * *"),
             "Parked runs next at 2027-02-01T06:00:00Z"
         );
-        let either = said("0 0 29 2 1");
+        let either = describe("0 0 29 2 1");
         assert!(
             either.starts_with("Parked runs next at 2027-02-01T00:00:00Z: "),
             "{either}"

@@ -15,17 +15,17 @@ pub const AUTHORITY: &str = "ca.crt";
 
 /// Returns the path of a file in the directory, if it exists.
 #[must_use]
-pub fn find(folder: &Path, name: &str) -> Option<PathBuf> {
-    let path = folder.join(name);
+pub fn find(directory: &Path, name: &str) -> Option<PathBuf> {
+    let path = directory.join(name);
     path.exists().then_some(path)
 }
 
 /// Returns the files for mutual TLS with other nodes and the bus, if all exist.
 #[must_use]
-pub fn certificates(folder: &Path) -> Option<TlsFiles> {
+pub fn certificates(directory: &Path) -> Option<TlsFiles> {
     Some(TlsFiles {
-        certificate: find(folder, CERTIFICATE)?,
-        key: find(folder, CERTIFICATE_KEY)?,
-        authority: find(folder, AUTHORITY)?,
+        certificate: find(directory, CERTIFICATE)?,
+        key: find(directory, CERTIFICATE_KEY)?,
+        authority: find(directory, AUTHORITY)?,
     })
 }

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use super::ClientArguments;
 
 /// The flags that select several dead letters.
-const WHICH: [&str; 4] = ["to", "code", "since", "before"];
+const FILTER_FLAGS: [&str; 4] = ["to", "code", "since", "before"];
 
 /// `troupe dead-letters`
 #[derive(Debug, Subcommand)]
@@ -20,7 +20,7 @@ pub enum DeadLettersCommand {
         limit: usize,
         #[command(flatten)]
         #[allow(missing_docs)]
-        which: WhichLetters,
+        which: DeadLetterFilterArguments,
         #[command(flatten)]
         #[allow(missing_docs)]
         client: ClientArguments,
@@ -48,11 +48,11 @@ pub struct DeadLetterArguments {
 #[derive(Debug, Args)]
 pub struct DeadLettersArguments {
     /// Dead letter as `SHARD/NUMBER`, as shown by `troupe dead-letters list`
-    #[arg(value_name = "LETTER", value_parser = letter, required_unless_present_any = WHICH, conflicts_with_all = WHICH)]
+    #[arg(value_name = "LETTER", value_parser = letter, required_unless_present_any = FILTER_FLAGS, conflicts_with_all = FILTER_FLAGS)]
     pub letter: Option<String>,
     #[command(flatten)]
     #[allow(missing_docs)]
-    pub which: WhichLetters,
+    pub which: DeadLetterFilterArguments,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
@@ -60,7 +60,7 @@ pub struct DeadLettersArguments {
 
 /// Filters for dead letters. A dead letter must match all of them.
 #[derive(Debug, Args)]
-pub struct WhichLetters {
+pub struct DeadLetterFilterArguments {
     /// Only messages to this worker or instance, such as Order or Order/17
     #[arg(long, value_name = "NAME[/KEY]")]
     pub to: Option<String>,

@@ -16,11 +16,11 @@ use cluster_raft::backup::format::Reader;
 use cluster_raft::backup::{FormatError, Record, Summary};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::restore::{Shown, show};
+use super::restore::{BackupSummary, show};
 use crate::arguments::BackupArguments;
-use crate::calendar;
 use crate::client::Client;
 use crate::output;
+use crate::timestamps;
 
 /// How often an interrupted download is resumed. The delay starts at `PAUSE` and doubles each time.
 const RESUMPTIONS: u32 = 5;
@@ -30,34 +30,38 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = target(&client, &arguments.to)?;
-    let part = Part::open(&path)?;
+    let part = PartialFile::open(&path)?;
     let mut pause = PAUSE;
     let mut resumptions = 0;
     let summary = loop {
         match receive(&client, &part) {
             Ok(summary) => break summary,
-            Err(Broken::Off(why)) if resumptions < RESUMPTIONS && part.begun()?.is_some() => {
+            Err(DownloadError::Interrupted(why))
+                if resumptions < RESUMPTIONS && part.resume_point()?.is_some() =>
+            {
                 eprintln!("note: the download was interrupted ({why}); resuming");
                 thread::sleep(pause);
                 resumptions += 1;
                 pause *= 2;
             }
-            Err(Broken::Off(why) | Broken::ForGood(why)) => return Err(part.told(why, arguments)),
+            Err(DownloadError::Interrupted(why) | DownloadError::Fatal(why)) => {
+                return Err(part.explain_failure(why, arguments));
+            }
         }
     };
     part.finish(&path)?;
     // If this request is lost, the nodes release the backup after a few minutes.
     let arrived = format!("/cluster/backup?cut={}", summary.head.cut);
     let _ = client.delete::<serde_json::Value>(&arrived);
-    show(arguments.client.output, &Shown::of(&path, &summary))
+    show(arguments.client.output, &BackupSummary::of(&path, &summary))
 }
 
 /// The reason why a download is incomplete.
-enum Broken {
+enum DownloadError {
     /// The connection was lost.
-    Off(anyhow::Error),
+    Interrupted(anyhow::Error),
     /// Retrying cannot help.
-    ForGood(anyhow::Error),
+    Fatal(anyhow::Error),
 }
 
 /// Returns the file to write. If `to` is a directory, the file is named after the cluster and time.
@@ -73,27 +77,27 @@ fn target(client: &Client, to: &Path) -> anyhow::Result<PathBuf> {
     }
     let view: ClusterView = client.get("/cluster")?;
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
-    let time = calendar::iso(u64::try_from(now.as_millis())?).replace(':', "-");
+    let time = timestamps::iso(u64::try_from(now.as_millis())?).replace(':', "-");
     Ok(to.join(format!("{}-{time}.backup", view.name)))
 }
 
 /// A partially downloaded backup.
-struct Part {
+struct PartialFile {
     path: PathBuf,
     file: File,
 }
 
 /// The point from which a download can resume.
 #[derive(Clone, Copy)]
-struct Begun {
+struct ResumePoint {
     cut: u64,
     /// The offset of the end of the last complete group.
     bytes: u64,
 }
 
-impl Part {
+impl PartialFile {
     /// Opens or creates the partial file.
-    fn open(target: &Path) -> anyhow::Result<Part> {
+    fn open(target: &Path) -> anyhow::Result<PartialFile> {
         let mut name = target.as_os_str().to_owned();
         name.push(".part");
         let path = PathBuf::from(name);
@@ -104,30 +108,30 @@ impl Part {
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let file = options.open(&path);
         let file = file.with_context(|| format!("cannot write `{}`", path.display()))?;
-        Ok(Part { path, file })
+        Ok(PartialFile { path, file })
     }
 
     /// Returns the resume point, or `None` if the file is empty, damaged or not a backup.
-    fn begun(&self) -> io::Result<Option<Begun>> {
+    fn resume_point(&self) -> io::Result<Option<ResumePoint>> {
         let mut file = &self.file;
         file.seek(SeekFrom::Start(0))?;
         let Ok(mut reader) = Reader::new(BufReader::new(file)) else {
             return Ok(None);
         };
-        let mut begun = None;
+        let mut resume_point = None;
         loop {
             match reader.read() {
-                Ok(Some(Record::Head(head))) => {
+                Ok(Some(Record::Header(head))) => {
                     let (cut, bytes) = (head.cut, reader.offset());
-                    begun = Some(Begun { cut, bytes });
+                    resume_point = Some(ResumePoint { cut, bytes });
                 }
                 Ok(Some(Record::GroupEnd { .. })) => {
-                    if let Some(begun) = &mut begun {
-                        begun.bytes = reader.offset();
+                    if let Some(resume_point) = &mut resume_point {
+                        resume_point.bytes = reader.offset();
                     }
                 }
                 Ok(Some(_)) => {}
-                Ok(None) | Err(FormatError::Incomplete { .. }) => return Ok(begun),
+                Ok(None) | Err(FormatError::Incomplete { .. }) => return Ok(resume_point),
                 Err(FormatError::Io(error)) => return Err(error),
                 Err(_) => return Ok(None),
             }
@@ -135,7 +139,7 @@ impl Part {
     }
 
     /// Truncates the file to `bytes` and rewinds it.
-    fn keep(&self, bytes: u64) -> io::Result<()> {
+    fn truncate(&self, bytes: u64) -> io::Result<()> {
         self.file.set_len(bytes)?;
         (&self.file).seek(SeekFrom::Start(0)).map(drop)
     }
@@ -145,21 +149,21 @@ impl Part {
         let kept = || -> io::Result<()> {
             self.file.sync_all()?;
             std::fs::rename(&self.path, target)?;
-            let folder = target.parent().filter(|path| !path.as_os_str().is_empty());
-            File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+            let directory = target.parent().filter(|path| !path.as_os_str().is_empty());
+            File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
         };
         kept().with_context(|| format!("cannot save `{}`", target.display()))
     }
 
     /// Adds advice to the error of a failed backup, and removes the partial file unless it can be resumed.
-    fn told(self, why: anyhow::Error, arguments: &BackupArguments) -> anyhow::Error {
+    fn explain_failure(self, why: anyhow::Error, arguments: &BackupArguments) -> anyhow::Error {
         let path = self.path.display();
-        if let Ok(Some(begun)) = self.begun() {
+        if let Ok(Some(resume_point)) = self.resume_point() {
             let name = self.path.with_extension("");
             return why.context(format!(
                 "the backup was interrupted and `{path}` contains the first {}; to resume, run `troupe backup \
                  --to {}` against the same node within five minutes",
-                HumanBytes(begun.bytes),
+                HumanBytes(resume_point.bytes),
                 name.display()
             ));
         }
@@ -174,15 +178,18 @@ impl Part {
 }
 
 /// Requests the rest of the backup. Returns the number of existing bytes to keep, and the response body.
-fn ask(client: &Client, part: &Part) -> Result<(u64, impl Read + use<>), Broken> {
+fn request_remainder(
+    client: &Client,
+    part: &PartialFile,
+) -> Result<(u64, impl Read + use<>), DownloadError> {
     let broken = |error: anyhow::Error| match error.is::<Problem>() {
-        true => Broken::ForGood(error),
-        false => Broken::Off(error),
+        true => DownloadError::Fatal(error),
+        false => DownloadError::Interrupted(error),
     };
-    let begun = part
-        .begun()
-        .map_err(|error| Broken::ForGood(error.into()))?;
-    if let Some(Begun { cut, bytes }) = begun {
+    let resume_point = part
+        .resume_point()
+        .map_err(|error| DownloadError::Fatal(error.into()))?;
+    if let Some(ResumePoint { cut, bytes }) = resume_point {
         match client.download(&format!("/cluster/backup?cut={cut}&from={bytes}")) {
             Ok(more) => return Ok((bytes, more)),
             Err(error) if error.is::<Problem>() => {
@@ -198,23 +205,23 @@ fn ask(client: &Client, part: &Part) -> Result<(u64, impl Read + use<>), Broken>
 }
 
 /// Appends the rest of the backup to the partial file and verifies the whole file.
-fn receive(client: &Client, part: &Part) -> Result<Summary, Broken> {
-    let (there, more) = ask(client, part)?;
+fn receive(client: &Client, part: &PartialFile) -> Result<Summary, DownloadError> {
+    let (kept_bytes, more) = request_remainder(client, part)?;
     let of_disk = |error: io::Error| {
         let path = part.path.display();
-        Broken::ForGood(anyhow::Error::new(error).context(format!("cannot write `{path}`")))
+        DownloadError::Fatal(anyhow::Error::new(error).context(format!("cannot write `{path}`")))
     };
-    part.keep(there).map_err(of_disk)?;
+    part.truncate(kept_bytes).map_err(of_disk)?;
     let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
     let style = ProgressStyle::with_template("{spinner} {msg}").expect("the template is valid");
     bar.set_style(style);
     let failed_write = Cell::new(None);
-    let copying = Copying {
+    let copying = TeeReader {
         from: more,
         to: BufWriter::new(&part.file),
         failed_write: &failed_write,
     };
-    let whole = BufReader::new(&part.file).take(there).chain(copying);
+    let whole = BufReader::new(&part.file).take(kept_bytes).chain(copying);
     let checked = Reader::new(whole)
         .and_then(|reader| reader.finish(|bytes| bar.set_message(HumanBytes(bytes).to_string())));
     bar.finish_and_clear();
@@ -222,21 +229,21 @@ fn receive(client: &Client, part: &Part) -> Result<Summary, Broken> {
         (Some(error), _) => Err(of_disk(error)),
         (None, Ok(summary)) => Ok(summary),
         (None, Err(error @ (FormatError::Io(_) | FormatError::Incomplete { .. }))) => {
-            Err(Broken::Off(error.into()))
+            Err(DownloadError::Interrupted(error.into()))
         }
-        (None, Err(error)) => Err(Broken::ForGood(error.into())),
+        (None, Err(error)) => Err(DownloadError::Fatal(error.into())),
     }
 }
 
 /// A reader that copies everything it reads to a file.
-struct Copying<'a, R> {
+struct TeeReader<'a, R> {
     from: R,
     to: BufWriter<&'a File>,
     /// The write error, kept separately to distinguish it from a lost connection.
     failed_write: &'a Cell<Option<io::Error>>,
 }
 
-impl<R: Read> Read for Copying<'_, R> {
+impl<R: Read> Read for TeeReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.from.read(buffer)?;
         let written = match count {
@@ -244,9 +251,9 @@ impl<R: Read> Read for Copying<'_, R> {
             count => self.to.write_all(&buffer[..count]),
         };
         written.map_err(|error| {
-            let told = io::Error::other(error.to_string());
+            let copy = io::Error::other(error.to_string());
             self.failed_write.set(Some(error));
-            told
+            copy
         })?;
         Ok(count)
     }

@@ -32,14 +32,14 @@ pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
     let end = Instant::now() + Duration::from_millis(timeout_ms);
     print_reply(name, &accepted, |path| {
         let left = end.saturating_duration_since(Instant::now());
-        let found = Client::waiting(&arguments.client, left.min(ONE_WAIT)).get(path);
-        match found {
+        let response = Client::with_timeout(&arguments.client, left.min(ONE_WAIT)).get(path);
+        match response {
             Err(_) if Instant::now() >= end => bail!(
                 "timed out waiting for a reply from {name}; the message was accepted, and `troupe trace {}` shows \
                  its progress",
                 accepted.message
             ),
-            found => found,
+            response => response,
         }
     })
 }
@@ -52,11 +52,11 @@ pub(super) fn print_reply(
 ) -> anyhow::Result<()> {
     let path = format!("/messages/{}?wait=reply", segment(&accepted.message));
     let outcome = loop {
-        let found = get(&path)?;
-        if let Some(reply) = found.reply {
+        let response = get(&path)?;
+        if let Some(reply) = response.reply {
             return output::json(&reply);
         }
-        if let Some(outcome) = found.outcome {
+        if let Some(outcome) = response.outcome {
             break outcome;
         }
         eprintln!("note: {} has no reply yet; still waiting", accepted.message);

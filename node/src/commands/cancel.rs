@@ -10,7 +10,7 @@ use crate::arguments::{CancelArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Cancels the instance and prints its status. With `--within`, waits for it to end and fails if steps were not undone.
 pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
@@ -24,7 +24,7 @@ pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
         let killed;
         (view, killed) = end_within(&client, &path, view, within)?;
         if let Some(killed) = killed.filter(|killed| killed.undos > 0) {
-            undone = Err(anyhow!("the time limit expired with {}", killed.says()));
+            undone = Err(anyhow!("the time limit expired with {}", killed.describe()));
         }
     }
     let steps = view.unresolved.iter().filter(|entry| entry.has_undo());
@@ -60,7 +60,7 @@ struct Killed {
 }
 
 impl Killed {
-    fn says(&self) -> String {
+    fn describe(&self) -> String {
         let steps = super::kill::steps(self.undos);
         let at = self.at.as_ref().map_or_else(String::new, |at| {
             let text = at.text.trim();
@@ -80,18 +80,18 @@ fn end_within(
     mut view: InstanceView,
     within: Duration,
 ) -> anyhow::Result<(InstanceView, Option<Killed>)> {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut killed = None;
     while !has_ended(&view) {
-        let left = within.saturating_sub(began.elapsed());
-        if left.is_zero() {
+        let remaining = within.saturating_sub(started.elapsed());
+        if remaining.is_zero() {
             let accepted: Accepted = client.delete(path)?;
-            killed = accepted.left.map(|left| Killed {
-                undos: left.undos,
+            killed = accepted.left.map(|remaining| Killed {
+                undos: remaining.undos,
                 at: view.waits_at.take(),
             });
         } else {
-            std::thread::sleep(left.min(LOOK_EVERY));
+            std::thread::sleep(remaining.min(POLL_INTERVAL));
         }
         view = client.get(path)?;
     }
@@ -115,10 +115,10 @@ mod tests {
             at: Some(at),
         };
         assert_eq!(
-            killed.says(),
+            killed.describe(),
             "2 steps of its saga not undone; the undo at shop.js:3 had not finished: compensate(pay, refund),"
         );
         killed.at = None;
-        assert_eq!(killed.says(), "2 steps of its saga not undone");
+        assert_eq!(killed.describe(), "2 steps of its saga not undone");
     }
 }

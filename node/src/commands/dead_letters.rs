@@ -1,16 +1,16 @@
 //! `troupe dead-letters`: lists, shows, retries and discards dead letters. Each is identified by shard and number, such
 //! as `3/17`.
 
-use api::{DeadLetterFilter, DeadLetterPage, DeadLettersDone};
+use api::{DeadLetterFilter, DeadLetterPage, DeadLettersResult};
 use serde_json::Value;
 
 use crate::arguments::{
-    ClientArguments, DeadLetterArguments, DeadLettersArguments, DeadLettersCommand, Output,
-    WhichLetters,
+    ClientArguments, DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments,
+    DeadLettersCommand, Output,
 };
-use crate::calendar;
 use crate::client::{Client, segment};
 use crate::output;
+use crate::timestamps;
 
 /// The maximum length of a message in the list, in characters.
 const SHOWN: usize = 60;
@@ -33,14 +33,16 @@ pub(super) fn run(command: &DeadLettersCommand) -> anyhow::Result<()> {
             }
         }
         DeadLettersCommand::Show(arguments) => show(arguments),
-        DeadLettersCommand::Retry(arguments) => settle(arguments, "retry", "resent"),
-        DeadLettersCommand::Discard(arguments) => settle(arguments, "discard", "discarded"),
+        DeadLettersCommand::Retry(arguments) => retry_or_discard(arguments, "retry", "resent"),
+        DeadLettersCommand::Discard(arguments) => {
+            retry_or_discard(arguments, "discard", "discarded")
+        }
     }
 }
 
 fn page(
     client: &ClientArguments,
-    which: &WhichLetters,
+    which: &DeadLetterFilterArguments,
     from: u64,
     limit: usize,
 ) -> anyhow::Result<DeadLetterPage> {
@@ -67,8 +69,12 @@ fn page(
     Ok(all)
 }
 
-fn filter(which: &WhichLetters) -> anyhow::Result<DeadLetterFilter> {
-    let time = |text: &Option<String>| text.as_deref().map(calendar::meant_ms).transpose();
+fn filter(which: &DeadLetterFilterArguments) -> anyhow::Result<DeadLetterFilter> {
+    let time = |text: &Option<String>| {
+        text.as_deref()
+            .map(timestamps::parse_time_or_ago)
+            .transpose()
+    };
     Ok(DeadLetterFilter {
         to: which.to.clone(),
         code: which.code.clone(),
@@ -78,12 +84,16 @@ fn filter(which: &WhichLetters) -> anyhow::Result<DeadLetterFilter> {
 }
 
 /// Retries or discards one dead letter, or all that match the filter.
-fn settle(arguments: &DeadLettersArguments, verb: &str, done: &str) -> anyhow::Result<()> {
+fn retry_or_discard(
+    arguments: &DeadLettersArguments,
+    verb: &str,
+    done: &str,
+) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let Some(letter) = &arguments.letter else {
         let filter = filter(&arguments.which)?;
         let path = format!("/dead-letters/{verb}");
-        let settled: DeadLettersDone = client.post(&path, &filter, None)?;
+        let settled: DeadLettersResult = client.post(&path, &filter, None)?;
         if arguments.client.output == Output::Json {
             return output::json(&settled);
         }
@@ -94,12 +104,12 @@ fn settle(arguments: &DeadLettersArguments, verb: &str, done: &str) -> anyhow::R
         output::line(&format!("{} dead {letters} {done}", settled.letters));
         return Ok(());
     };
-    let answer: Value = match verb {
+    let response: Value = match verb {
         "retry" => client.post(&format!("/dead-letters/{letter}/retry"), &(), None)?,
         _ => client.delete(&format!("/dead-letters/{letter}"))?,
     };
     if arguments.client.output == Output::Json {
-        return output::json(&answer);
+        return output::json(&response);
     }
     output::line(&format!("dead letter {letter} {done}"));
     Ok(())
@@ -113,7 +123,7 @@ fn list(page: &DeadLetterPage) {
     let rows = letters.iter().map(|letter| {
         vec![
             letter.name(),
-            calendar::iso(letter.at_ms),
+            timestamps::iso(letter.at_ms),
             letter.to.clone(),
             letter.cause.code.clone(),
             output::shortened(letter.message.as_str(), SHOWN),
@@ -150,7 +160,7 @@ fn show(arguments: &DeadLetterArguments) -> anyhow::Result<()> {
         return output::json(letter);
     }
     output::line(&format!("letter   {}", arguments.letter));
-    output::line(&format!("time     {}", calendar::iso(letter.at_ms)));
+    output::line(&format!("time     {}", timestamps::iso(letter.at_ms)));
     let from = letter.from.as_deref().unwrap_or("-");
     output::line(&format!("from     {from}"));
     output::line(&format!("to       {}", letter.to));
@@ -158,8 +168,8 @@ fn show(arguments: &DeadLetterArguments) -> anyhow::Result<()> {
     let cause = &letter.cause;
     output::line(&format!("cause    [{}] {}", cause.code, cause.message));
     for frame in &cause.stack {
-        let place = format!("{}:{}:{}", frame.file, frame.line, frame.column);
-        output::line(&format!("         at {} ({place})", frame.function));
+        let location = format!("{}:{}:{}", frame.file, frame.line, frame.column);
+        output::line(&format!("         at {} ({location})", frame.function));
     }
     output::line(&format!("message  {}", letter.message));
     Ok(())

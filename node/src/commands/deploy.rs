@@ -1,20 +1,21 @@
 //! `troupe deploy`: sends scripts to the cluster, and prints the deployed workers and any warnings.
 
-pub(super) mod migrated;
+pub(super) mod migration_report;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::bail;
 use api::{
-    DeployRequest, DeployResponse, OlderView, ProgramView, ServedPage, DeployedWorkerView, SourceFile,
+    DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, OutdatedInstancesView,
+    ProgramView, SourceFile,
 };
-use server::door::Scripts;
+use server::gateway::Scripts;
 
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;
 use crate::output;
-use crate::sources::Folder;
+use crate::sources::ScriptRoot;
 
 /// Deploys the scripts. If any of them does not compile, none is deployed.
 pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
@@ -22,13 +23,13 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     let wanted = arguments.migrate || arguments.dry_run || !arguments.words.is_empty();
     scripts.migrate = wanted.then(|| arguments.words.request(arguments.dry_run));
     let client = match wanted {
-        true => Client::moving(&arguments.client),
+        true => Client::for_migration(&arguments.client),
         false => Client::new(&arguments.client),
     };
     let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
     let restart = arguments.words.restart;
     let code = match arguments.dry_run {
-        true => migrated::exit_code(&response.migrated, restart),
+        true => migration_report::exit_code(&response.migrated, restart),
         false => ExitCode::SUCCESS,
     };
     if arguments.client.output == Output::Json {
@@ -36,7 +37,7 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
         return Ok(code);
     }
     if arguments.dry_run {
-        migrated::dry_run(&response.migrated, restart);
+        migration_report::dry_run(&response.migrated, restart);
         return Ok(code);
     }
     for lint in response.programs.iter().flat_map(|program| &program.lints) {
@@ -54,12 +55,12 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     });
     output::table(&["worker", "kind", "file", "program"], rows);
     if wanted {
-        migrated::show(&response.migrated);
+        migration_report::show(&response.migrated);
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
     }
     super::services::show(&response.services);
-    leave_out_unknown(&mut response);
+    omit_unknown_services(&mut response);
     for remark in remarks(&client, &response)? {
         eprintln!("{remark}");
     }
@@ -67,7 +68,7 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Removes services whose subscribers cannot be determined from the list of unserved names.
-fn leave_out_unknown(response: &mut DeployResponse) {
+fn omit_unknown_services(response: &mut DeployResponse) {
     let unknown = response.services.iter();
     let unknown = unknown.filter(|service| service.served.is_none());
     let unknown: Vec<&str> = unknown.map(|service| service.name.as_str()).collect();
@@ -77,8 +78,8 @@ fn leave_out_unknown(response: &mut DeployResponse) {
 
 /// Reads scripts and their imports into a deploy request.
 pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DeployRequest> {
-    let (folder, entries) = Folder::of(files)?;
-    match folder.gather(&folder.programs(&entries)) {
+    let (directory, entries) = ScriptRoot::of(files)?;
+    match directory.gather(&directory.programs(&entries)) {
         Ok(scripts) => Ok(request(scripts)),
         Err(rejected) => {
             super::check::print(&rejected);
@@ -89,71 +90,80 @@ pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DeployRequest> {
 
 /// Collects the notes to print below the table.
 fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<String>> {
-    let mut said = Vec::new();
-    said.extend(
+    let mut notes = Vec::new();
+    notes.extend(
         response
             .programs
             .iter()
-            .flat_map(|made| taken(made, response)),
+            .flat_map(|deployed| replaced_workers(deployed, response)),
     );
-    said.extend(response.older.iter().map(older));
-    let made = response.programs.iter().flat_map(|made| &made.workers);
-    said.extend(made.filter_map(|worker| {
+    notes.extend(response.older.iter().map(older));
+    let deployed = response
+        .programs
+        .iter()
+        .flat_map(|deployed| &deployed.workers);
+    notes.extend(deployed.filter_map(|worker| {
         let next = worker.next_run.as_ref()?;
         Some(format!("the next run of {} is at {next}", worker.name))
     }));
-    let served = client.get::<ServedPage>("/programs")?;
-    said.extend(
+    let served = client.get::<DeployedWorkerPage>("/programs")?;
+    notes.extend(
         response
             .programs
             .iter()
-            .filter_map(|made| left(made, &served)),
+            .filter_map(|deployed| leftover_workers(deployed, &served)),
     );
     if !response.unserved.is_empty() {
         let served = served.workers.iter();
         let names: Vec<&str> = served.map(|served| served.worker.name.as_str()).collect();
-        said.push(unserved(&response.unserved, &names));
+        notes.push(unserved(&response.unserved, &names));
     }
-    Ok(said)
+    Ok(notes)
 }
 
 /// Warns of workers that are still deployed from an earlier version of the file, as happens after a rename.
-fn left(made: &ProgramView, served: &ServedPage) -> Option<String> {
-    let is_left = |served: &&DeployedWorkerView| served.file == made.file && served.program != made.hash;
-    let left = served.workers.iter().filter(is_left);
-    let names: Vec<&str> = left.map(|served| served.worker.name.as_str()).collect();
+fn leftover_workers(deployed: &ProgramView, served: &DeployedWorkerPage) -> Option<String> {
+    let is_left = |served: &&DeployedWorkerView| {
+        served.file == deployed.file && served.program != deployed.hash
+    };
+    let leftover_workers = served.workers.iter().filter(is_left);
+    let names: Vec<&str> = leftover_workers
+        .map(|served| served.worker.name.as_str())
+        .collect();
     let first = names.first()?;
     Some(format!(
         "{} no longer defines {}, which remains deployed; remove it with `troupe undeploy {first}`",
-        made.file,
+        deployed.file,
         names.join(", "),
     ))
 }
 
 /// Warns of workers that replace one from another file, or that have lost an option.
-fn taken(made: &ProgramView, response: &DeployResponse) -> Vec<String> {
-    let own = |name: &str| made.workers.iter().any(|worker| worker.name == name);
+fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<String> {
+    let own = |name: &str| deployed.workers.iter().any(|worker| worker.name == name);
     let replaced = response.replaced.iter().filter(|before| own(&before.name));
-    let mut said = Vec::new();
+    let mut notes = Vec::new();
     for before in replaced {
         let (name, file) = (&before.name, &before.file);
-        if !is_same_file(file, &made.file) {
-            said.push(format!(
+        if !is_same_file(file, &deployed.file) {
+            notes.push(format!(
                 "{name} from {file} was replaced by {name} from {}; rename one of them to keep both",
-                made.file
+                deployed.file
             ));
         }
         for option in &before.lost {
-            let means = match option.as_str() {
+            let consequence = match option.as_str() {
                 "key" => ": messages to the bare name are no longer routed by key",
                 "schedule" => ": no more scheduled runs will start",
                 "subscribe" => ": it no longer receives messages from its bus subscriptions",
                 _ => "",
             };
-            said.push(format!("{name} no longer has the option `{option}`{means}"));
+            notes.push(format!(
+                "{name} no longer has the option `{option}`{consequence}"
+            ));
         }
     }
-    said
+    notes
 }
 
 /// Returns whether one path is a suffix of the other, as when a file is deployed from different directories.
@@ -168,7 +178,7 @@ fn is_same_file(one: &str, other: &str) -> bool {
 }
 
 /// Reports the running instances that stay on an older program.
-fn older(older: &OlderView) -> String {
+fn older(older: &OutdatedInstancesView) -> String {
     let (name, file, count) = (&older.name, &older.file, older.instances);
     let more = if older.is_more { "at least " } else { "" };
     let (instances, stay) = match count {
@@ -221,7 +231,7 @@ mod tests {
             reactive: false,
             next_run: None,
         };
-        let made = ProgramView {
+        let deployed = ProgramView {
             hash: "1".repeat(64),
             file: file.to_owned(),
             modules: Vec::new(),
@@ -235,7 +245,7 @@ mod tests {
             lost: lost.iter().map(|option| (*option).to_owned()).collect(),
         };
         DeployResponse {
-            programs: vec![made],
+            programs: vec![deployed],
             unserved: Vec::new(),
             services: Vec::new(),
             replaced: vec![replaced],
@@ -244,20 +254,20 @@ mod tests {
         }
     }
 
-    fn said(file: &str, before: &str, lost: &[&str]) -> String {
+    fn notes(file: &str, before: &str, lost: &[&str]) -> String {
         let response = response(file, before, lost);
-        taken(&response.programs[0], &response).join("\n")
+        replaced_workers(&response.programs[0], &response).join("\n")
     }
 
     #[test]
-    fn a_name_that_another_file_takes_is_told() {
-        let both = said("offers.js", "baskets.js", &["key"]);
+    fn warns_when_another_file_replaces_a_worker() {
+        let both = notes("offers.js", "baskets.js", &["key"]);
         assert!(
             both.contains("Cart from baskets.js was replaced by Cart from offers.js"),
             "{both}"
         );
         assert!(both.contains("`key`"), "{both}");
-        assert_eq!(said("shop/cart.js", "cart.js", &[]), "");
-        assert_ne!(said("shop/cart.js", "art.js", &[]), "");
+        assert_eq!(notes("shop/cart.js", "cart.js", &[]), "");
+        assert_ne!(notes("shop/cart.js", "art.js", &[]), "");
     }
 }

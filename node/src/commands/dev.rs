@@ -12,7 +12,7 @@ use api::MigratedView;
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 use server::composition::Node;
 use server::config::Config;
-use server::door::{Deployed, DoorError, Scripts, Wishes};
+use server::gateway::{Deployed, GatewayError, MigrationOptions, Scripts};
 use server::http::views;
 use server::schedules;
 use server::telemetry::{self, LogFormat};
@@ -21,10 +21,10 @@ use transport::Namespace;
 
 use crate::arguments::DevArguments;
 use crate::output;
-use crate::sources::Folder;
+use crate::sources::ScriptRoot;
 
 /// The debounce time for file changes. Editors write a file in several steps.
-const SETTLE: Duration = Duration::from_millis(80);
+const DEBOUNCE: Duration = Duration::from_millis(80);
 
 /// Runs the node until it is interrupted, and prints the console output and errors of workers.
 pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
@@ -42,7 +42,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         http_hosts: vec!["localhost".to_owned()],
         ..Config::default()
     }
-    .as_meant()?;
+    .normalized()?;
     super::runtime()?.block_on(async {
         let node = Node::start(&config, bus::connect(&config).await?).await?;
         output::line(&format!(
@@ -51,8 +51,8 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
             config.data.display()
         ));
         let (changed, mut changes) = mpsc::unbounded_channel();
-        let mut watched = Watched::new(changed)?;
-        let reports = super::reports::follow(&node.door);
+        let mut watched = ScriptWatcher::new(changed)?;
+        let reports = super::live_logs::follow(&node.gateway);
         let mut before = deploy(&node, &arguments.files, &mut watched, None).await;
         // Created once, so that a signal during a deploy is not missed.
         let mut signal = std::pin::pin!(super::signal());
@@ -63,7 +63,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
                     break;
                 }
                 Some(()) = changes.recv() => {
-                    tokio::time::sleep(SETTLE).await;
+                    tokio::time::sleep(DEBOUNCE).await;
                     while changes.try_recv().is_ok() {}
                     before = deploy(&node, &arguments.files, &mut watched, before).await;
                 }
@@ -80,13 +80,13 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
 async fn deploy(
     node: &Node,
     files: &[PathBuf],
-    watched: &mut Watched,
+    watched: &mut ScriptWatcher,
     before: Option<Scripts>,
 ) -> Option<Scripts> {
     if files.is_empty() {
         return None;
     }
-    let (folder, entries) = match Folder::of(files) {
+    let (directory, entries) = match ScriptRoot::of(files) {
         Ok(found) => found,
         Err(error) => {
             // A file is briefly missing while an editor replaces it.
@@ -95,13 +95,17 @@ async fn deploy(
             return None;
         }
     };
-    let gathered = folder.gather(&folder.programs(&entries));
+    let gathered = directory.gather(&directory.programs(&entries));
     let names: Vec<PathBuf> = match &gathered {
-        Ok(scripts) => scripts.files.keys().map(|name| folder.path(name)).collect(),
+        Ok(scripts) => scripts
+            .files
+            .keys()
+            .map(|name| directory.path(name))
+            .collect(),
         Err(rejected) => rejected
             .sources
             .iter()
-            .map(|source| folder.path(&source.name))
+            .map(|source| directory.path(&source.name))
             .collect(),
     };
     watched.watch(&names);
@@ -120,12 +124,12 @@ async fn deploy(
     }
 }
 
-async fn install(node: &Node, scripts: &Scripts, again: bool) {
+async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
     let namespace = Namespace::default();
-    match node.door.deploy(&namespace, scripts).await {
+    match node.gateway.deploy(&namespace, scripts).await {
         Ok(deployed) => {
             let deployed = deployed.programs;
-            let migrated = match again {
+            let migrated = match is_redeploy {
                 true => migrate(node, &namespace, &deployed).await,
                 false => Vec::new(),
             };
@@ -136,13 +140,13 @@ async fn install(node: &Node, scripts: &Scripts, again: bool) {
             }
             let workers = deployed.iter().flat_map(|each| each.program.workers());
             let names: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
-            let served = node.door.names(&namespace);
+            let served = node.gateway.names(&namespace);
             let served: Vec<&str> = served.iter().map(|(name, _)| name.as_str()).collect();
             if let Some(left) = left(&served, &names) {
                 output::line(&left);
             }
             output::line(&format!("deployed {}", names.join(", ")));
-            super::deploy::migrated::show(&migrated);
+            super::deploy::migration_report::show(&migrated);
             for line in schedules::next_runs(deployed.iter().map(|each| &each.program)) {
                 output::line(&line);
             }
@@ -151,7 +155,7 @@ async fn install(node: &Node, scripts: &Scripts, again: bool) {
                 output::line(&super::deploy::unserved(&unserved, &served));
             }
         }
-        Err(DoorError::Script(diagnostics)) => {
+        Err(GatewayError::Script(diagnostics)) => {
             for diagnostic in diagnostics {
                 eprintln!("{diagnostic}\n");
             }
@@ -174,16 +178,19 @@ fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
 
 /// Returns the names that scripts send to but that no worker or bus service has.
 async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
-    let named = node.door.unserved(namespace, deployed);
-    let mut services = node.door.listening(namespace, named).await;
+    let named = node.gateway.unserved(namespace, deployed);
+    let mut services = node.gateway.listening(namespace, named).await;
     services.retain(|service| service.served == Some(false));
     services.into_iter().map(|service| service.name).collect()
 }
 
 /// Migrates running instances to the programs that were just deployed.
 async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<MigratedView> {
-    let wishes = Wishes::default();
-    let migrated = node.door.migrate(namespace, deployed, &wishes, false).await;
+    let options = MigrationOptions::default();
+    let migrated = node
+        .gateway
+        .migrate(namespace, deployed, &options, false)
+        .await;
     match migrated {
         Ok(migrated) => migrated.into_iter().map(views::migrated).collect(),
         Err(error) => {
@@ -195,13 +202,13 @@ async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> V
 
 /// Watches the directories of the scripts and their imports. Watching files would miss editors that replace them, and
 /// imports that do not exist yet.
-struct Watched {
+struct ScriptWatcher {
     watcher: RecommendedWatcher,
-    folders: BTreeSet<PathBuf>,
+    directories: BTreeSet<PathBuf>,
 }
 
-impl Watched {
-    fn new(changed: mpsc::UnboundedSender<()>) -> anyhow::Result<Watched> {
+impl ScriptWatcher {
+    fn new(changed: mpsc::UnboundedSender<()>) -> anyhow::Result<ScriptWatcher> {
         let watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
             let Ok(event) = event else { return };
             if !event.kind.is_access() && event.paths.iter().any(|path| is_script(path)) {
@@ -209,21 +216,21 @@ impl Watched {
                 let _ = changed.send(());
             }
         })?;
-        Ok(Watched {
+        Ok(ScriptWatcher {
             watcher,
-            folders: BTreeSet::new(),
+            directories: BTreeSet::new(),
         })
     }
 
     /// Adds the parent directories of `files` to the watch list.
     fn watch(&mut self, files: &[PathBuf]) {
-        for folder in files.iter().map(|file| folder(file)) {
-            if self.folders.contains(folder) {
+        for folder in files.iter().map(|file| directory(file)) {
+            if self.directories.contains(folder) {
                 continue;
             }
             match self.watcher.watch(folder, RecursiveMode::NonRecursive) {
                 Ok(()) => {
-                    self.folders.insert(folder.to_owned());
+                    self.directories.insert(folder.to_owned());
                 }
                 Err(error) => {
                     let error = anyhow::Error::new(error);
@@ -239,7 +246,7 @@ fn is_script(path: &Path) -> bool {
     matches!(ending, Some("js" | "mjs" | "ts" | "mts"))
 }
 
-fn folder(file: &Path) -> &Path {
+fn directory(file: &Path) -> &Path {
     file.parent()
         .filter(|parent| !parent.as_os_str().is_empty())
         .unwrap_or(Path::new("."))

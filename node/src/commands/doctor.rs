@@ -74,13 +74,13 @@ pub(super) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
         None => {
             let config = super::node::settings(&arguments.node)?;
             let mut checks = machine::all(&config);
-            if let Some(folder) = &config.secrets {
-                checks.extend(secrets::all(folder));
+            if let Some(directory) = &config.secrets {
+                checks.extend(secrets::all(directory));
             }
             let node = &arguments.node;
-            let says_where = node.http.is_some() || node.config.is_some();
-            checks.extend(match url_of_environment()? {
-                Some(url) if !says_where => [cluster::at(&url), backlog::at(&url)].concat(),
+            let has_address = node.http.is_some() || node.config.is_some();
+            checks.extend(match url_from_environment()? {
+                Some(url) if !has_address => [cluster::at(&url), backlog::at(&url)].concat(),
                 _ => [cluster::all(&config), backlog::at(&cluster::url(&config))].concat(),
             });
             checks
@@ -98,7 +98,7 @@ pub(super) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Parses `TROUPE_URL`, if it is set.
-fn url_of_environment() -> anyhow::Result<Option<String>> {
+fn url_from_environment() -> anyhow::Result<Option<String>> {
     match std::env::var(URL) {
         Ok(text) if !text.is_empty() => {
             let url = arguments::url(&text).map_err(|error| anyhow!("{URL}: {error}"))?;

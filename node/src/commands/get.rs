@@ -1,10 +1,10 @@
 //! `troupe get`: prints the status and state of an instance. The read is linearizable unless `--local` is set.
 
-use api::{ErrorView, InstanceView, QueriedView};
+use api::{ErrorView, InstanceView, QueryResultView};
 
 use crate::arguments::{GetArguments, Output};
 use crate::client::{Client, instance, instance_path, segment};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     if let Some(name) = &arguments.query {
@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line(&format!("waits for {}", view.waits_for.join(", ")));
     }
     if let Some(until_ms) = view.waits_until_ms {
-        output::line(&format!("until     {}", calendar::iso(until_ms)));
+        output::line(&format!("until     {}", timestamps::iso(until_ms)));
     }
     super::calls::listing::print(&view.calls);
     if view.undoes {
@@ -65,7 +65,7 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line(&format!("labels    none: {error}"));
     }
     if let Some(computed) = &view.computed {
-        output::line(&format!("value     {}", super::watch::said(computed)));
+        output::line(&format!("value     {}", super::watch::describe(computed)));
     }
     for remark in &view.remarks {
         output::line(&format!("note      {remark}"));
@@ -103,7 +103,7 @@ fn query(arguments: &GetArguments, query: &str) -> anyhow::Result<()> {
         }
     );
     let client = &arguments.instance.client;
-    let view: QueriedView = Client::new(client).get(&path)?;
+    let view: QueryResultView = Client::new(client).get(&path)?;
     if client.output == Output::Json {
         return output::json(&view);
     }
@@ -117,8 +117,8 @@ fn query(arguments: &GetArguments, query: &str) -> anyhow::Result<()> {
 pub(super) fn failure(error: &ErrorView) -> String {
     let mut text = format!("[{}] {}", error.code, error.message);
     for frame in &error.stack {
-        let place = format!("{}:{}:{}", frame.file, frame.line, frame.column);
-        text.push_str(&format!("\n          at {} ({place})", frame.function));
+        let location = format!("{}:{}:{}", frame.file, frame.line, frame.column);
+        text.push_str(&format!("\n          at {} ({location})", frame.function));
     }
     // A thrown string, or a value without `message`, has already been printed as the message.
     let value = error.value.as_ref().map(api::JsonText::as_str);

@@ -4,7 +4,7 @@ use api::HistoryPage;
 
 use crate::arguments::{Output, PageArguments};
 use crate::client::{Client, instance_path, segment};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.instance.client);
@@ -38,7 +38,7 @@ pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
             .unwrap_or_default();
         vec![
             event.step.to_string(),
-            calendar::iso(event.at_ms),
+            timestamps::iso(event.at_ms),
             event.input.clone(),
             event.from.clone().unwrap_or_default(),
             event.outcome.clone(),

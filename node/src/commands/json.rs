@@ -7,18 +7,18 @@ use anyhow::{Context, anyhow};
 use api::JsonText;
 
 /// Parses a JSON argument. `name` identifies the argument in the error.
-pub(super) fn argument(what: &str, text: &str) -> anyhow::Result<JsonText> {
-    let text = given(text)?;
+pub(super) fn argument(name: &str, text: &str) -> anyhow::Result<JsonText> {
+    let text = argument_text(text)?;
     JsonText::parse(&text).map_err(|error| {
         anyhow!(
-            "{what} is not valid JSON: {error}\nhint: use single quotes for the shell and double quotes for \
+            "{name} is not valid JSON: {error}\nhint: use single quotes for the shell and double quotes for \
              strings: '{{ \"type\": \"HELLO\" }}'"
         )
     })
 }
 
 /// Returns the argument itself, or standard input for `-`.
-pub(super) fn given(argument: &str) -> anyhow::Result<String> {
+pub(super) fn argument_text(argument: &str) -> anyhow::Result<String> {
     match argument {
         "-" => read(Path::new("-")),
         // The shell may have substituted a file's content, including its byte order mark.

@@ -1,7 +1,7 @@
 //! `troupe kill`: terminates an instance without undoing anything. Messages in its mailbox start the next run or become
 //! dead letters.
 
-use api::{Accepted, LeftView};
+use api::{Accepted, TerminationView};
 
 use super::isolation::all_instances;
 use crate::arguments::{InstanceArguments, Output};
@@ -30,34 +30,34 @@ pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
 }
 
 /// Describes the saga steps and children that a killed run left behind.
-fn left(left: &LeftView) -> Vec<String> {
-    let mut said = Vec::new();
+fn left(left: &TerminationView) -> Vec<String> {
+    let mut notes = Vec::new();
     if left.undos > 0 {
-        said.push(format!(
+        notes.push(format!(
             "{} of its saga not undone; `troupe cancel` undoes steps, `troupe kill` does not",
             steps(left.undos)
         ));
     }
-    said.extend(children(left));
-    said
+    notes.extend(children(left));
+    notes
 }
 
 /// Describes what happens to the children of an ended run.
-pub(super) fn children(left: &LeftView) -> Vec<String> {
+pub(super) fn children(left: &TerminationView) -> Vec<String> {
     let cancelled = left.cancelled.iter();
     let cancelled = cancelled
         .map(|child| format!("{child} was cancelled because the run was waiting for its result"));
     let running = left.running.iter();
     let running =
         running.map(|child| format!("{child} keeps running; stop it with `troupe cancel {child}`"));
-    let mut said: Vec<String> = cancelled.chain(running).collect();
+    let mut notes: Vec<String> = cancelled.chain(running).collect();
     if left.earlier > 0 {
-        said.push(format!(
+        notes.push(format!(
             "{} earlier children keep running unless they have already ended",
             left.earlier
         ));
     }
-    said
+    notes
 }
 
 pub(super) fn steps(number: usize) -> String {

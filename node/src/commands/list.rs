@@ -1,7 +1,7 @@
 //! `troupe list`: lists instances, instance counts or deployed workers.
 
-use api::{CountPage, InstancePage, ServedPage};
-use cluster::record::Standing;
+use api::{CountPage, DeployedWorkerPage, InstancePage};
+use cluster::record::DisplayStatus;
 
 use crate::arguments::{ListArguments, Output};
 use crate::client::{Client, segment};
@@ -56,7 +56,7 @@ pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
             let any = format!("/workers/{}/instances?limit=1", segment(name));
             client.get::<InstancePage>(&any)?;
         }
-        eprintln!("{}", nothing(arguments));
+        eprintln!("{}", empty_message(arguments));
     }
     let rows = all.instances.iter().map(|instance| {
         vec![
@@ -78,7 +78,7 @@ fn is_filtered(arguments: &ListArguments) -> bool {
 }
 
 /// Returns the message for an empty list.
-fn nothing(arguments: &ListArguments) -> String {
+fn empty_message(arguments: &ListArguments) -> String {
     if !is_filtered(arguments) {
         return "no instances found; `troupe list --deployed` lists the workers".to_owned();
     }
@@ -100,7 +100,7 @@ fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
     if arguments.client.output == Output::Json {
         return output::json(&page);
     }
-    let statuses = Standing::ALL.map(Standing::as_str);
+    let statuses = DisplayStatus::ALL.map(DisplayStatus::as_str);
     let rows = page.workers.iter().map(|worker| {
         let count = |status: &str| worker.statuses.get(status).map_or(0, |count| *count);
         let mut row = vec![worker.name.clone(), worker.instances.to_string()];
@@ -116,7 +116,7 @@ fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
 }
 
 fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
-    let page: ServedPage = client.get("/programs")?;
+    let page: DeployedWorkerPage = client.get("/programs")?;
     if form == Output::Json {
         return output::json(&page);
     }
@@ -148,18 +148,21 @@ mod tests {
         arguments: ListArguments,
     }
 
-    fn said(arguments: &[&str]) -> String {
+    fn message_for(arguments: &[&str]) -> String {
         let all = ["list"].iter().chain(arguments);
-        nothing(&List::try_parse_from(all).unwrap().arguments)
+        empty_message(&List::try_parse_from(all).unwrap().arguments)
     }
 
     #[test]
-    fn an_empty_list_says_what_was_looked_for() {
-        assert_eq!(said(&["--status", "failed"]), "no instance is failed");
+    fn empty_list_message_names_the_filters() {
         assert_eq!(
-            said(&["Order", "--where", "status=paid", "--status", "waiting"]),
+            message_for(&["--status", "failed"]),
+            "no instance is failed"
+        );
+        assert_eq!(
+            message_for(&["Order", "--where", "status=paid", "--status", "waiting"]),
             "no instance of Order is waiting and has status=paid"
         );
-        assert!(said(&[]).contains("--deployed"));
+        assert!(message_for(&[]).contains("--deployed"));
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::arguments::{LogsArguments, Output};
 use crate::client::{Client, instance_path};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
@@ -42,7 +42,7 @@ fn follow(client: &Client, path: &str, mut cursor: String, form: Output) -> anyh
         });
         if let Err(error) = followed {
             let refused = error.downcast_ref::<Problem>();
-            if refused.is_some_and(|problem| !problem.is_passing()) {
+            if refused.is_some_and(|problem| !problem.is_retryable()) {
                 return Err(error);
             }
             eprintln!("{error}; retrying");
@@ -59,7 +59,7 @@ fn print(event: &HistoryEvent, form: Output) {
             output::line(&line.to_string());
             continue;
         }
-        let mut margin = calendar::iso(event.at_ms);
+        let mut margin = timestamps::iso(event.at_ms);
         for line in note.lines() {
             output::line(&format!("{margin}  {line}"));
             margin = " ".repeat(margin.len());

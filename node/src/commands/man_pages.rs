@@ -7,8 +7,8 @@ use clap::CommandFactory;
 
 use crate::arguments::Arguments;
 
-pub(super) fn run(folder: &Path) -> anyhow::Result<()> {
-    std::fs::create_dir_all(folder)
-        .and_then(|()| clap_mangen::generate_to(Arguments::command(), folder))
-        .with_context(|| format!("cannot write to `{}`", folder.display()))
+pub(super) fn run(directory: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir_all(directory)
+        .and_then(|()| clap_mangen::generate_to(Arguments::command(), directory))
+        .with_context(|| format!("cannot write to `{}`", directory.display()))
 }

@@ -27,6 +27,7 @@ mod isolation;
 mod json;
 mod kill;
 mod list;
+mod live_logs;
 mod logs;
 mod man_pages;
 mod new;
@@ -35,7 +36,6 @@ mod outbox;
 mod past;
 mod pause;
 mod remedies;
-mod reports;
 mod restart;
 mod restore;
 mod result;
@@ -57,7 +57,7 @@ mod whoami;
 /// Runs a command. The exit code is 0 on success, 1 on failure and 2 for invalid usage.
 #[must_use]
 pub fn run(arguments: &Arguments) -> ExitCode {
-    match carry_out(&arguments.command) {
+    match dispatch(&arguments.command) {
         Ok(code) => code,
         Err(error) => {
             output::error(&error);
@@ -66,7 +66,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn carry_out(command: &Command) -> anyhow::Result<ExitCode> {
+fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Check(arguments) => return check::run(arguments),
         Command::Run(arguments) => return run::run(arguments),
@@ -118,7 +118,7 @@ fn carry_out(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Bench(arguments) => bench::run(arguments)?,
         Command::Types { testing } => types::run(*testing),
         Command::Completions { shell } => completions::run(*shell),
-        Command::ManPages { folder } => man_pages::run(folder)?,
+        Command::ManPages { folder: directory } => man_pages::run(directory)?,
     }
     Ok(ExitCode::SUCCESS)
 }

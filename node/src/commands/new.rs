@@ -43,46 +43,49 @@ const TYPESCRIPT: &Files = &[
 const README: &str = include_str!("../templates/README.md");
 
 pub(super) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
-    let folder = &arguments.name;
-    let shown = folder.display();
-    if !is_free(folder).with_context(|| format!("cannot create `{shown}`"))? {
+    let directory = &arguments.name;
+    let shown = directory.display();
+    if !is_empty_or_missing(directory).with_context(|| format!("cannot create `{shown}`"))? {
         bail!("`{shown}` already exists and is not empty; choose another directory");
     }
-    std::fs::create_dir_all(folder).with_context(|| format!("cannot create `{shown}`"))?;
-    let (files, end) = match arguments.typescript {
+    std::fs::create_dir_all(directory).with_context(|| format!("cannot create `{shown}`"))?;
+    let (files, extension) = match arguments.typescript {
         true => (TYPESCRIPT, "ts"),
         false => (JAVASCRIPT, "js"),
     };
     let write = |file: &str, text: &str| {
-        let path = folder.join(file);
+        let path = directory.join(file);
         std::fs::write(&path, text).with_context(|| format!("cannot write `{}`", path.display()))
     };
     for (file, text) in FILES.iter().chain(files) {
         write(file, text)?;
     }
-    let name = std::path::absolute(folder)?;
+    let name = std::path::absolute(directory)?;
     let name = name.file_name().unwrap_or_default().to_string_lossy();
     write("README.md", &readme(&name, arguments.typescript))?;
     output::line(&format!(
         "created {shown} with a worker, a test and type declarations. Next steps:\n"
     ));
-    for (command, what) in next(&shown.to_string(), end) {
-        output::line(format!("  {command:<50}{what}").trim_end());
+    for (command, description) in next_steps(&shown.to_string(), extension) {
+        output::line(format!("  {command:<50}{description}").trim_end());
     }
     Ok(())
 }
 
 /// Returns the suggested commands and their descriptions.
-fn next(folder: &str, end: &str) -> [(String, String); 4] {
+fn next_steps(directory: &str, extension: &str) -> [(String, String); 4] {
     [
-        (format!("cd {}", quoted(folder)), String::new()),
-        ("troupe test".to_owned(), format!("run counter.test.{end}")),
+        (format!("cd {}", quoted(directory)), String::new()),
         (
-            format!("troupe run counter.{end} --messages messages.jsonl"),
+            "troupe test".to_owned(),
+            format!("run counter.test.{extension}"),
+        ),
+        (
+            format!("troupe run counter.{extension} --messages messages.jsonl"),
             "run one instance locally".to_owned(),
         ),
         (
-            format!("troupe dev counter.{end}"),
+            format!("troupe dev counter.{extension}"),
             "start a node on port 7070".to_owned(),
         ),
     ]
@@ -101,7 +104,8 @@ fn readme(name: &str, typescript: bool) -> String {
 
 /// Quotes a path for the shell if it contains special characters.
 fn quoted(path: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "-_./+,@%:=".contains(letter);
+    let is_plain =
+        |character: char| character.is_alphanumeric() || "-_./+,@%:=".contains(character);
     // A leading `-` would be parsed as an option.
     let path = match path.starts_with('-') {
         true => format!("./{path}"),
@@ -114,8 +118,8 @@ fn quoted(path: &str) -> String {
 }
 
 /// Returns whether the directory is empty or does not exist.
-fn is_free(folder: &Path) -> std::io::Result<bool> {
-    match std::fs::read_dir(folder) {
+fn is_empty_or_missing(directory: &Path) -> std::io::Result<bool> {
+    match std::fs::read_dir(directory) {
         Ok(mut entries) => Ok(entries.next().is_none()),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(true),
         Err(error) => Err(error),
@@ -127,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_shown_as_a_shell_takes_it() {
+    fn paths_are_quoted_for_the_shell() {
         for (path, shown) in [
             ("shop", "shop"),
             ("läden/1", "läden/1"),

@@ -6,7 +6,7 @@ use api::{OutboxMessage, OutboxPage, Problem};
 
 use crate::arguments::{OutboxArguments, Output};
 use crate::client::{Client, instance_path, segment};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
@@ -26,12 +26,12 @@ pub(super) fn run(arguments: &OutboxArguments) -> anyhow::Result<()> {
             .map(|id| format!("&after={}", segment(id)))
             .unwrap_or_default();
         let page: OutboxPage = client.get(&format!("{path}?limit=100{after}"))?;
-        let room = match arguments.follow {
+        let remaining = match arguments.follow {
             true => usize::MAX,
             false => arguments.page.limit - printed,
         };
-        has_more = page.next.is_some() || page.messages.len() > room;
-        for message in page.messages.iter().take(room) {
+        has_more = page.next.is_some() || page.messages.len() > remaining;
+        for message in page.messages.iter().take(remaining) {
             print(message, form)?;
             last = Some(message.id.clone());
             printed += 1;
@@ -71,7 +71,7 @@ fn follow(
         });
         if let Err(error) = followed {
             let refused = error.downcast_ref::<Problem>();
-            if refused.is_some_and(|problem| !problem.is_passing()) {
+            if refused.is_some_and(|problem| !problem.is_retryable()) {
                 return Err(error);
             }
             eprintln!("{error}; retrying");
@@ -85,7 +85,7 @@ fn print(message: &OutboxMessage, form: Output) -> anyhow::Result<()> {
         Output::Json => output::line(&serde_json::to_string(message)?),
         Output::Table => output::line(&format!(
             "{}  {}",
-            calendar::iso(message.at_ms),
+            timestamps::iso(message.at_ms),
             message.message
         )),
     }

@@ -30,11 +30,11 @@ pub(super) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn post(arguments: &InstanceArguments, what: &str) -> anyhow::Result<InstanceView> {
-    let path = format!("{}/{what}", instance_path(&arguments.instance));
+fn post(arguments: &InstanceArguments, action: &str) -> anyhow::Result<InstanceView> {
+    let path = format!("{}/{action}", instance_path(&arguments.instance));
     let view = Client::new(&arguments.client).post(&path, &(), None);
     let view: InstanceView =
-        view.map_err(|error| all_instances::suggest(error, what, &arguments.instance))?;
+        view.map_err(|error| all_instances::suggest(error, action, &arguments.instance))?;
     if arguments.client.output == Output::Json {
         output::json(&view)?;
     }

@@ -3,19 +3,19 @@
 use crate::output;
 
 /// The maximum length of a source line, in characters.
-const LINE_LETTERS: usize = 100;
+const LINE_CHARS_MAX: usize = 100;
 
 /// Prints each distinct remedy once, with the first line of the old script that needs it.
 pub(super) fn remedies<'a>(waits: impl Iterator<Item = (&'a str, &'a str, &'a str)>) {
-    let mut told: Vec<&str> = Vec::new();
+    let mut printed: Vec<&str> = Vec::new();
     for (at, text, remedy) in waits {
-        if !told.contains(&remedy) {
-            let text = output::shortened(text, LINE_LETTERS);
+        if !printed.contains(&remedy) {
+            let text = output::shortened(text, LINE_CHARS_MAX);
             eprintln!("{at}  {text}\n  {remedy}");
-            told.push(remedy);
+            printed.push(remedy);
         }
     }
-    if told.iter().any(|remedy| remedy.contains("--")) {
+    if printed.iter().any(|remedy| remedy.contains("--")) {
         eprintln!("these flags belong to `troupe deploy --migrate`");
     }
 }

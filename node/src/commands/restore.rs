@@ -5,14 +5,14 @@ use std::path::Path;
 use cluster_raft::backup::{Restored, Summary};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::Serialize;
-use server::restoring;
+use server::restore;
 
 use crate::arguments::{Output, RestoreArguments};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// The printed summary of a backup.
 #[derive(Debug, Serialize)]
-pub(super) struct Shown {
+pub(super) struct BackupSummary {
     file: String,
     cluster: String,
     cluster_id: String,
@@ -25,15 +25,15 @@ pub(super) struct Shown {
     bytes: u64,
 }
 
-impl Shown {
-    pub(super) fn of(path: &Path, summary: &Summary) -> Shown {
+impl BackupSummary {
+    pub(super) fn of(path: &Path, summary: &Summary) -> BackupSummary {
         let head = &summary.head;
-        Shown {
+        BackupSummary {
             file: path.display().to_string(),
             cluster: head.name.clone(),
             cluster_id: head.cluster.to_string(),
             cut: head.cut,
-            made_at: calendar::iso(head.unix_ms),
+            made_at: timestamps::iso(head.unix_ms),
             made_by: format!("troupe {}", head.program),
             shards: head.shard_count,
             records: summary.pairs,
@@ -43,7 +43,7 @@ impl Shown {
     }
 }
 
-pub(super) fn show(how: Output, shown: &Shown) -> anyhow::Result<()> {
+pub(super) fn show(how: Output, shown: &BackupSummary) -> anyhow::Result<()> {
     if how == Output::Json {
         return output::json(shown);
     }
@@ -66,36 +66,40 @@ pub(super) fn show(how: Output, shown: &Shown) -> anyhow::Result<()> {
 
 /// The JSON output of a restore.
 #[derive(Debug, Serialize)]
-struct Made {
+struct RestoreSummary {
     cluster: String,
     cluster_id: String,
     data: String,
-    from: Shown,
+    from: BackupSummary,
 }
 
 pub(super) fn run(arguments: &RestoreArguments) -> anyhow::Result<()> {
     let bar = progress(&arguments.file, "checked")?;
-    let summary = restoring::check(&arguments.file, |bytes| bar.set_position(bytes))?;
+    let summary = restore::check(&arguments.file, |bytes| bar.set_position(bytes))?;
     bar.finish_and_clear();
-    let from = Shown::of(&arguments.file, &summary);
+    let from = BackupSummary::of(&arguments.file, &summary);
     if arguments.check {
         return show(arguments.output, &from);
     }
     let bar = progress(&arguments.file, "restored")?;
-    let restored = super::runtime()?.block_on(restoring::restore(
+    let restored = super::runtime()?.block_on(restore::restore(
         &arguments.file,
         &arguments.data,
         arguments.cluster.clone(),
         |bytes| bar.set_position(bytes),
     ))?;
     bar.finish_and_clear();
-    told(arguments, &restored, from)
+    print_restored(arguments, &restored, from)
 }
 
-fn told(arguments: &RestoreArguments, restored: &Restored, from: Shown) -> anyhow::Result<()> {
+fn print_restored(
+    arguments: &RestoreArguments,
+    restored: &Restored,
+    from: BackupSummary,
+) -> anyhow::Result<()> {
     let data = arguments.data.display().to_string();
     if arguments.output == Output::Json {
-        return output::json(&Made {
+        return output::json(&RestoreSummary {
             cluster: restored.name.clone(),
             cluster_id: restored.cluster.to_string(),
             data,
@@ -109,12 +113,12 @@ fn told(arguments: &RestoreArguments, restored: &Restored, from: Shown) -> anyho
     Ok(())
 }
 
-fn progress(file: &Path, what: &str) -> anyhow::Result<ProgressBar> {
-    let length = restoring::open(file)?.metadata()?.len();
+fn progress(file: &Path, label: &str) -> anyhow::Result<ProgressBar> {
+    let length = restore::open(file)?.metadata()?.len();
     let style = ProgressStyle::with_template("{bar:30} {bytes} of {total_bytes} {msg}")
         .expect("the template is valid");
     let bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr());
     bar.set_style(style);
-    bar.set_message(what.to_owned());
+    bar.set_message(label.to_owned());
     Ok(bar)
 }

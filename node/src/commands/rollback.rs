@@ -4,20 +4,20 @@ use std::process::ExitCode;
 
 use api::RollbackResponse;
 
-use super::deploy::migrated;
+use super::deploy::migration_report;
 use crate::arguments::{Output, RollbackArguments};
 use crate::client::{Client, segment};
 use crate::output;
 
 pub(super) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
-    let client = Client::moving(&arguments.client);
+    let client = Client::for_migration(&arguments.client);
     let request = arguments.words.request(arguments.dry_run);
     let path = format!("/programs/{}/rollback", segment(&arguments.name));
     let response: RollbackResponse = client.post(&path, &request, None)?;
     let restart = arguments.words.restart;
     let moved = &response.migrated;
     let code = match arguments.dry_run {
-        true => migrated::exit_code(moved, restart),
+        true => migration_report::exit_code(moved, restart),
         false => ExitCode::SUCCESS,
     };
     if arguments.client.output == Output::Json {
@@ -25,7 +25,7 @@ pub(super) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
         return Ok(code);
     }
     if arguments.dry_run {
-        migrated::dry_run(moved, restart);
+        migration_report::dry_run(moved, restart);
         return Ok(code);
     }
     let served = &response.served;
@@ -35,6 +35,6 @@ pub(super) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
         &served.program[..12.min(served.program.len())],
         served.file
     ));
-    migrated::show(moved);
+    migration_report::show(moved);
     Ok(code)
 }

@@ -15,8 +15,8 @@ use vm::limits::Limit;
 use vm::{BuildLimits, Limits};
 
 use crate::arguments::RunArguments;
-use crate::sources::Folder;
-use crate::{calendar, output, script_errors};
+use crate::sources::ScriptRoot;
+use crate::{output, script_errors, timestamps};
 
 /// The maximum number of keys to list in a note.
 const KEYS_SHOWN: usize = 5;
@@ -26,8 +26,8 @@ const USAGE: u8 = 2;
 
 /// Runs the instance. The exit code is 1 if the worker fails.
 pub(super) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
-    let (folder, entries) = Folder::of(std::slice::from_ref(&arguments.file))?;
-    let compiled = match compiler::compile_files(&entries[0], &folder, &BuildLimits::default()) {
+    let (directory, entries) = ScriptRoot::of(std::slice::from_ref(&arguments.file))?;
+    let compiled = match compiler::compile_files(&entries[0], &directory, &BuildLimits::default()) {
         Ok(compiled) => compiled,
         Err(rejected) => {
             super::check::print(&rejected);
@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
         }
     };
     match prepare(arguments) {
-        Ok((options, messages)) => carry_out(&compiled, options, &messages),
+        Ok((options, messages)) => execute(&compiled, options, &messages),
         Err(error) => usage(&error),
     }
 }
@@ -45,7 +45,7 @@ fn usage(error: &anyhow::Error) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(USAGE))
 }
 
-fn carry_out(
+fn execute(
     compiled: &compiler::Compiled,
     options: RunOptions,
     messages: &[TimedMessage],
@@ -56,11 +56,11 @@ fn carry_out(
         if !chosen {
             note_keys(program, run.root(), messages);
         }
-        run.carry_out(messages)
+        run.execute(messages)
     });
     let (events, end) = match started {
         Ok(ended) => ended,
-        Err(error @ RunError::WhichWorker { .. }) => {
+        Err(error @ RunError::AmbiguousWorker { .. }) => {
             return usage(&anyhow!("{error}\nhint: choose one with `--worker NAME`"));
         }
         Err(error) => return usage(&error.into()),
@@ -68,7 +68,7 @@ fn carry_out(
     for event in &events {
         match event.to_line() {
             Some(line) => output::line(&line),
-            None => remark(event, compiled),
+            None => print_event(event, compiled),
         }
     }
     output::line(&end.to_line());
@@ -81,7 +81,7 @@ fn carry_out(
 }
 
 /// Prints console output, dead letters, failures and late replies to standard error.
-fn remark(event: &Event, compiled: &compiler::Compiled) {
+fn print_event(event: &Event, compiled: &compiler::Compiled) {
     match event {
         Event::Console { worker, line, .. } => {
             line.lines().for_each(|line| eprintln!("{worker}: {line}"));
@@ -103,7 +103,7 @@ fn remark(event: &Event, compiled: &compiler::Compiled) {
             restarts_at_ms,
             at_ms,
         } => {
-            let rest = restarts_at_ms.map(|at| format!("; resumes at {at} ms"));
+            let resumption = restarts_at_ms.map(|at| format!("; resumes at {at} ms"));
             let names = compiled.program.sources().iter();
             let files: Vec<(&str, &vm::Source)> = names
                 .map(|source| source.name.as_str())
@@ -112,7 +112,7 @@ fn remark(event: &Event, compiled: &compiler::Compiled) {
             let shown = script_errors::rendered(error, &files, output::colours());
             eprintln!(
                 "{worker} failed at {at_ms} ms{}\n{shown}\n",
-                rest.unwrap_or_default()
+                resumption.unwrap_or_default()
             );
         }
         Event::Late { to, message, at_ms } => {
@@ -160,7 +160,7 @@ fn note_keys(program: &vm::Program, root: &sandbox::Address, messages: &[TimedMe
 fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMessage>)> {
     let limits = Limits::default();
     let config = match &arguments.config {
-        Some(text) => vm::Data::from_exact_json(&super::json::given(text)?, &limits)
+        Some(text) => vm::Data::from_exact_json(&super::json::argument_text(text)?, &limits)
             .map_err(|error| anyhow::anyhow!("--config is not valid JSON: {error}"))?,
         None => vm::Data::Undefined,
     };
@@ -168,7 +168,7 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
         worker: arguments.worker.clone(),
         key: arguments.key.clone(),
         config,
-        now_ms: moment(&arguments.now)?,
+        now_ms: parse_start_time(&arguments.now)?,
         seed: arguments.seed,
         until_ms: arguments.until,
         limits: limits.clone(),
@@ -194,9 +194,9 @@ fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
     let shown = || path.display().to_string();
     let text = super::json::read(path)?;
     let messages = parse_messages(&text, limits).with_context(shown)?;
-    let ending = path.extension().and_then(|ending| ending.to_str());
-    let is_pretty = text.trim().contains('\n') && !matches!(ending, Some("jsonl" | "ndjson"));
-    if !is_pretty && ending != Some("json") {
+    let extension = path.extension().and_then(|extension| extension.to_str());
+    let is_pretty = text.trim().contains('\n') && !matches!(extension, Some("jsonl" | "ndjson"));
+    if !is_pretty && extension != Some("json") {
         return Ok(messages);
     }
     let Some(items) = listed(&messages).with_context(shown)? else {
@@ -214,15 +214,15 @@ fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
 const LIKELY_SECONDS: std::ops::Range<u64> = 946_684_800..4_102_444_800;
 
 /// Parses `--now`, a timestamp or a number of milliseconds since 1970.
-fn moment(text: &str) -> anyhow::Result<u64> {
+fn parse_start_time(text: &str) -> anyhow::Result<u64> {
     let Ok(number) = text.parse() else {
-        return calendar::milliseconds(text).context("--now");
+        return timestamps::milliseconds(text).context("--now");
     };
     if LIKELY_SECONDS.contains(&number) {
         eprintln!(
             "note: --now {number} is read as milliseconds, so the run starts at {}; `--now {number}000` starts at {}",
-            calendar::iso(number),
-            calendar::iso(number * 1000)
+            timestamps::iso(number),
+            timestamps::iso(number * 1000)
         );
     }
     Ok(number)

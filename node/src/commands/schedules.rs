@@ -6,9 +6,9 @@ use crate::arguments::{
     BackfillArguments, ClientArguments, Output, ScheduleArguments, SchedulesArguments,
     SchedulesCommand,
 };
-use crate::calendar;
 use crate::client::{Client, segment};
 use crate::output;
+use crate::timestamps;
 
 pub(super) fn run(arguments: &SchedulesArguments) -> anyhow::Result<()> {
     match &arguments.command {
@@ -49,9 +49,9 @@ fn trigger(arguments: &ScheduleArguments) -> anyhow::Result<()> {
 }
 
 fn backfill(arguments: &BackfillArguments) -> anyhow::Result<()> {
-    let to = arguments.to.as_deref().map(calendar::meant_ms);
+    let to = arguments.to.as_deref().map(timestamps::parse_time_or_ago);
     let request = BackfillRequest {
-        from_ms: calendar::meant_ms(&arguments.from)?,
+        from_ms: timestamps::parse_time_or_ago(&arguments.from)?,
         to_ms: to.transpose()?,
     };
     let path = path(&arguments.name, "backfill");
@@ -89,10 +89,10 @@ fn or_none(text: &Option<String>) -> String {
 }
 
 /// Describes the outcome of the last scheduled time.
-fn its_run(schedule: &ScheduleView) -> String {
+fn last_status(schedule: &ScheduleView) -> String {
     let is_last = |times: &MissedView| Some(&times.last) == schedule.last.as_ref();
     match (&schedule.left_out_for, &schedule.last_status) {
-        (Some(works), _) => format!("skipped: {works} is still running"),
+        (Some(active_run), _) => format!("skipped: {active_run} is still running"),
         (None, None) if schedule.missed.iter().any(is_last) => "missed".to_owned(),
         (None, status) => or_none(status),
     }
@@ -124,7 +124,7 @@ fn show(schedules: &[ScheduleView]) {
             schedule.schedule.clone(),
             next,
             or_none(&schedule.last),
-            its_run(schedule),
+            last_status(schedule),
         ]
     });
     output::table(&["worker", "schedule", "next", "last", "last status"], rows);
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_that_was_left_out_names_the_run_that_works() {
+    fn skipped_time_names_the_active_run() {
         let view = |more: &str| {
             let text =
                 format!(r#"{{ "name": "A", "schedule": "* * * * *", "paused": false {more} }}"#);
@@ -153,15 +153,15 @@ mod tests {
         };
         let left_out = view(r#", "left_out_for": "A/2026-01-01T00:00:00Z""#);
         assert_eq!(
-            its_run(&left_out),
+            last_status(&left_out),
             "skipped: A/2026-01-01T00:00:00Z is still running"
         );
-        assert_eq!(its_run(&view(r#", "last_status": "failed""#)), "failed");
-        assert_eq!(its_run(&view("")), "-");
+        assert_eq!(last_status(&view(r#", "last_status": "failed""#)), "failed");
+        assert_eq!(last_status(&view("")), "-");
         let missed = view(
             r#", "last": "T3", "missed": [{ "first": "T1", "last": "T3", "count": 3, "reason": "unavailable" }]"#,
         );
-        assert_eq!(its_run(&missed), "missed");
+        assert_eq!(last_status(&missed), "missed");
         assert_eq!(
             missed_note("A", &missed.missed[0]),
             "note: A missed 3 times from T1 to T3: its shard was unavailable"

@@ -10,7 +10,7 @@ use crate::output;
 pub(super) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
     let message = super::json::argument("the message", &arguments.message)?;
     let (name, key) = instance(&arguments.target);
-    let place = match key {
+    let route = match key {
         Some(key) => format!(
             "/workers/{}/instances/{}/messages",
             segment(name),
@@ -26,21 +26,21 @@ pub(super) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
     if arguments.delivery.wait == Wait::Reply {
-        let accepted = client.post(&format!("{place}?{start}"), &message, key)?;
+        let accepted = client.post(&format!("{route}?{start}"), &message, key)?;
         return super::call::print_reply(name, &accepted, |path| client.get(path));
     }
-    let path = format!("{place}?wait={}{start}", arguments.delivery.wait.as_str());
+    let path = format!("{route}?wait={}{start}", arguments.delivery.wait.as_str());
     super::waiting::warn(&client, name, &arguments.delivery);
     let mut accepted: Accepted = client.post(&path, &message, key)?;
-    super::waiting::go_on(&client, &mut accepted, &arguments.delivery)?;
+    super::waiting::await_outcome(&client, &mut accepted, &arguments.delivery)?;
     print(&accepted, arguments.client.output)?;
-    judge(&client, &accepted, Some(&accepted.message))
+    check_outcome(&client, &accepted, Some(&accepted.message))
 }
 
 fn table(accepted: &Accepted) {
     if accepted.duplicate {
-        let what = "of an earlier request with this idempotency key; it was not applied again";
-        output::line(&format!("repeat    {what}"));
+        let detail = "of an earlier request with this idempotency key; it was not applied again";
+        output::line(&format!("repeat    {detail}"));
     }
     output::line(&format!("message   {}", accepted.message));
     output::line(&format!("trace     {}", accepted.trace));
@@ -78,7 +78,7 @@ pub(super) fn print(accepted: &Accepted, form: Output) -> anyhow::Result<()> {
 }
 
 /// Returns the run's failure as an error, with a hint if the sent message became a dead letter.
-pub(super) fn judge(
+pub(super) fn check_outcome(
     client: &Client,
     accepted: &Accepted,
     message: Option<&str>,

@@ -32,12 +32,12 @@ pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     super::waiting::warn(&client, &arguments.name, &arguments.delivery);
     let mut accepted: Accepted = client.post(&path, &request, key)?;
-    super::waiting::go_on(&client, &mut accepted, &arguments.delivery)?;
+    super::waiting::await_outcome(&client, &mut accepted, &arguments.delivery)?;
     if arguments.key.is_none() && arguments.message.is_none() {
         note_key(&client, &arguments.name);
     }
     super::send::print(&accepted, arguments.client.output)?;
-    super::send::judge(&client, &accepted, accepted.first.as_deref())
+    super::send::check_outcome(&client, &accepted, accepted.first.as_deref())
 }
 
 /// Warns that a keyed worker was started with a generated key. Lookup errors are ignored.

@@ -59,20 +59,20 @@ fn once(arguments: &TestArguments, files: &[PathBuf]) -> anyhow::Result<Vec<File
         arguments.bail,
         Duration::from_millis(arguments.timeout),
     );
-    let began = Instant::now();
-    let for_people = arguments.output == Output::Table;
+    let started = Instant::now();
+    let is_text = arguments.output == Output::Table;
     let progress = progress(files.len());
     let mut outcomes = Vec::with_capacity(files.len());
     testing::run(files, &settings, |outcome| {
-        if for_people {
+        if is_text {
             progress.suspend(|| report::file(&outcome));
         }
         progress.inc(1);
         outcomes.push(outcome);
     });
     progress.finish_and_clear();
-    let took = began.elapsed();
-    if for_people {
+    let took = started.elapsed();
+    if is_text {
         report::summary(&outcomes, took);
     } else {
         report::json(&outcomes, took)?;
@@ -96,10 +96,10 @@ fn progress(files: usize) -> ProgressBar {
     }
 }
 
-fn count(number: usize, what: &str) -> String {
+fn count(number: usize, noun: &str) -> String {
     if number == 1 {
-        format!("1 {what}")
+        format!("1 {noun}")
     } else {
-        format!("{number} {what}s")
+        format!("{number} {noun}s")
     }
 }

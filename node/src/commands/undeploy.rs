@@ -8,14 +8,14 @@ use crate::output;
 
 pub(super) fn run(arguments: &UndeployArguments) -> anyhow::Result<()> {
     let path = format!("/programs/{}", segment(&arguments.name));
-    let gone: DeployedWorkerView = Client::new(&arguments.client).delete(&path)?;
+    let removed: DeployedWorkerView = Client::new(&arguments.client).delete(&path)?;
     if arguments.client.output == Output::Json {
-        return output::json(&gone);
+        return output::json(&removed);
     }
     output::line(&format!(
         "undeployed {} ({}); running instances continue, and messages to the name queue until it is deployed \
          again or they expire",
-        gone.worker.name, gone.file
+        removed.worker.name, removed.file
     ));
     Ok(())
 }

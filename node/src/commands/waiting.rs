@@ -1,6 +1,6 @@
 //! Implements `--wait` for `send` and `start`, including waits longer than a node allows for one request.
 
-use api::{Accepted, MessageView, DeployedWorkerView};
+use api::{Accepted, DeployedWorkerView, MessageView};
 
 use crate::arguments::{DeliveryArguments, Wait};
 use crate::client::{Client, segment};
@@ -20,7 +20,7 @@ pub(super) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
 }
 
 /// Keeps polling if the node responded before there was an outcome.
-pub(super) fn go_on(
+pub(super) fn await_outcome(
     client: &Client,
     accepted: &mut Accepted,
     delivery: &DeliveryArguments,

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::arguments::{Output, WatchArguments};
 use crate::client::{Client, segment};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
@@ -29,9 +29,9 @@ pub(super) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
             return output::json(&view);
         }
         if view.error.is_some() {
-            anyhow::bail!("{}", said(&view).trim_start_matches("error: "));
+            anyhow::bail!("{}", describe(&view).trim_start_matches("error: "));
         }
-        output::line(&said(&view));
+        output::line(&describe(&view));
         return Ok(());
     }
     let mut last: Option<String> = None;
@@ -46,7 +46,7 @@ pub(super) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
         });
         if let Err(error) = followed {
             let refused = error.downcast_ref::<Problem>();
-            if refused.is_some_and(|problem| !problem.is_passing()) || !connected {
+            if refused.is_some_and(|problem| !problem.is_retryable()) || !connected {
                 return Err(error);
             }
             eprintln!("{error}; retrying");
@@ -57,7 +57,7 @@ pub(super) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
 
 /// The timestamp of a streamed value.
 #[derive(Deserialize)]
-struct Made {
+struct Timestamp {
     at_ms: u64,
 }
 
@@ -65,10 +65,10 @@ fn print(data: &str, form: Output) -> anyhow::Result<()> {
     match form {
         Output::Json => output::line(data),
         Output::Table => {
-            let (made, view): (Made, ReactiveView) =
+            let (timestamp, view): (Timestamp, ReactiveView) =
                 (serde_json::from_str(data)?, serde_json::from_str(data)?);
-            let time = calendar::iso(made.at_ms);
-            output::line(&format!("{time}  {}", said(&view)));
+            let time = timestamps::iso(timestamp.at_ms);
+            output::line(&format!("{time}  {}", describe(&view)));
         }
     }
     Ok(())
@@ -85,8 +85,8 @@ fn message_of(error: &JsonText) -> String {
 }
 
 /// Formats the value or error, followed by its sources.
-pub(super) fn said(view: &ReactiveView) -> String {
-    let said = match (&view.value, &view.error) {
+pub(super) fn describe(view: &ReactiveView) -> String {
+    let describe = match (&view.value, &view.error) {
         (_, Some(error)) => format!("error: {}", message_of(error)),
         (Some(value), None) => value.to_string(),
         (None, None) => "undefined".to_owned(),
@@ -97,7 +97,7 @@ pub(super) fn said(view: &ReactiveView) -> String {
     });
     let sources: Vec<String> = sources.collect();
     match sources.is_empty() {
-        true => said,
-        false => format!("{said}  ({})", sources.join(", ")),
+        true => describe,
+        false => format!("{describe}  ({})", sources.join(", ")),
     }
 }

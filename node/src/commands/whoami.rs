@@ -1,13 +1,13 @@
 //! `troupe whoami`: prints the identity and permissions of this client.
 
-use api::WhoView;
+use api::IdentityView;
 
 use crate::arguments::{ClientArguments, Output};
 use crate::client::Client;
 use crate::output;
 
 pub(super) fn run(arguments: &ClientArguments) -> anyhow::Result<()> {
-    let view: WhoView = Client::new(arguments).get("/whoami")?;
+    let view: IdentityView = Client::new(arguments).get("/whoami")?;
     if arguments.output == Output::Json {
         return output::json(&view);
     }

@@ -15,7 +15,7 @@ use crate::output;
 
 /// The number of instances whose history is replayed.
 const REPLAYED_INSTANCES: usize = 60;
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of lines of the message tree to print.
 const TREE_LINES: usize = 14;
 
@@ -24,7 +24,7 @@ pub(super) struct Checks<'a> {
     cluster: &'a Cluster,
     transactions: &'a [Transaction],
     client: Client,
-    held: bool,
+    passed: bool,
 }
 
 impl<'a> Checks<'a> {
@@ -33,24 +33,24 @@ impl<'a> Checks<'a> {
             cluster,
             transactions,
             client: cluster.client(0),
-            held: true,
+            passed: true,
         }
     }
 
-    pub(super) fn held(&self) -> bool {
-        self.held
+    pub(super) fn passed(&self) -> bool {
+        self.passed
     }
 
-    fn record(&mut self, held: bool, text: &str) {
-        report::check(held, text);
-        self.held &= held;
+    fn record(&mut self, passed: bool, text: &str) {
+        report::check(passed, text);
+        self.passed &= passed;
     }
 
     /// Checks that every acknowledged message was applied exactly once, by comparing transaction counts and account
     /// balances.
     pub(super) async fn exactly_once(&mut self) -> anyhow::Result<()> {
         let (mut seen, mut balances) = (BTreeMap::new(), BTreeMap::new());
-        let (mut paid, mut refused) = (0_u64, 0_u64);
+        let (mut paid, mut rejected) = (0_u64, 0_u64);
         for transaction in self.transactions {
             *seen.entry(transaction.user_id.as_str()).or_insert(0_u64) += 1;
             if transaction.is_within_limit() {
@@ -59,16 +59,16 @@ impl<'a> Checks<'a> {
                 *balances.entry(transaction.user_id.as_str()).or_insert(0) -= amount;
                 *balances.entry(transaction.to.as_str()).or_insert(0) += amount;
             } else {
-                refused += 1;
+                rejected += 1;
             }
         }
-        let notices = json!({ "successes": paid, "failures": refused });
+        let notices = json!({ "successes": paid, "failures": rejected });
         let settled = self
             .settles("NotificationService", "default", &notices)
             .await?;
         self.record(
             settled,
-            &format!("{paid} transfers confirmed, {refused} rejected, one notification each"),
+            &format!("{paid} transfers confirmed, {rejected} rejected, one notification each"),
         );
         let wrong = self.differing("FraudMonitor", "seen", &seen).await?;
         let count = self.transactions.len();
@@ -115,7 +115,7 @@ impl<'a> Checks<'a> {
                 report::fact(&format!("{name}/{key} is {state}, expected {expected}"));
                 return Ok(false);
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -142,7 +142,7 @@ impl<'a> Checks<'a> {
                 return Ok(still);
             }
             wrong = still;
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -152,7 +152,7 @@ impl<'a> Checks<'a> {
         loop {
             let mut replicas: BTreeMap<u32, Vec<(u64, String)>> = BTreeMap::new();
             for node in self.cluster.live() {
-                let groups = node.door.groups();
+                let groups = node.gateway.groups();
                 for shard in groups.status().await.shards {
                     if let Some(hash) = shard.state_hash.filter(|_| groups.holds(shard.shard)) {
                         let state = (shard.applied, hash.to_string());
@@ -170,7 +170,7 @@ impl<'a> Checks<'a> {
                 self.record(equal == all && all > 0, &text);
                 return Ok(());
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -186,8 +186,8 @@ impl<'a> Checks<'a> {
         let (mut turns, mut differing) = (0_u64, Vec::new());
         for user in users.into_iter().take(REPLAYED_INSTANCES / 2) {
             for name in ["FraudMonitor", "LedgerService"] {
-                let address = node.door.address("default", name, Some(user))?;
-                let replayed = node.door.verify(&address).await?.replayed;
+                let address = node.gateway.address("default", name, Some(user))?;
+                let replayed = node.gateway.verify(&address).await?.replayed;
                 turns += replayed.turns;
                 if let Some(step) = replayed.first_difference {
                     differing.push(format!("{name}/{user} at step {step}"));
@@ -227,9 +227,9 @@ impl<'a> Checks<'a> {
             .with_context(|| String::from_utf8_lossy(&reply.body).into_owned())?;
         let result = accepted.outcome.and_then(|outcome| outcome.result);
         let result: Value = result.map_or(Ok(Value::Null), |result| result.read())?;
-        let held = settled && result["title"] == json!(format!("Trades of {day}"));
+        let passed = settled && result["title"] == json!(format!("Trades of {day}"));
         self.record(
-            held,
+            passed,
             &format!("the daily report for {day} covers {count} transfers: {result}"),
         );
         Ok(())
@@ -258,8 +258,8 @@ impl<'a> Checks<'a> {
             nodes.into_iter().collect::<Vec<_>>().join(", ")
         );
         // A transfer involves initiate, execute, credit, confirm, notify and emit messages.
-        let held = accepted.duplicate && story.messages.len() >= 5;
-        self.record(held, &text);
+        let passed = accepted.duplicate && story.messages.len() >= 5;
+        self.record(passed, &text);
         for line in output::story::tree(&story, &accepted.message)
             .into_iter()
             .take(TREE_LINES)

@@ -23,7 +23,7 @@ pub(super) struct Cluster {
     network: MemoryNetwork,
     nodes: Vec<Option<Node>>,
     configs: Vec<Config>,
-    lost: Option<usize>,
+    crashed: Option<usize>,
     // Deleted when the cluster is dropped.
     _folder: Option<tempfile::TempDir>,
 }
@@ -31,13 +31,13 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Starts the nodes and waits until all are ready.
     pub(super) async fn start(arguments: &DemoArguments) -> anyhow::Result<Cluster> {
-        let folder = match &arguments.data {
+        let directory = match &arguments.data {
             Some(_) => None,
             None => Some(tempfile::tempdir().context("cannot create a temporary directory")?),
         };
-        let data = match (&arguments.data, &folder) {
+        let data = match (&arguments.data, &directory) {
             (Some(data), _) => data.clone(),
-            (None, Some(folder)) => folder.path().to_owned(),
+            (None, Some(directory)) => directory.path().to_owned(),
             (None, None) => PathBuf::from("."),
         };
         let configs = (1..=NODES).map(|number| Config {
@@ -53,19 +53,19 @@ impl Cluster {
             network: MemoryNetwork::default(),
             nodes: Vec::new(),
             configs: configs.collect(),
-            lost: None,
-            _folder: folder,
+            crashed: None,
+            _folder: directory,
         };
-        let starts = (0..NODES).map(|place| cluster.start_node(place));
+        let starts = (0..NODES).map(|index| cluster.start_node(index));
         let nodes = futures::future::try_join_all(starts).await?;
         cluster.nodes = nodes.into_iter().map(Some).collect();
         cluster.wait_until_ready().await?;
         Ok(cluster)
     }
 
-    async fn start_node(&self, place: usize) -> anyhow::Result<Node> {
-        let bus = Arc::new(self.network.bus(NodeId(place as u64)));
-        Node::start(&self.configs[place], Buses::shared(bus)).await
+    async fn start_node(&self, index: usize) -> anyhow::Result<Node> {
+        let bus = Arc::new(self.network.bus(NodeId(index as u64)));
+        Node::start(&self.configs[index], Buses::shared(bus)).await
     }
 
     async fn wait_until_ready(&self) -> anyhow::Result<()> {
@@ -87,7 +87,7 @@ impl Cluster {
     pub(super) fn shard_count(&self) -> usize {
         self.live()
             .next()
-            .map_or(0, |node| node.door.shards().len())
+            .map_or(0, |node| node.gateway.shards().len())
     }
 
     /// Returns the running nodes.
@@ -106,24 +106,24 @@ impl Cluster {
     }
 
     /// Crashes the node that leads the most shards, and returns its description.
-    pub(super) async fn lose_busiest_node(&mut self) -> anyhow::Result<String> {
+    pub(super) async fn crash_busiest_node(&mut self) -> anyhow::Result<String> {
         let view: ClusterView = self.client(0).get("/v1/cluster").await?;
         let busiest = view
             .nodes
             .iter()
             .max_by_key(|node| node.leads)
             .context("there are nodes")?;
-        let place = self
+        let index = self
             .configs
             .iter()
             .position(|config| config.name == busiest.name);
-        let place = place.context("the cluster knows a node that the demo did not start")?;
+        let index = index.context("the cluster knows a node that the demo did not start")?;
         // Reuse the port on restart, so that clients can reconnect.
-        if let Some(node) = self.nodes[place].take() {
-            self.configs[place].http = node.http.to_string();
+        if let Some(node) = self.nodes[index].take() {
+            self.configs[index].http = node.http.to_string();
             node.crash().await;
         }
-        self.lost = Some(place);
+        self.crashed = Some(index);
         Ok(format!(
             "{} (leader of {} of {} shards)",
             busiest.name,
@@ -133,14 +133,14 @@ impl Cluster {
     }
 
     /// Restarts the crashed node on its existing data.
-    pub(super) async fn bring_back(&mut self) -> anyhow::Result<()> {
-        let Some(place) = self.lost.take() else {
+    pub(super) async fn restart_crashed(&mut self) -> anyhow::Result<()> {
+        let Some(index) = self.crashed.take() else {
             return Ok(());
         };
         let start = Instant::now();
         // A simulated crash does not release file locks at once: the node's threads may still hold its directory
         // briefly.
-        while let Err(error) = self.start_lost(place).await {
+        while let Err(error) = self.try_restart(index).await {
             if start.elapsed() > SETTLE_WITHIN {
                 return Err(error);
             }
@@ -149,8 +149,8 @@ impl Cluster {
         Ok(())
     }
 
-    async fn start_lost(&mut self, place: usize) -> anyhow::Result<()> {
-        self.nodes[place] = Some(self.start_node(place).await?);
+    async fn try_restart(&mut self, index: usize) -> anyhow::Result<()> {
+        self.nodes[index] = Some(self.start_node(index).await?);
         Ok(())
     }
 

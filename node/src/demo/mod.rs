@@ -46,10 +46,10 @@ pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     report::sending(transactions.len(), CLIENTS, time);
     let traffic = traffic::Traffic::start(&cluster, &transactions, CLIENTS, time);
     traffic.until(0.4).await;
-    let lost = cluster.lose_busiest_node().await?;
+    let lost = cluster.crash_busiest_node().await?;
     traffic.note(&format!("crashed {lost}"));
     traffic.until(0.75).await;
-    cluster.bring_back().await?;
+    cluster.restart_crashed().await?;
     traffic.note(&format!("restarted {lost}"));
     let sent = traffic.finish().await?;
     report::traffic(&sent);
@@ -61,10 +61,10 @@ pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     checks.replays_agree().await?;
     checks.report_of_the_day().await?;
     checks.causal_trace().await?;
-    let held = checks.held();
+    let passed = checks.passed();
     cluster.stop().await;
-    report::end(held, start.elapsed());
-    if held {
+    report::end(passed, start.elapsed());
+    if passed {
         Ok(())
     } else {
         anyhow::bail!("at least one check failed")

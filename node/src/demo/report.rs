@@ -6,7 +6,7 @@ use crate::output::line;
 
 /// Statistics of the traffic phase.
 #[derive(Debug)]
-pub(super) struct Sent {
+pub(super) struct TrafficStats {
     /// The number of transactions sent, from the start of the data file.
     pub transactions: usize,
     /// The number of acknowledged requests.
@@ -38,23 +38,26 @@ pub(super) fn fact(text: &str) {
 }
 
 /// Prints the result of a check.
-pub(super) fn check(held: bool, text: &str) {
-    line(&format!("  {} {text}", if held { "ok  " } else { "FAIL" }));
+pub(super) fn check(passed: bool, text: &str) {
+    line(&format!(
+        "  {} {text}",
+        if passed { "ok  " } else { "FAIL" }
+    ));
 }
 
 /// Prints the heading of the traffic phase.
 pub(super) fn sending(transactions: usize, clients: usize, time: Option<Duration>) {
-    let most = match time {
+    let limit = match time {
         Some(time) => format!(", for at most {} s", time.as_secs()),
         None => String::new(),
     };
     heading(&format!(
-        "Sending {transactions} transactions from {clients} clients{most}"
+        "Sending {transactions} transactions from {clients} clients{limit}"
     ));
 }
 
 /// Prints throughput, latency and retries.
-pub(super) fn traffic(sent: &Sent) {
+pub(super) fn traffic(sent: &TrafficStats) {
     let seconds = sent.took.as_secs_f64();
     fact(&format!(
         "{} transactions sent, {} messages acknowledged in {seconds:.1} s ({:.0}/s), each flushed on two nodes first",
@@ -73,8 +76,8 @@ pub(super) fn traffic(sent: &Sent) {
 }
 
 /// Prints the overall result.
-pub(super) fn end(held: bool, took: Duration) {
-    let verdict = if held {
+pub(super) fn end(passed: bool, took: Duration) {
+    let verdict = if passed {
         "All checks passed."
     } else {
         "Some checks failed."

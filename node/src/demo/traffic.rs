@@ -17,11 +17,11 @@ use tokio::task::JoinSet;
 
 use super::cluster::Cluster;
 use super::examples::Transaction;
-use super::report::Sent;
+use super::report::TrafficStats;
 
 /// The running clients.
 pub(super) struct Traffic {
-    clients: JoinSet<anyhow::Result<Seen>>,
+    clients: JoinSet<anyhow::Result<ClientStats>>,
     progress: watch::Receiver<usize>,
     bar: ProgressBar,
     total: usize,
@@ -47,8 +47,8 @@ impl Queue {
     }
 }
 
-struct Seen {
-    waits_us: Histogram<u64>,
+struct ClientStats {
+    latencies_us: Histogram<u64>,
     acknowledged: usize,
     retries: u64,
 }
@@ -110,25 +110,25 @@ impl Traffic {
     }
 
     /// Waits for all clients.
-    pub(super) async fn finish(mut self) -> anyhow::Result<Sent> {
-        let mut waits_us = Histogram::<u64>::new(3)?;
+    pub(super) async fn finish(mut self) -> anyhow::Result<TrafficStats> {
+        let mut latencies_us = Histogram::<u64>::new(3)?;
         let (mut acknowledged, mut retries) = (0, 0);
         while let Some(ended) = self.clients.join_next().await {
-            let seen = ended??;
-            waits_us.add(&seen.waits_us)?;
-            acknowledged += seen.acknowledged;
-            retries += seen.retries;
+            let stats = ended??;
+            latencies_us.add(&stats.latencies_us)?;
+            acknowledged += stats.acknowledged;
+            retries += stats.retries;
         }
         self.bar.finish_and_clear();
         let ms = |microseconds: u64| microseconds as f64 / 1000.0;
-        Ok(Sent {
+        Ok(TrafficStats {
             transactions: *self.progress.borrow(),
             acknowledged,
             retries,
             took: self.start.elapsed(),
-            median_ms: ms(waits_us.value_at_quantile(0.5)),
-            p99_ms: ms(waits_us.value_at_quantile(0.99)),
-            longest_ms: ms(waits_us.max()),
+            median_ms: ms(latencies_us.value_at_quantile(0.5)),
+            p99_ms: ms(latencies_us.value_at_quantile(0.99)),
+            longest_ms: ms(latencies_us.max()),
         })
     }
 }
@@ -138,9 +138,9 @@ async fn send(
     queue: Arc<Queue>,
     done: Arc<watch::Sender<usize>>,
     bar: ProgressBar,
-) -> anyhow::Result<Seen> {
-    let mut seen = Seen {
-        waits_us: Histogram::new(3)?,
+) -> anyhow::Result<ClientStats> {
+    let mut stats = ClientStats {
+        latencies_us: Histogram::new(3)?,
         acknowledged: 0,
         retries: 0,
     };
@@ -168,13 +168,14 @@ async fn send(
                 reply.status,
                 String::from_utf8_lossy(&reply.body)
             );
-            seen.acknowledged += 1;
-            seen.retries += u64::from(reply.retries);
-            seen.waits_us
+            stats.acknowledged += 1;
+            stats.retries += u64::from(reply.retries);
+            stats
+                .latencies_us
                 .record(u64::try_from(reply.took.as_micros())?)?;
         }
         bar.inc(1);
         done.send_modify(|done| *done += 1);
     }
-    Ok(seen)
+    Ok(stats)
 }

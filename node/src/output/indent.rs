@@ -5,33 +5,33 @@
 pub(super) fn indented(json: &str) -> String {
     let mut out = String::with_capacity(json.len() * 2);
     let (mut depth, mut in_string, mut is_escaped) = (0, false, false);
-    let mut letters = json.chars().peekable();
-    while let Some(letter) = letters.next() {
+    let mut characters = json.chars().peekable();
+    while let Some(character) = characters.next() {
         if in_string {
-            out.push(letter);
-            in_string = is_escaped || letter != '"';
-            is_escaped = !is_escaped && letter == '\\';
+            out.push(character);
+            in_string = is_escaped || character != '"';
+            is_escaped = !is_escaped && character == '\\';
             continue;
         }
-        match letter {
-            '{' | '[' if matches!(letters.peek(), Some('}' | ']')) => {
-                out.push(letter);
-                out.extend(letters.next());
+        match character {
+            '{' | '[' if matches!(characters.peek(), Some('}' | ']')) => {
+                out.push(character);
+                out.extend(characters.next());
             }
             '{' | '[' | ',' => {
-                depth += usize::from(letter != ',');
-                out.push(letter);
+                depth += usize::from(character != ',');
+                out.push(character);
                 new_line(&mut out, depth);
             }
             '}' | ']' => {
                 depth -= 1;
                 new_line(&mut out, depth);
-                out.push(letter);
+                out.push(character);
             }
             ':' => out.push_str(": "),
             _ => {
-                in_string = letter == '"';
-                out.push(letter);
+                in_string = character == '"';
+                out.push(character);
             }
         }
     }
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_pair_stays_what_it_is() {
+    fn lone_surrogate_is_preserved() {
         assert_eq!(indented("[\"\\ud83d\"]"), "[\n  \"\\ud83d\"\n]");
     }
 }

@@ -36,20 +36,20 @@ pub fn line(text: &str) {
 
 /// Truncates `text` on a terminal, but not if the output is piped.
 #[must_use]
-pub fn fitting(text: &str, letters_max: usize) -> String {
+pub fn fitting(text: &str, chars_max: usize) -> String {
     match std::io::stdout().is_terminal() {
-        true => shortened(text, letters_max),
+        true => shortened(text, chars_max),
         false => text.to_owned(),
     }
 }
 
 /// Truncates `text` to `chars_max` characters, ending in an ellipsis.
 #[must_use]
-pub fn shortened(text: &str, letters_max: usize) -> String {
-    if text.chars().count() <= letters_max {
+pub fn shortened(text: &str, chars_max: usize) -> String {
+    if text.chars().count() <= chars_max {
         return text.to_owned();
     }
-    let kept: String = text.chars().take(letters_max - 1).collect();
+    let kept: String = text.chars().take(chars_max - 1).collect();
     format!("{kept}…")
 }
 
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_text_is_shortened_to_its_first_letters() {
+    fn long_text_is_truncated_by_characters() {
         assert_eq!(shortened("äpfel", 5), "äpfel");
         assert_eq!(shortened("äpfel", 4), "äpf…");
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use compiler::Rejected;
-use compiler::typescript::{Import, Plain, erase};
+use compiler::typescript::{ErasedModule, Import, erase};
 use sandbox::testing::Script;
 use vm::Diagnostic;
 use vm::source::Span;
@@ -17,7 +17,7 @@ use vm::{BuildLimits, Source, codes};
 use super::discovery::{modules_below, plain};
 use super::language::{LANGUAGE, language_names};
 use crate::output;
-use crate::sources::{Folder, is_test};
+use crate::sources::{ScriptRoot, is_test};
 
 /// A test file with its imports and the scripts under test.
 pub(super) struct Bundle {
@@ -28,13 +28,13 @@ pub(super) struct Bundle {
     /// The scripts under test.
     pub(super) scripts: Vec<TestScript>,
     /// Whether the scripts were found by searching the directory, because the test file imports none.
-    pub(super) looked_around: bool,
+    pub(super) discovered_scripts: bool,
 }
 
 /// A test file or a module that it imports.
 pub(super) struct Module {
     pub(super) source: Source,
-    pub(super) plain: Plain,
+    pub(super) plain: ErasedModule,
     /// The resolved path of each import specifier.
     pub(super) links: BTreeMap<String, String>,
     /// The index in `Bundle::scripts`, if the module defines workers.
@@ -64,20 +64,20 @@ impl TestScript {
 
 /// The rendered errors of a test file that cannot be loaded, and the files to watch for a fix.
 #[derive(Debug)]
-pub(super) struct Broken {
+pub(super) struct LoadError {
     pub(super) errors: Vec<String>,
     pub(super) files: BTreeSet<PathBuf>,
 }
 
 impl Bundle {
     /// Reads a test file and its imports, and compiles the scripts under test.
-    pub(super) fn load(path: &Path) -> Result<Bundle, Broken> {
-        let mut loading = Loading {
+    pub(super) fn load(path: &Path) -> Result<Bundle, LoadError> {
+        let mut loading = Loader {
             bundle: Bundle {
                 entry: name_of(path),
                 modules: BTreeMap::new(),
                 scripts: Vec::new(),
-                looked_around: false,
+                discovered_scripts: false,
             },
             errors: Vec::new(),
             waiting: VecDeque::from([(path.to_path_buf(), Role::Named)]),
@@ -87,12 +87,12 @@ impl Bundle {
         }
         loading.check_names();
         if loading.bundle.scripts.is_empty() && loading.errors.is_empty() {
-            loading.look_around(path.parent().unwrap_or(Path::new("")));
+            loading.discover_scripts(path.parent().unwrap_or(Path::new("")));
         }
         if loading.errors.is_empty() {
             return Ok(loading.bundle);
         }
-        Err(Broken {
+        Err(LoadError {
             files: loading.bundle.files(),
             errors: loading.errors,
         })
@@ -149,7 +149,7 @@ impl Bundle {
     }
 }
 
-struct Loading {
+struct Loader {
     bundle: Bundle,
     errors: Vec<String>,
     waiting: VecDeque<(PathBuf, Role)>,
@@ -164,12 +164,12 @@ enum Role {
     Part,
 }
 
-impl Loading {
+impl Loader {
     fn module(&mut self, path: &Path, role: Role) {
         let name = name_of(path);
         if let Some(known) = self.bundle.modules.get(&name) {
             // A module first reached as a part may have failed to compile silently.
-            if role == Role::Named && known.plain.makes_workers && known.script.is_none() {
+            if role == Role::Named && known.plain.defines_workers && known.script.is_none() {
                 let script = self.script(path);
                 if let Some(known) = self.bundle.modules.get_mut(&name) {
                     known.script = script;
@@ -193,14 +193,14 @@ impl Loading {
                 links: BTreeMap::new(),
                 script: None,
             },
-            Err(diagnostics) => return self.refuse(&source, &diagnostics),
+            Err(diagnostics) => return self.report(&source, &diagnostics),
         };
-        if module.plain.makes_workers {
+        if module.plain.defines_workers {
             if is_test(path) {
                 let message = "a test file cannot define workers";
                 let hint = "move `act` into a script and import it";
                 let refused = Diagnostic::error(codes::MISPLACED, Span::default(), message);
-                return self.refuse(&module.source, &[refused.with_hint(hint)]);
+                return self.report(&module.source, &[refused.with_hint(hint)]);
             }
             module.script = match role {
                 Role::Named => self.script(path),
@@ -225,8 +225,8 @@ impl Loading {
                     self.waiting.push_back((target, role));
                 }
                 // For a script, the compiler has already reported this.
-                Err(_) if module.plain.makes_workers => {}
-                Err(diagnostic) => self.refuse(&module.source, &[*diagnostic]),
+                Err(_) if module.plain.defines_workers => {}
+                Err(diagnostic) => self.report(&module.source, &[*diagnostic]),
             }
         }
         self.bundle.modules.insert(name, module);
@@ -236,7 +236,7 @@ impl Loading {
     fn check_names(&mut self) {
         let modules = self.bundle.modules.values();
         let mut refused = Vec::new();
-        for module in modules.filter(|module| !module.plain.makes_workers) {
+        for module in modules.filter(|module| !module.plain.defines_workers) {
             for import in &module.plain.imports {
                 let diagnostics = self.missing_names(module, import);
                 let shown = diagnostics.map(|one| one.render(&module.source, output::colours()));
@@ -256,7 +256,7 @@ impl Loading {
         } else {
             let target = module.links.get(&import.specifier);
             let target = target.and_then(|path| self.bundle.modules.get(path));
-            let whole = target.filter(|target| !target.plain.exports_more);
+            let whole = target.filter(|target| !target.plain.has_star_export);
             whole.map(|target| {
                 let exports = target.plain.exports.iter().map(String::as_str);
                 (target.source.name.as_str(), exports.collect())
@@ -288,15 +288,15 @@ impl Loading {
 
     /// Compiles a script and returns its index or its errors.
     fn compile(&mut self, path: &Path) -> Result<usize, Vec<String>> {
-        let read = Folder::of(&[path.to_path_buf()]);
-        let (folder, names) = read.map_err(|error| vec![format!("error: {error:#}")])?;
-        let compiled = compiler::compile_files(&names[0], &folder, &BuildLimits::default());
+        let read = ScriptRoot::of(&[path.to_path_buf()]);
+        let (directory, names) = read.map_err(|error| vec![format!("error: {error:#}")])?;
+        let compiled = compiler::compile_files(&names[0], &directory, &BuildLimits::default());
         let rendered = |rejected: Box<Rejected>| rejected.rendered(output::colours()).collect();
         let compiled = compiled.map_err::<Vec<String>, _>(rendered)?;
         let here = std::env::current_dir().unwrap_or_default();
         let shown = |source: &Source| {
-            let place = folder.path(&source.name);
-            let name = name_of(place.strip_prefix(&here).unwrap_or(&place));
+            let location = directory.path(&source.name);
+            let name = name_of(location.strip_prefix(&here).unwrap_or(&location));
             Source::new(name, source.text.clone())
         };
         self.bundle.scripts.push(TestScript {
@@ -308,29 +308,29 @@ impl Loading {
     }
 
     /// Loads the scripts in and below a directory.
-    fn look_around(&mut self, folder: &Path) {
-        self.bundle.looked_around = true;
-        let folder = if folder.as_os_str().is_empty() {
+    fn discover_scripts(&mut self, directory: &Path) {
+        self.bundle.discovered_scripts = true;
+        let directory = if directory.as_os_str().is_empty() {
             Path::new(".")
         } else {
-            folder
+            directory
         };
-        for path in modules_below(folder) {
+        for path in modules_below(directory) {
             let Ok(text) = read(&path) else { continue };
             let source = Source::new(name_of(&path), text);
             match erase(&source, &BuildLimits::default()) {
-                Ok(plain) if plain.makes_workers => {
+                Ok(plain) if plain.defines_workers => {
                     self.script(&path);
                 }
                 // Unrelated files are ignored, even if they do not parse.
                 Ok(_) => {}
                 Err(_) if !source.text.contains("act(") => {}
-                Err(diagnostics) => self.refuse(&source, &diagnostics),
+                Err(diagnostics) => self.report(&source, &diagnostics),
             }
         }
     }
 
-    fn refuse(&mut self, source: &Source, diagnostics: &[Diagnostic]) {
+    fn report(&mut self, source: &Source, diagnostics: &[Diagnostic]) {
         let shown = diagnostics
             .iter()
             .map(|each| each.render(source, output::colours()));
@@ -364,28 +364,28 @@ fn resolve(from: &Path, import: &Import) -> Result<PathBuf, Box<Diagnostic>> {
             "tests can import `troupe` and paths that start with `./` or `../`, but not packages";
         return Err(refused(message, hint));
     }
-    let whole = plain(&from.parent().unwrap_or(Path::new("")).join(specifier));
-    let with = |end: &str| PathBuf::from(format!("{}{end}", whole.display()));
-    let typescript = whole.extension().is_some_and(|end| end == "js");
+    let target = plain(&from.parent().unwrap_or(Path::new("")).join(specifier));
+    let with = |end: &str| PathBuf::from(format!("{}{end}", target.display()));
+    let typescript = target.extension().is_some_and(|end| end == "js");
     let mut tried = vec![
-        whole.clone(),
+        target.clone(),
         with(".js"),
         with(".ts"),
-        whole.join("index.js"),
-        whole.join("index.ts"),
+        target.join("index.js"),
+        target.join("index.ts"),
     ];
     if typescript {
-        tried.push(whole.with_extension("ts"));
+        tried.push(target.with_extension("ts"));
     }
     let found = tried.into_iter().find(|path| path.is_file());
     found.ok_or_else(|| {
-        let message = format!("cannot find the file `{}`", whole.display());
+        let message = format!("cannot find the file `{}`", target.display());
         refused(message, "import paths are relative to the importing file")
     })
 }
 
 /// Wraps a JSON file as a module with a default export.
-fn json_module(source: &Source) -> Result<Plain, Vec<Diagnostic>> {
+fn json_module(source: &Source) -> Result<ErasedModule, Vec<Diagnostic>> {
     if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(&source.text) {
         let message = format!("invalid JSON: {error}");
         let lines = source.text.split_inclusive('\n');
@@ -402,11 +402,11 @@ fn json_module(source: &Source) -> Result<Plain, Vec<Diagnostic>> {
             message,
         )]);
     }
-    Ok(Plain {
+    Ok(ErasedModule {
         text: format!("export default {};", source.text),
         imports: Vec::new(),
         exports: vec!["default".to_owned()],
-        exports_more: false,
-        makes_workers: false,
+        has_star_export: false,
+        defines_workers: false,
     })
 }

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-use super::limits::FOLDER_DEPTH;
+use super::limits::DIRECTORY_DEPTH;
 use crate::sources::{is_module, is_test};
 
 /// Directories that are never searched.
-const LEFT_OUT: [&str; 2] = ["node_modules", "target"];
+const SKIPPED_DIRECTORIES: [&str; 2] = ["node_modules", "target"];
 
 /// Returns the sorted test files in `paths`, searching directories recursively. The default is the current directory.
 ///
@@ -35,32 +35,32 @@ pub fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     found.sort();
     found.dedup();
     if found.is_empty() {
-        let places: Vec<String> = paths
+        let searched: Vec<String> = paths
             .iter()
             .map(|path| format!("`{}`", path.display()))
             .collect();
         anyhow::bail!(
             "no tests found: no `*.test.js` or `*.test.ts` files below {} (skipping node_modules, target and \
              hidden directories)",
-            places.join(", ")
+            searched.join(", ")
         );
     }
     Ok(found)
 }
 
 /// Returns the JavaScript and TypeScript files below a directory, except tests.
-pub(super) fn modules_below(folder: &Path) -> Vec<PathBuf> {
-    let mut found = files_below(folder, &|path| is_module(path) && !is_test(path));
+pub(super) fn modules_below(directory: &Path) -> Vec<PathBuf> {
+    let mut found = files_below(directory, &|path| is_module(path) && !is_test(path));
     found.sort();
     found
 }
 
-fn files_below(folder: &Path, wanted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
+fn files_below(directory: &Path, wanted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders = vec![(folder.to_path_buf(), 0)];
-    while let Some((folder, depth)) = folders.pop() {
+    let mut directories = vec![(directory.to_path_buf(), 0)];
+    while let Some((directory, depth)) = directories.pop() {
         // Unreadable directories are skipped.
-        let Ok(entries) = std::fs::read_dir(&folder) else {
+        let Ok(entries) = std::fs::read_dir(&directory) else {
             continue;
         };
         for entry in entries.flatten() {
@@ -71,9 +71,9 @@ fn files_below(folder: &Path, wanted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
                 continue;
             };
             if kind.is_dir() {
-                let left_out = name.starts_with('.') || LEFT_OUT.contains(&name.as_ref());
-                if !left_out && depth < FOLDER_DEPTH {
-                    folders.push((path, depth + 1));
+                let skipped = name.starts_with('.') || SKIPPED_DIRECTORIES.contains(&name.as_ref());
+                if !skipped && depth < DIRECTORY_DEPTH {
+                    directories.push((path, depth + 1));
                 }
             } else if wanted(&path) {
                 found.push(plain(&path));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_are_told_by_their_names() {
+    fn tests_are_recognized_by_name() {
         for name in ["a.test.js", "b/a.test.ts", "a.test.mts"] {
             assert!(is_test(Path::new(name)), "{name}");
         }
@@ -129,17 +129,17 @@ mod tests {
     }
 
     #[test]
-    fn a_search_leaves_out_what_is_not_of_the_project() {
-        let folder = tempfile::tempdir().unwrap();
+    fn search_skips_dependencies_and_hidden_directories() {
+        let directory = tempfile::tempdir().unwrap();
         let file = |name: &str| {
-            let path = folder.path().join(name);
+            let path = directory.path().join(name);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, "").unwrap();
         };
-        let error = find(&[folder.path().into()]).unwrap_err().to_string();
-        let place = format!("below `{}`", folder.path().display());
+        let error = find(&[directory.path().into()]).unwrap_err().to_string();
+        let searched = format!("below `{}`", directory.path().display());
         assert!(
-            error.contains("no tests found") && error.contains(&place),
+            error.contains("no tests found") && error.contains(&searched),
             "{error}"
         );
         for name in [
@@ -151,18 +151,18 @@ mod tests {
         ] {
             file(name);
         }
-        let found = find(&[folder.path().into()]).unwrap();
+        let found = find(&[directory.path().into()]).unwrap();
         let names: Vec<String> = found
             .iter()
             .map(|path| {
-                path.strip_prefix(folder.path())
+                path.strip_prefix(directory.path())
                     .unwrap()
                     .display()
                     .to_string()
             })
             .collect();
         assert_eq!(names, ["a/c.test.ts", "b.test.js"]);
-        let error = find(&[folder.path().join("none.test.js")]).unwrap_err();
+        let error = find(&[directory.path().join("none.test.js")]).unwrap_err();
         assert!(error.to_string().starts_with("cannot read"), "{error}");
     }
 }

@@ -8,31 +8,31 @@ use std::time::Instant;
 use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Module, Object, Promise, Runtime, Value};
 
 use super::bundle::{Bundle, TestScript};
-use super::drive::{Deadline, Rejections, Trouble, settle};
+use super::event_loop::{Deadline, PromiseError, Rejections, settle};
 use super::language::language_names;
 use super::limits::{MEMORY_BYTES, STACK_BYTES};
-use super::modules::{Modules, stand_ins};
-use super::outcome::{Failure, FileOutcome, Place, Status, TestOutcome};
-use super::places::{excerpt, expression, places, script_error};
+use super::locations::{excerpt, expression, locations, script_error};
+use super::modules::{Modules, placeholders};
+use super::outcome::{Failure, FileOutcome, SourceLocation, Status, TestOutcome};
 use super::settings::Settings;
 use super::workers::{Shared, install};
-use super::{recordings, refusals};
+use super::{mock_services, recordings};
 use crate::output;
 
 /// A test declared by the file.
-struct Declared {
+struct DeclaredTest {
     name: Vec<String>,
     mode: String,
-    place: Option<Place>,
+    location: Option<SourceLocation>,
 }
 
 /// The state of an engine after running tests.
 #[derive(PartialEq)]
-enum After {
+enum EngineState {
     /// No test left the engine in a bad state.
     Done,
     /// A test timed out or ran out of memory and may have left jobs behind. The remaining tests need a new engine.
-    Spoilt,
+    Tainted,
 }
 
 /// The runner for one test file.
@@ -47,11 +47,11 @@ struct Engine<'a> {
 /// Runs a test file. Failures are recorded in `settings` for `--bail`.
 pub(super) fn run(bundle: Bundle, settings: &Settings) -> FileOutcome {
     let bundle = Rc::new(bundle);
-    let began = Instant::now();
+    let started = Instant::now();
     let mut outcome = FileOutcome {
         file: bundle.entry.clone(),
         read: bundle.files(),
-        looked_around: bundle.looked_around,
+        discovered_scripts: bundle.discovered_scripts,
         ..FileOutcome::default()
     };
     loop {
@@ -63,21 +63,21 @@ pub(super) fn run(bundle: Bundle, settings: &Settings) -> FileOutcome {
             rejections: Rc::default(),
         };
         match engine.file(&mut outcome) {
-            Ok(After::Done) => break,
-            Ok(After::Spoilt) => {}
+            Ok(EngineState::Done) => break,
+            Ok(EngineState::Tainted) => {}
             Err(error) => {
-                let what = format!("error: the JavaScript engine failed: {error}");
-                outcome.errors.push(what);
+                let detail = format!("error: the JavaScript engine failed: {error}");
+                outcome.errors.push(detail);
                 break;
             }
         }
     }
-    outcome.duration = began.elapsed();
+    outcome.duration = started.elapsed();
     outcome
 }
 
 impl Engine<'_> {
-    fn file(&self, outcome: &mut FileOutcome) -> rquickjs::Result<After> {
+    fn file(&self, outcome: &mut FileOutcome) -> rquickjs::Result<EngineState> {
         let runtime = Runtime::new()?;
         runtime.set_memory_limit(MEMORY_BYTES);
         runtime.set_max_stack_size(STACK_BYTES);
@@ -97,11 +97,15 @@ impl Engine<'_> {
     }
 
     /// Runs the tests of the file that have not run yet.
-    fn tests<'js>(&self, ctx: &Ctx<'js>, outcome: &mut FileOutcome) -> rquickjs::Result<After> {
+    fn tests<'js>(
+        &self,
+        ctx: &Ctx<'js>,
+        outcome: &mut FileOutcome,
+    ) -> rquickjs::Result<EngineState> {
         let native = install(ctx, &self.shared)?;
-        refusals::install(ctx, &native, &self.shared)?;
+        mock_services::install(ctx, &native, &self.shared)?;
         recordings::install(ctx, &self.shared, &self.bundle)?;
-        self.deadline.begin(self.settings.timeout);
+        self.deadline.start(self.settings.timeout);
         let main = self.main(ctx)?;
         let read = self.read(ctx);
         let output = self.shared.take_output();
@@ -111,22 +115,23 @@ impl Engine<'_> {
         }
         if let Err(failure) = read {
             outcome.errors.push(failure.to_text());
-            return Ok(After::Done);
+            return Ok(EngineState::Done);
         }
         let declared = self.declared(&main)?;
         if declared.is_empty() {
             let entry = &self.bundle.entry;
-            let what = if self.bundle.modules[entry].plain.makes_workers {
+            let detail = if self.bundle.modules[entry].plain.defines_workers {
                 "it defines workers; put tests in a separate file whose name ends in `.test.js`"
             } else {
                 "write `test(\"…\", () => …)`"
             };
-            let error = format!("error: `{entry}` has no tests: {what}");
+            let error = format!("error: `{entry}` has no tests: {detail}");
             outcome.errors.push(error);
             outcome.broken = true;
-            return Ok(After::Done);
+            return Ok(EngineState::Done);
         }
-        let runs = |test: &Declared| test.mode == "run" && self.settings.takes(&test.name);
+        let runs =
+            |test: &DeclaredTest| test.mode == "run" && self.settings.matches_filter(&test.name);
         let chosen: Vec<usize> = (done..declared.len())
             .filter(|at| runs(&declared[*at]))
             .collect();
@@ -135,7 +140,9 @@ impl Engine<'_> {
         let run: Function<'js> = main.get("run")?;
         for (index, test) in declared.into_iter().enumerate().skip(done) {
             let status = match test.mode.as_str() {
-                _ if !self.settings.takes(&test.name) || self.settings.stops() => Status::NotRun,
+                _ if !self.settings.matches_filter(&test.name) || self.settings.stops() => {
+                    Status::NotRun
+                }
                 "todo" => Status::Todo,
                 "skip" => Status::Skipped,
                 _ => Status::Passed,
@@ -143,22 +150,22 @@ impl Engine<'_> {
             let mut result = TestOutcome {
                 name: test.name,
                 status,
-                line: test.place.as_ref().map(|place| place.line),
+                line: test.location.as_ref().map(|location| location.line),
                 duration: std::time::Duration::ZERO,
                 failure: None,
                 output: Vec::new(),
             };
-            let mut after = After::Done;
+            let mut state = EngineState::Done;
             if status == Status::Passed {
-                after = self.test(ctx, &run, index, &mut result);
-                self.place(&mut result, test.place.as_ref());
+                state = self.test(ctx, &run, index, &mut result);
+                self.location(&mut result, test.location.as_ref());
             }
             outcome.tests.push(result);
-            if after == After::Spoilt {
-                return Ok(after);
+            if state == EngineState::Tainted {
+                return Ok(state);
             }
         }
-        Ok(After::Done)
+        Ok(EngineState::Done)
     }
 
     /// Loads the built-in modules and defines the workers as globals.
@@ -186,7 +193,7 @@ impl Engine<'_> {
         let globals = ctx.json_parse(serde_json::Value::Object(globals).to_string())?;
         main.get::<_, Function<'js>>("defineGlobals")?
             .call::<_, ()>((globals,))?;
-        ctx.eval::<(), _>(stand_ins(&self.bundle))?;
+        ctx.eval::<(), _>(placeholders(&self.bundle))?;
         Ok(main)
     }
 
@@ -197,7 +204,7 @@ impl Engine<'_> {
         let evaluated = Module::declare(ctx.clone(), entry.as_str(), text)
             .and_then(|module| module.eval().map(|(_, promise)| promise));
         let settled = settle(ctx, evaluated, &self.deadline, &self.rejections);
-        let failed = settled.map_err(|trouble| self.failure(ctx, trouble, "the file"));
+        let failed = settled.map_err(|error| self.failure(ctx, error, "the file"));
         failed.and_then(|()| self.unhandled(ctx))
     }
 
@@ -205,7 +212,7 @@ impl Engine<'_> {
     fn unhandled(&self, ctx: &Ctx<'_>) -> Result<(), Failure> {
         match self.rejections.take(ctx) {
             Some(reason) => {
-                let mut failure = self.failure(ctx, Trouble::Thrown(reason), "the test");
+                let mut failure = self.failure(ctx, PromiseError::Thrown(reason), "the test");
                 let hint = "unhandled promise rejection; is an `await` missing?";
                 failure.message = format!("{hint}\n\n{}", failure.message);
                 Err(failure)
@@ -214,14 +221,14 @@ impl Engine<'_> {
         }
     }
 
-    fn declared<'js>(&self, main: &Object<'js>) -> rquickjs::Result<Vec<Declared>> {
+    fn declared<'js>(&self, main: &Object<'js>) -> rquickjs::Result<Vec<DeclaredTest>> {
         let list: Vec<Object<'js>> = main.get::<_, Function<'js>>("close")?.call(())?;
         let declared = list.into_iter().map(|test| {
             let stack: String = test.get("stack")?;
-            Ok(Declared {
+            Ok(DeclaredTest {
                 name: test.get("path")?,
                 mode: test.get("mode")?,
-                place: places(&stack, &self.bundle).into_iter().next(),
+                location: locations(&stack, &self.bundle).into_iter().next(),
             })
         });
         declared.collect()
@@ -233,20 +240,20 @@ impl Engine<'_> {
         run: &Function<'js>,
         index: usize,
         result: &mut TestOutcome,
-    ) -> After {
-        let began = Instant::now();
-        self.deadline.begin(self.settings.timeout);
+    ) -> EngineState {
+        let started = Instant::now();
+        self.deadline.start(self.settings.timeout);
         let called = run.call::<_, Promise<'js>>((index,));
         let settled = settle(ctx, called, &self.deadline, &self.rejections);
-        let mut after = match &settled {
-            Err(Trouble::TimedOut) => After::Spoilt,
-            _ => After::Done,
+        let mut state = match &settled {
+            Err(PromiseError::TimedOut) => EngineState::Tainted,
+            _ => EngineState::Done,
         };
         let mut failed = settled
             .map_err(|trouble| self.failure(ctx, trouble, "the test"))
             .and_then(|()| self.unhandled(ctx));
         if matches!(&failed, Err(failure) if failure.message.ends_with("out of memory")) {
-            after = After::Spoilt;
+            state = EngineState::Tainted;
         }
         self.rejections.take(ctx);
         let unseen = self.shared.take_unseen();
@@ -258,7 +265,7 @@ impl Engine<'_> {
                 ..Failure::default()
             });
         }
-        result.duration = began.elapsed();
+        result.duration = started.elapsed();
         result.output = self.shared.take_output();
         if let Err(mut failure) = failed {
             let shown = unseen.iter().map(|(script, error)| {
@@ -270,33 +277,33 @@ impl Engine<'_> {
             result.status = Status::Failed;
             self.settings.note_failure();
         }
-        after
+        state
     }
 
     /// Gives a failure without a location the location of its test.
-    fn place(&self, result: &mut TestOutcome, place: Option<&Place>) {
-        if let (Some(failure), Some(place)) = (&mut result.failure, place)
+    fn location(&self, result: &mut TestOutcome, location: Option<&SourceLocation>) {
+        if let (Some(failure), Some(location)) = (&mut result.failure, location)
             && failure.place.is_none()
         {
-            failure.excerpt = excerpt(place, &self.bundle);
-            failure.place = Some(place.clone());
+            failure.excerpt = excerpt(location, &self.bundle);
+            failure.place = Some(location.clone());
         }
     }
 
     /// Converts an error into a test failure. `subject` is "the test" or "the file".
-    fn failure<'js>(&self, ctx: &Ctx<'js>, trouble: Trouble<'js>, what: &str) -> Failure {
+    fn failure<'js>(&self, ctx: &Ctx<'js>, trouble: PromiseError<'js>, subject: &str) -> Failure {
         let thrown = match trouble {
-            Trouble::Thrown(value) => value,
-            Trouble::Engine(error) => return Failure::of(error.to_string()),
-            Trouble::TimedOut => {
+            PromiseError::Thrown(value) => value,
+            PromiseError::Engine(error) => return Failure::of(error.to_string()),
+            PromiseError::TimedOut => {
                 let limit = self.settings.timeout.as_millis();
                 return Failure::of(format!(
-                    "{what} did not finish within {limit} ms; check for an infinite loop, or raise `--timeout MS`"
+                    "{subject} did not finish within {limit} ms; check for an infinite loop, or raise `--timeout MS`"
                 ));
             }
-            Trouble::Stuck => {
+            PromiseError::Stuck => {
                 return Failure::of(format!(
-                    "{what} awaits a promise that will never settle; tests have no timers or network, so advance \
+                    "{subject} awaits a promise that will never settle; tests have no timers or network, so advance \
                      time with `worker.advance(ms)`"
                 ));
             }
@@ -313,7 +320,7 @@ impl Engine<'_> {
                 .map(|text| text.0)
         };
         let stack = part("stack").unwrap_or_default();
-        let found = places(&stack, &self.bundle);
+        let found = locations(&stack, &self.bundle);
         let (name, message) = (part("name"), part("message").unwrap_or_default());
         let message = self.explained(message, found.first());
         let message = match name.as_deref() {
@@ -322,14 +329,16 @@ impl Engine<'_> {
             None => format!("threw {}", text_of(ctx, thrown.clone())),
         };
         // Prefer a line in the test file to one in an imported helper.
-        let own = found.iter().find(|place| place.file == self.bundle.entry);
-        let place = own.or(found.first());
+        let own = found
+            .iter()
+            .find(|location| location.file == self.bundle.entry);
+        let location = own.or(found.first());
         Failure {
             message,
-            excerpt: place
-                .map(|place| excerpt(place, &self.bundle))
+            excerpt: location
+                .map(|location| excerpt(location, &self.bundle))
                 .unwrap_or_default(),
-            place: place.cloned(),
+            place: location.cloned(),
             worker_errors: Vec::new(),
         }
     }
@@ -337,9 +346,9 @@ impl Engine<'_> {
 
 impl Engine<'_> {
     /// Improves an engine error message by adding the missing name or a spelling suggestion.
-    fn explained(&self, message: String, place: Option<&Place>) -> String {
+    fn explained(&self, message: String, location: Option<&SourceLocation>) -> String {
         if message == "not a function" || message == "not a constructor" {
-            let named = place.and_then(|place| expression(place, &self.bundle));
+            let named = location.and_then(|location| expression(location, &self.bundle));
             return match named {
                 Some(named) => format!("`{named}` is {message}"),
                 None => message,

@@ -10,7 +10,7 @@ pub(super) const STACK_BYTES: usize = 4 << 20;
 pub(super) const THREAD_STACK_BYTES: usize = 64 << 20;
 
 /// The maximum directory depth when searching for tests or scripts.
-pub(super) const FOLDER_DEPTH: usize = 32;
+pub(super) const DIRECTORY_DEPTH: usize = 32;
 
 /// The maximum number of output lines per test. Further lines are only counted.
 pub(super) const OUTPUT_LINES: usize = 1_000;

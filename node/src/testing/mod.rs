@@ -7,15 +7,15 @@
 
 mod bundle;
 mod discovery;
-mod drive;
 mod engine;
+mod event_loop;
 mod language;
 mod limits;
+mod locations;
+mod mock_services;
 mod modules;
 mod outcome;
-mod places;
 mod recordings;
-mod refusals;
 pub mod report;
 mod runner;
 mod settings;

@@ -14,7 +14,7 @@ use super::bundle::Bundle;
 use super::language::{COMMANDS, LANGUAGE, language_names};
 
 /// The built-in modules. Their names cannot collide with file paths.
-const OWN: [(&str, &str); 11] = [
+const BUILT_IN: [(&str, &str); 11] = [
     ("troupe:main", include_str!("js/main.js")),
     ("troupe:suite", include_str!("js/suite.js")),
     ("troupe:expect", include_str!("js/expect.js")),
@@ -29,7 +29,7 @@ const OWN: [(&str, &str); 11] = [
 ];
 
 /// The prefix of built-in module names.
-pub(super) const OWN_PREFIX: &str = "troupe:";
+pub(super) const BUILT_IN_PREFIX: &str = "troupe:";
 
 /// The path suffix that loads a script's source as a plain module, for its exports other than workers.
 const TEXT: &str = "#text";
@@ -56,7 +56,9 @@ impl Resolver for Modules {
         name: &str,
         _: Option<ImportAttributes<'js>>,
     ) -> Result<String> {
-        if name.starts_with(OWN_PREFIX) && base.starts_with(OWN_PREFIX) || name.ends_with(TEXT) {
+        if name.starts_with(BUILT_IN_PREFIX) && base.starts_with(BUILT_IN_PREFIX)
+            || name.ends_with(TEXT)
+        {
             return Ok(name.to_owned());
         }
         if LANGUAGE.contains(&name) {
@@ -82,7 +84,7 @@ impl Loader for Modules {
         name: &str,
         _: Option<ImportAttributes<'js>>,
     ) -> Result<Module<'js, Declared>> {
-        let text = if let Some((_, text)) = OWN.iter().find(|(own, _)| *own == name) {
+        let text = if let Some((_, text)) = BUILT_IN.iter().find(|(own, _)| *own == name) {
             (*text).to_owned()
         } else if name == LANGUAGE_MODULE {
             language()
@@ -139,7 +141,7 @@ impl Modules {
         if others {
             text.push_str(&format!("import * as module from {own};\n"));
         }
-        if self.bundle.modules[name].plain.exports_more {
+        if self.bundle.modules[name].plain.has_star_export {
             let workers = program.workers().filter(|worker| worker.exported);
             for worker in workers.filter(|worker| !exports.contains(&worker.name)) {
                 text.push_str(&exported(&worker.name, &as_tested(worker, script)));
@@ -177,7 +179,7 @@ fn language() -> String {
 /// Generates placeholder globals for service names, which act as addresses, and for the script API.
 ///
 /// A script's top level may run in the test engine and refer to the script API, but its factories never run there.
-pub(super) fn stand_ins(bundle: &Bundle) -> String {
+pub(super) fn placeholders(bundle: &Bundle) -> String {
     let programs = || bundle.scripts.iter().map(|each| each.script.program());
     let mut text = "const standIn = name => new Proxy(function () {}, {
   get: (target, key) => key === '$address' ? name : typeof key === 'symbol' ? undefined : standIn(),

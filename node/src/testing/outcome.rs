@@ -27,7 +27,7 @@ pub struct FileOutcome {
     pub read: BTreeSet<PathBuf>,
     /// Whether its scripts were found by searching its directory.
     #[serde(skip)]
-    pub looked_around: bool,
+    pub discovered_scripts: bool,
 }
 
 /// The result of one test.
@@ -73,7 +73,7 @@ pub struct Failure {
     pub message: String,
     /// The location in the test file.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub place: Option<Place>,
+    pub place: Option<SourceLocation>,
     /// The source line, with a marker under the column.
     #[serde(skip)]
     pub excerpt: String,
@@ -84,7 +84,7 @@ pub struct Failure {
 
 /// A position in a source file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Place {
+pub struct SourceLocation {
     /// The path of the file.
     pub file: String,
     /// The line, starting at 1.

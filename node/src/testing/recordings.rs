@@ -6,50 +6,50 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use rquickjs::{Array, Ctx, Exception, Object, Result, Value};
-use sandbox::recording::{Input, Playing, Question, Recording, RecordingError, Step, read};
+use sandbox::recording::{ExternalCall, Input, Playback, Recording, RecordingError, Step, read};
 use vm::Program;
 
 use super::bundle::Bundle;
-use super::survival::{self, said};
+use super::survival::{self, describe_error};
 use super::values::{error_of, value_of};
 use super::workers::{Shared, data, define};
 
 /// A replay in progress, and the request that the test must answer next.
-struct Open {
-    playing: Playing,
-    question: Option<Question>,
+struct Replay {
+    playing: Playback,
+    request: Option<ExternalCall>,
 }
 
 /// Defines the native functions as the global `__recordings`.
 pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>, bundle: &Rc<Bundle>) -> Result<()> {
     let native = Object::new(ctx.clone())?;
     survival::install(ctx, &native, (shared, bundle))?;
-    let all: Rc<RefCell<Vec<Open>>> = Rc::default();
+    let all: Rc<RefCell<Vec<Replay>>> = Rc::default();
     let (own, bundle) = (all.clone(), bundle.clone());
     let play = move |ctx: Ctx<'js>, text: String| {
-        let playing = begin(&text, &bundle).map_err(|why| Exception::throw_message(&ctx, &why))?;
+        let playing = start(&text, &bundle).map_err(|why| Exception::throw_message(&ctx, &why))?;
         let mut all = own.borrow_mut();
-        let question = None;
-        all.push(Open { playing, question });
+        let request = None;
+        all.push(Replay { playing, request });
         Ok::<_, rquickjs::Error>(all.len() - 1)
     };
     define(ctx, &native, "play", play)?;
     let own = all.clone();
-    let go_on = move |ctx: Ctx<'js>, id: usize| {
+    let resume = move |ctx: Ctx<'js>, id: usize| {
         let mut all = own.borrow_mut();
         let open = open(&ctx, &mut all, id)?;
-        let question = open.playing.go_on();
-        open.question = question.map_err(|error| thrown(&ctx, &error))?;
-        Ok::<_, rquickjs::Error>(open.question.as_ref().map(shown))
+        let request = open.playing.advance();
+        open.request = request.map_err(|error| thrown(&ctx, &error))?;
+        Ok::<_, rquickjs::Error>(open.request.as_ref().map(request_json))
     };
-    define(ctx, &native, "goOn", go_on)?;
+    define(ctx, &native, "goOn", resume)?;
     let own = all.clone();
     let answer = move |ctx: Ctx<'js>, id: usize, answer: String| {
         let answer = data(&ctx, &answer)?;
         let mut all = own.borrow_mut();
         let open = open(&ctx, &mut all, id)?;
-        if let Some(question) = open.question.take() {
-            open.playing.answer(question, answer);
+        if let Some(request) = open.request.take() {
+            open.playing.reply(request, answer);
         }
         Ok::<_, rquickjs::Error>(())
     };
@@ -62,21 +62,21 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>, bundle: &Rc<Bund
     ctx.globals().set("__recordings", native)
 }
 
-fn open<'a>(ctx: &Ctx<'_>, all: &'a mut [Open], id: usize) -> Result<&'a mut Open> {
+fn open<'a>(ctx: &Ctx<'_>, all: &'a mut [Replay], id: usize) -> Result<&'a mut Replay> {
     let open = all.get_mut(id);
     open.ok_or_else(|| Exception::throw_internal(ctx, "unknown recording"))
 }
 
 fn thrown(ctx: &Ctx<'_>, error: &RecordingError) -> rquickjs::Error {
-    Exception::throw_message(ctx, &said(error))
+    Exception::throw_message(ctx, &describe_error(error))
 }
 
 /// Matches the recording's workers to the scripts under test, and starts the replay.
-fn begin(text: &str, bundle: &Bundle) -> std::result::Result<Playing, String> {
-    let recording = read(text).map_err(|error| said(&error))?;
+fn start(text: &str, bundle: &Bundle) -> std::result::Result<Playback, String> {
+    let recording = read(text).map_err(|error| describe_error(&error))?;
     let programs = programs(&recording, bundle)?;
     let program = |_: &Step, worker: &str| programs.get(worker).cloned();
-    Playing::new(&recording, &program).map_err(|error| said(&error))
+    Playback::new(&recording, &program).map_err(|error| describe_error(&error))
 }
 
 fn programs(
@@ -131,42 +131,42 @@ fn programs(
 }
 
 /// Serializes a request as JSON.
-fn shown(question: &Question) -> String {
-    let message = question.message.to_json();
+fn request_json(request: &ExternalCall) -> String {
+    let message = request.message.to_json();
     let text = |text: String| vm::Data::from(text.as_str()).to_json();
     format!(
         "{{\"from\":{},\"to\":{},\"message\":{message}}}",
-        text(question.from.to_string()),
-        text(question.to.to_string())
+        text(request.from.to_string()),
+        text(request.to.to_string())
     )
 }
 
 /// Converts the outcome of a replay into JavaScript values.
-fn played<'js>(ctx: &Ctx<'js>, playing: &Playing) -> Result<Object<'js>> {
-    let made = Object::new(ctx.clone())?;
+fn played<'js>(ctx: &Ctx<'js>, playing: &Playback) -> Result<Object<'js>> {
+    let object = Object::new(ctx.clone())?;
     if let Some(difference) = playing.difference() {
         let shown = Object::new(ctx.clone())?;
-        shown.set("what", difference.what.as_str())?;
+        shown.set("what", difference.description.as_str())?;
         let sides = [("recorded", &difference.recorded), ("now", &difference.now)];
         for (name, value) in sides {
             if let Some(value) = value {
                 shown.set(name, ctx.json_parse(value.to_string())?)?;
             }
         }
-        made.set("difference", shown)?;
+        object.set("difference", shown)?;
     }
     let played = playing.played();
     let instances = Array::new(ctx.clone())?;
-    for (at, standing) in played.instances.iter().enumerate() {
+    for (at, instance) in played.instances.iter().enumerate() {
         let one = Object::new(ctx.clone())?;
-        one.set("address", standing.instance.as_str())?;
-        one.set("status", standing.status.as_str())?;
-        one.set("result", value_of(ctx, &standing.result)?)?;
-        let error = standing.error.as_ref();
+        one.set("address", instance.instance.as_str())?;
+        one.set("status", instance.status.as_str())?;
+        one.set("result", value_of(ctx, &instance.result)?)?;
+        let error = instance.error.as_ref();
         let error = error.map(|error| error_of(ctx, error)).transpose()?;
         one.set("error", error.unwrap_or(Value::new_undefined(ctx.clone())))?;
         let states = Array::new(ctx.clone())?;
-        for (at, (name, value)) in standing.states.iter().enumerate() {
+        for (at, (name, value)) in instance.states.iter().enumerate() {
             let state = Object::new(ctx.clone())?;
             state.set("name", name.as_deref())?;
             state.set("value", value_of(ctx, value)?)?;
@@ -175,7 +175,7 @@ fn played<'js>(ctx: &Ctx<'js>, playing: &Playing) -> Result<Object<'js>> {
         one.set("states", states)?;
         instances.set(at, one)?;
     }
-    made.set("instances", instances)?;
+    object.set("instances", instances)?;
     let emitted = Array::new(ctx.clone())?;
     for (at, sent) in played.emitted.iter().enumerate() {
         let one = Object::new(ctx.clone())?;
@@ -186,6 +186,6 @@ fn played<'js>(ctx: &Ctx<'js>, playing: &Playing) -> Result<Object<'js>> {
         one.set("message", value_of(ctx, &sent.message)?)?;
         emitted.set(at, one)?;
     }
-    made.set("emitted", emitted)?;
-    Ok(made)
+    object.set("emitted", emitted)?;
+    Ok(object)
 }

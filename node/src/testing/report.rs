@@ -188,9 +188,9 @@ pub fn summary(files: &[FileOutcome], took: Duration) {
     } = &colours;
     let sums = Summary::of(files);
     let mut parts = Vec::new();
-    let mut part = |count: usize, colour: &str, what: &str| {
+    let mut part = |count: usize, colour: &str, label: &str| {
         if count > 0 {
-            parts.push(format!("{colour}{count} {what}{end}"));
+            parts.push(format!("{colour}{count} {label}{end}"));
         }
     };
     part(sums.failed, red, "failed");
@@ -199,20 +199,20 @@ pub fn summary(files: &[FileOutcome], took: Duration) {
     part(sums.todo, yellow, "to do");
     part(sums.not_run, "", "not run");
     if sums.broken_files > 0 {
-        let what = if sums.broken_files == 1 {
+        let label = if sums.broken_files == 1 {
             "file"
         } else {
             "files"
         };
         parts.push(format!(
-            "{red}{} {what} with errors{end}",
+            "{red}{} {label} with errors{end}",
             sums.broken_files
         ));
     }
-    let what = if sums.files == 1 { "file" } else { "files" };
+    let label = if sums.files == 1 { "file" } else { "files" };
     let all = parts.join(", ");
     output::line(&format!(
-        "\n{all} in {} {what} ({:.2} s)",
+        "\n{all} in {} {label} ({:.2} s)",
         sums.files,
         took.as_secs_f64()
     ));
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_in_the_xml_with_its_place() {
+    fn junit_failure_includes_its_location() {
         let file = FileOutcome {
             file: "a.test.js".into(),
             tests: vec![TestOutcome {

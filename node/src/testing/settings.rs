@@ -28,7 +28,7 @@ impl Settings {
     }
 
     /// Returns whether a test matches the filter.
-    pub(super) fn takes(&self, name: &[String]) -> bool {
+    pub(super) fn matches_filter(&self, name: &[String]) -> bool {
         let filter = self.filter.as_deref();
         filter.is_none_or(|filter| name.join(" > ").contains(filter))
     }

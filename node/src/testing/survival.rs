@@ -6,12 +6,15 @@ use std::rc::Rc;
 
 use api::Accept;
 use rquickjs::{Ctx, Exception, Object, Result};
-use sandbox::recording::{Difference, RecordingError, Stayed, Survival, Threw, Wishes, read};
+use sandbox::recording::{
+    BlockedWait, Difference, MigrationFailure, MigrationOptions, MigrationReport, RecordingError,
+    read,
+};
 use serde_json::Value;
 use server::http::views;
 
 use super::bundle::{Bundle, TestScript};
-use super::places::script_error;
+use super::locations::script_error;
 use super::workers::{Shared, define};
 use crate::output;
 
@@ -33,21 +36,28 @@ pub(super) fn install<'js>(
                         place: Vec<String>| {
         let script = bundle.scripts.get(script);
         let script = script.ok_or_else(|| Exception::throw_internal(&ctx, "unknown script"))?;
-        let wishes = wishes(&accept, &place);
-        let survival = wishes.and_then(|wishes| judge(&story, script, &worker, &wishes));
+        let options = migration_options(&accept, &place);
+        let survival =
+            options.and_then(|options| simulate_migration(&story, script, &worker, &options));
         let survival = survival.map_err(|why| Exception::throw_message(&ctx, &why))?;
-        notes(&survival.others)
+        notes(&survival.differences)
             .into_iter()
             .for_each(|note| shared.print(note));
-        let stays = survival.stays.iter().map(stays);
-        let throws = survival.throws.iter().map(|threw| throws(threw, script));
+        let stays = survival.blocked_waits.iter().map(describe_blocked);
+        let throws = survival
+            .failures
+            .iter()
+            .map(|threw| describe_throw(threw, script));
         Ok::<_, rquickjs::Error>(stays.chain(throws).collect::<Vec<String>>())
     };
     define(ctx, native, "survive", survive)
 }
 
 /// Parses the `accept` and `place` options, which correspond to the flags of `troupe deploy`.
-fn wishes(accept: &[String], place: &[String]) -> std::result::Result<Wishes, String> {
+fn migration_options(
+    accept: &[String],
+    place: &[String],
+) -> std::result::Result<MigrationOptions, String> {
     let accept = accept.iter().map(|word| {
         let known = serde_json::from_value::<Accept>(Value::from(word.as_str()));
         known.map_err(|_| {
@@ -56,48 +66,48 @@ fn wishes(accept: &[String], place: &[String]) -> std::result::Result<Wishes, St
     });
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
     let placed = place.iter().map(|pair| pair.parse());
-    Ok(Wishes {
+    Ok(MigrationOptions {
         accepted: views::accepted(&accept),
         placed: placed.collect::<std::result::Result<_, _>>()?,
     })
 }
 
 /// Formats a recording error with its code.
-pub(super) fn said(error: &RecordingError) -> String {
+pub(super) fn describe_error(error: &RecordingError) -> String {
     format!("{}: {error}", error.code())
 }
 
-fn judge(
+fn simulate_migration(
     story: &str,
     script: &TestScript,
     worker: &str,
-    wishes: &Wishes,
-) -> std::result::Result<Survival, String> {
-    let recording = read(story).map_err(|error| said(&error))?;
-    let survival = recording.survive(worker, script.script.program(), wishes);
-    survival.map_err(|error| said(&error))
+    options: &MigrationOptions,
+) -> std::result::Result<MigrationReport, String> {
+    let recording = read(story).map_err(|error| describe_error(&error))?;
+    let survival = recording.check_migration(worker, script.script.program(), options);
+    survival.map_err(|error| describe_error(&error))
 }
 
-fn stays(stayed: &Stayed) -> String {
-    let Stayed {
+fn describe_blocked(stayed: &BlockedWait) -> String {
+    let BlockedWait {
         instance,
         step,
         at,
         text,
-        why,
+        reason,
         remedy,
     } = stayed;
-    let mut said = format!(
-        "{instance} could not migrate after step {step}, while waiting at {at}: {why}\n  {text}"
+    let mut message = format!(
+        "{instance} could not migrate after step {step}, while waiting at {at}: {reason}\n  {text}"
     );
     if let Some(remedy) = remedy {
-        said.push_str(&format!("\n  {remedy}"));
+        message.push_str(&format!("\n  {remedy}"));
     }
-    said
+    message
 }
 
-fn throws(threw: &Threw, script: &TestScript) -> String {
-    let Threw {
+fn describe_throw(threw: &MigrationFailure, script: &TestScript) -> String {
+    let MigrationFailure {
         instance,
         step,
         error,
@@ -115,7 +125,7 @@ fn notes(others: &[Difference]) -> Vec<String> {
                 .map_or("nothing".to_owned(), Value::to_string)
         };
         let (now, recorded) = (value(&other.now), value(&other.recorded));
-        format!("note: {}: {now} instead of {recorded}", other.what)
+        format!("note: {}: {now} instead of {recorded}", other.description)
     });
     let mut notes: Vec<String> = shown.collect();
     if let more @ 1.. = others.len().saturating_sub(NOTES) {

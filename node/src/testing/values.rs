@@ -15,11 +15,11 @@ pub(super) fn value_of<'js>(ctx: &Ctx<'js>, data: &Data) -> Result<Value<'js>> {
         Data::Number(number) => number.into_js(ctx),
         Data::Array(array) => list(ctx, array.items()),
         Data::Object(object) => {
-            let made = Object::new(ctx.clone())?;
+            let converted = Object::new(ctx.clone())?;
             for (key, value) in object.properties().iter() {
-                made.set(key.to_string(), value_of(ctx, value)?)?;
+                converted.set(key.to_string(), value_of(ctx, value)?)?;
             }
-            Ok(made.into_value())
+            Ok(converted.into_value())
         }
         Data::Date(time) => construct(ctx, "Date", (*time).into_js(ctx)?),
         Data::Map(map) => {
@@ -55,17 +55,17 @@ fn list<'js>(ctx: &Ctx<'js>, items: &[Data]) -> Result<Value<'js>> {
 
 fn construct<'js>(ctx: &Ctx<'js>, kind: &str, argument: Value<'js>) -> Result<Value<'js>> {
     let kind: Constructor<'js> = ctx.globals().get(kind)?;
-    let made: Value<'js> = kind.construct((argument,))?;
-    Value::from_js(ctx, made)
+    let converted: Value<'js> = kind.construct((argument,))?;
+    Value::from_js(ctx, converted)
 }
 
 /// Converts a script error into an object with its code, message, stack and value.
 pub(super) fn error_of<'js>(ctx: &Ctx<'js>, error: &ScriptError) -> Result<Value<'js>> {
-    let made = Object::new(ctx.clone())?;
-    made.set("code", error.code.as_str())?;
-    made.set("message", error.message.as_str())?;
+    let converted = Object::new(ctx.clone())?;
+    converted.set("code", error.code.as_str())?;
+    converted.set("message", error.message.as_str())?;
     if let Some(value) = &error.value {
-        made.set("value", value_of(ctx, value)?)?;
+        converted.set("value", value_of(ctx, value)?)?;
     }
     let frames = error.stack.iter().map(|frame| {
         format!(
@@ -73,6 +73,6 @@ pub(super) fn error_of<'js>(ctx: &Ctx<'js>, error: &ScriptError) -> Result<Value
             frame.function, frame.file, frame.line, frame.column
         )
     });
-    made.set("stack", frames.collect::<Vec<_>>())?;
-    Ok(made.into_value())
+    converted.set("stack", frames.collect::<Vec<_>>())?;
+    Ok(converted.into_value())
 }

@@ -14,7 +14,7 @@ use crate::output;
 use crate::sources::{is_module, is_test};
 
 /// The debounce time for file changes. Editors write a file in several steps.
-const SETTLE: Duration = Duration::from_millis(80);
+const DEBOUNCE: Duration = Duration::from_millis(80);
 
 /// Calls `run` with all test files, then with the affected ones after each change, until interrupted.
 ///
@@ -35,23 +35,23 @@ pub fn watch(
         }
     })?;
     let mut watched = BTreeSet::new();
-    let mut concerned = find(paths)?;
+    let mut affected = find(paths)?;
     loop {
-        let outcomes = run(&concerned)?;
+        let outcomes = run(&affected)?;
         known.retain(|before| !outcomes.iter().any(|after| after.file == before.file));
         known.extend(outcomes);
-        for folder in folders(paths, &known) {
-            if watched.insert(folder.clone()) {
-                add(&mut watcher, &folder)?;
+        for directory in directories(paths, &known) {
+            if watched.insert(directory.clone()) {
+                add(&mut watcher, &directory)?;
             }
         }
         output::line("\nwaiting for changes; press Ctrl-C to exit");
-        concerned = loop {
+        affected = loop {
             let changed = gather(&changes)?;
             // Drop deleted tests. Finding none is not an error, since a later change may add one.
             let tests = find(paths).unwrap_or_default();
             known.retain(|outcome| tests.iter().any(|test| *test == Path::new(&outcome.file)));
-            let next = concerned_by(&changed, &known, tests);
+            let next = affected_by(&changed, &known, tests);
             if !next.is_empty() {
                 break next;
             }
@@ -60,7 +60,7 @@ pub fn watch(
 }
 
 /// Returns the directories of the named paths and of all files that were read.
-fn folders(paths: &[PathBuf], known: &[FileOutcome]) -> BTreeSet<PathBuf> {
+fn directories(paths: &[PathBuf], known: &[FileOutcome]) -> BTreeSet<PathBuf> {
     let named: Vec<PathBuf> = if paths.is_empty() {
         vec![PathBuf::from(".")]
     } else {
@@ -76,30 +76,30 @@ fn folders(paths: &[PathBuf], known: &[FileOutcome]) -> BTreeSet<PathBuf> {
             if path.is_dir() {
                 path
             } else {
-                folder_of(&path)
+                directory_of(&path)
             }
         })
         .collect()
 }
 
-fn folder_of(path: &Path) -> PathBuf {
+fn directory_of(path: &Path) -> PathBuf {
     match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder.to_path_buf(),
+        Some(directory) if !directory.as_os_str().is_empty() => directory.to_path_buf(),
         _ => PathBuf::from("."),
     }
 }
 
-fn add(watcher: &mut RecommendedWatcher, folder: &Path) -> anyhow::Result<()> {
+fn add(watcher: &mut RecommendedWatcher, directory: &Path) -> anyhow::Result<()> {
     watcher
-        .watch(folder, RecursiveMode::Recursive)
-        .with_context(|| format!("cannot watch `{}`", folder.display()))
+        .watch(directory, RecursiveMode::Recursive)
+        .with_context(|| format!("cannot watch `{}`", directory.display()))
 }
 
 /// Waits for a change and collects those that follow within the debounce time.
 fn gather(changes: &Receiver<Vec<PathBuf>>) -> anyhow::Result<BTreeSet<PathBuf>> {
     let mut changed: BTreeSet<PathBuf> = changes.recv()?.into_iter().collect();
     loop {
-        match changes.recv_timeout(SETTLE) {
+        match changes.recv_timeout(DEBOUNCE) {
             Ok(more) => changed.extend(more),
             Err(RecvTimeoutError::Timeout) => break,
             Err(error) => return Err(error.into()),
@@ -114,7 +114,7 @@ fn gather(changes: &Receiver<Vec<PathBuf>>) -> anyhow::Result<BTreeSet<PathBuf>>
 }
 
 /// Returns the tests that the changed files affect.
-fn concerned_by(
+fn affected_by(
     changed: &BTreeSet<PathBuf>,
     known: &[FileOutcome],
     tests: Vec<PathBuf>,
@@ -128,13 +128,13 @@ fn concerned_by(
             else {
                 return true;
             };
-            let folder = folder_of(test);
+            let directory = directory_of(test);
             let near = |path: &PathBuf| {
-                let inside = folder == Path::new(".") || path.starts_with(&folder);
+                let inside = directory == Path::new(".") || path.starts_with(&directory);
                 inside && is_module(path) && !is_test(path)
             };
             outcome.read.iter().any(|read| changed.contains(read))
-                || (outcome.looked_around && changed.iter().any(near))
+                || (outcome.discovered_scripts && changed.iter().any(near))
         })
         .collect()
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use rquickjs::function::IntoJsFunc;
 use rquickjs::{Array, Ctx, Exception, Function, Object, Result, Value};
 use sandbox::testing::{Emitted, Failure, TestError, TestOptions, TestSource, TestWorker};
-use sandbox::{Address, End, Namespace};
+use sandbox::{Address, InstanceSummary, Namespace};
 use vm::data::ErrorKind;
 use vm::{CallId, Data, Intent, Limits, codes};
 
@@ -17,13 +17,13 @@ use super::values::{error_of, value_of};
 /// The state shared by the native functions of one test file.
 pub(super) struct Shared {
     bundle: Rc<Bundle>,
-    workers: RefCell<Vec<Tested>>,
+    workers: RefCell<Vec<WorkerUnderTest>>,
     output: RefCell<Vec<String>>,
-    lines_left_out: RefCell<usize>,
+    dropped_lines: RefCell<usize>,
 }
 
 /// A worker under test.
-struct Tested {
+struct WorkerUnderTest {
     script: usize,
     worker: TestWorker,
     /// The number of failures that the test has read or that have been reported.
@@ -40,7 +40,7 @@ impl Shared {
             bundle,
             workers: RefCell::default(),
             output: RefCell::default(),
-            lines_left_out: RefCell::default(),
+            dropped_lines: RefCell::default(),
         })
     }
 
@@ -50,16 +50,16 @@ impl Shared {
         if output.len() < OUTPUT_LINES {
             output.push(line);
         } else {
-            *self.lines_left_out.borrow_mut() += 1;
+            *self.dropped_lines.borrow_mut() += 1;
         }
     }
 
     /// Returns and clears the output.
     pub(super) fn take_output(&self) -> Vec<String> {
         let mut output = std::mem::take(&mut *self.output.borrow_mut());
-        let left_out = std::mem::take(&mut *self.lines_left_out.borrow_mut());
-        if left_out > 0 {
-            output.push(format!("… and {left_out} more lines"));
+        let dropped = std::mem::take(&mut *self.dropped_lines.borrow_mut());
+        if dropped > 0 {
+            output.push(format!("… and {dropped} more lines"));
         }
         output
     }
@@ -99,7 +99,7 @@ impl Shared {
     }
 
     /// Reads from a worker and marks its failures as seen by the test.
-    fn look<T>(&self, ctx: &Ctx<'_>, id: u32, see: impl FnOnce(&TestWorker) -> T) -> Result<T> {
+    fn inspect<T>(&self, ctx: &Ctx<'_>, id: u32, see: impl FnOnce(&TestWorker) -> T) -> Result<T> {
         let seen = self.with(ctx, id, |worker| Ok(see(worker)))?;
         if let Some(tested) = self.workers.borrow_mut().get_mut(id as usize) {
             tested.seen = tested.worker.failures().len();
@@ -135,7 +135,7 @@ impl Shared {
         let worker = TestWorker::new(script.script.program().clone(), options);
         let worker = worker.map_err(|error| throw(ctx, &error))?;
         let id = self.workers.borrow().len() as u32;
-        self.workers.borrow_mut().push(Tested {
+        self.workers.borrow_mut().push(WorkerUnderTest {
             script: at,
             worker,
             seen: 0,
@@ -162,8 +162,8 @@ fn child(text: Option<String>) -> Option<Address> {
 }
 
 /// Returns the outcome of a child, or of the worker itself.
-fn end_of(worker: &TestWorker, child: Option<&Address>) -> Option<End> {
-    worker.end_of(child.or_else(|| worker.address())?)
+fn end_of(worker: &TestWorker, child: Option<&Address>) -> Option<InstanceSummary> {
+    worker.summary_of(child.or_else(|| worker.address())?)
 }
 
 /// Defines the native functions for `js/worker.js` and `js/main.js`. Returns their object, to which more can be added.
@@ -172,7 +172,7 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<Object
     install_inputs(ctx, &native, shared)?;
     install_calls(ctx, &native, shared)?;
     install_views(ctx, &native, shared)?;
-    install_standing(ctx, &native, shared)?;
+    install_status(ctx, &native, shared)?;
     ctx.globals().set("__troupe", native.clone())?;
     let closest = |name: String, names: Vec<String>| {
         let names = names.iter().map(String::as_str);
@@ -290,14 +290,14 @@ fn install_calls<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>)
     let own = shared.clone();
     let ask = move |ctx: Ctx<'js>, id: u32, json: String| {
         let body = data(&ctx, &json)?;
-        let call = own.with(&ctx, id, |worker| worker.ask(body))?;
+        let call = own.with(&ctx, id, |worker| worker.start_call(body))?;
         Ok::<_, rquickjs::Error>(call.number as f64)
     };
     define(ctx, native, "ask", ask)?;
     let own = shared.clone();
     let answer_to = move |ctx: Ctx<'js>, id: u32, number: f64| {
         own.with(&ctx, id, |worker| {
-            let answer = worker.answer_to(CallId {
+            let answer = worker.reply_of(CallId {
                 run: [0; 16],
                 number: number as u64,
             });
@@ -346,14 +346,15 @@ fn install_views<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>)
     };
     define(ctx, native, "state", state)?;
     let own = shared.clone();
-    let query = move |ctx: Ctx<'js>, id: u32, of: Option<String>, name: String, asked: String| {
-        let asked = data(&ctx, &asked)?;
-        let asked = asked.as_array().unwrap_or_default();
-        let said = own.with(&ctx, id, |worker| {
-            worker.query(child(of).as_ref(), &name, asked)
-        })?;
-        value_of(&ctx, &said)
-    };
+    let query =
+        move |ctx: Ctx<'js>, id: u32, of: Option<String>, name: String, arguments: String| {
+            let arguments = data(&ctx, &arguments)?;
+            let arguments = arguments.as_array().unwrap_or_default();
+            let value = own.with(&ctx, id, |worker| {
+                worker.query(child(of).as_ref(), &name, arguments)
+            })?;
+            value_of(&ctx, &value)
+        };
     define(ctx, native, "query", query)?;
     let own = shared.clone();
     let labels = move |ctx: Ctx<'js>, id: u32, of: Option<String>| {
@@ -385,10 +386,10 @@ fn install_views<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>)
     define(ctx, native, "log", log)
 }
 
-fn install_standing<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>) -> Result<()> {
+fn install_status<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>) -> Result<()> {
     let own = shared.clone();
     let status = move |ctx: Ctx<'js>, id: u32, of: Option<String>| {
-        own.look(&ctx, id, |worker| {
+        own.inspect(&ctx, id, |worker| {
             let end = end_of(worker, child(of).as_ref());
             end.map_or("waiting", |end| end.status.as_str())
         })
@@ -402,7 +403,7 @@ fn install_standing<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Share
     define(ctx, native, "result", result)?;
     let own = shared.clone();
     let error = move |ctx: Ctx<'js>, id: u32, of: Option<String>| {
-        let end = own.look(&ctx, id, |worker| end_of(worker, child(of).as_ref()))?;
+        let end = own.inspect(&ctx, id, |worker| end_of(worker, child(of).as_ref()))?;
         match end.and_then(|end| end.error) {
             Some(error) => error_of(&ctx, &error),
             None => Ok(Value::new_undefined(ctx)),
@@ -411,21 +412,21 @@ fn install_standing<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Share
     define(ctx, native, "error", error)?;
     let own = shared.clone();
     let failures = move |ctx: Ctx<'js>, id: u32| {
-        let failures = own.look(&ctx, id, |worker| worker.failures().to_vec())?;
+        let failures = own.inspect(&ctx, id, |worker| worker.failures().to_vec())?;
         failure_list(&ctx, &failures)
     };
     define(ctx, native, "failures", failures)?;
     let own = shared.clone();
     let dead_letters = move |ctx: Ctx<'js>, id: u32| {
-        let letters = own.look(&ctx, id, |worker| worker.dead_letters().to_vec())?;
+        let letters = own.inspect(&ctx, id, |worker| worker.dead_letters().to_vec())?;
         let list = Array::new(ctx.clone())?;
         for (at, letter) in letters.iter().enumerate() {
-            let made = Object::new(ctx.clone())?;
-            made.set("at", letter.at_ms as f64)?;
-            made.set("to", letter.to.to_string())?;
-            made.set("message", value_of(&ctx, &letter.message)?)?;
-            made.set("cause", error_of(&ctx, &letter.cause)?)?;
-            list.set(at, made)?;
+            let object = Object::new(ctx.clone())?;
+            object.set("at", letter.at_ms as f64)?;
+            object.set("to", letter.to.to_string())?;
+            object.set("message", value_of(&ctx, &letter.message)?)?;
+            object.set("cause", error_of(&ctx, &letter.cause)?)?;
+            list.set(at, object)?;
         }
         Ok::<_, rquickjs::Error>(list)
     };
@@ -435,12 +436,12 @@ fn install_standing<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Share
 fn failure_list<'js>(ctx: &Ctx<'js>, failures: &[Failure]) -> Result<Array<'js>> {
     let list = Array::new(ctx.clone())?;
     for (at, failure) in failures.iter().enumerate() {
-        let made = Object::new(ctx.clone())?;
-        made.set("at", failure.at_ms as f64)?;
-        made.set("worker", failure.worker.to_string())?;
-        made.set("error", error_of(ctx, &failure.error)?)?;
-        made.set("restartsAt", failure.restarts_at_ms.map(|ms| ms as f64))?;
-        list.set(at, made)?;
+        let object = Object::new(ctx.clone())?;
+        object.set("at", failure.at_ms as f64)?;
+        object.set("worker", failure.worker.to_string())?;
+        object.set("error", error_of(ctx, &failure.error)?)?;
+        object.set("restartsAt", failure.restarts_at_ms.map(|ms| ms as f64))?;
+        list.set(at, object)?;
     }
     Ok(list)
 }

@@ -223,11 +223,11 @@ mod tests {
         assert!(jaeger.trace(TRACE).is_none());
         send_two_spans(&jaeger);
         let trace = jaeger.wait_for_trace(TRACE, PATIENCE, |trace| trace.spans.len() == 2);
-        let (door, turn) = (trace.named("door"), trace.named("turn"));
-        assert_eq!((door.len(), turn.len()), (1, 1));
-        assert_eq!(turn[0].parent.as_deref(), Some(door[0].id.as_str()));
+        let (gateway, turn) = (trace.named("door"), trace.named("turn"));
+        assert_eq!((gateway.len(), turn.len()), (1, 1));
+        assert_eq!(turn[0].parent.as_deref(), Some(gateway[0].id.as_str()));
         assert_eq!(
-            (door[0].service.as_str(), door[0].instance.as_str()),
+            (gateway[0].service.as_str(), gateway[0].instance.as_str()),
             ("starter", "n1")
         );
         assert_eq!(turn[0].tag("troupe.shard"), Some("7 \"é\""));

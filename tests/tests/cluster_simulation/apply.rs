@@ -78,7 +78,7 @@ impl ApplyThreads for ApplyTasks {
             tokio::time::sleep(Duration::from_millis(pause_ms))
         };
         tokio::spawn(writer.drive(pause));
-        let threads = LogThreads::elsewhere(&log);
+        let threads = LogThreads::without_threads(&log);
         Ok((log, threads))
     }
 }

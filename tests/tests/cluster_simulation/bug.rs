@@ -39,10 +39,10 @@ impl Bug {
         (Self::ForgottenPledge, 1),
         (Self::SendsWithdrawn, 0),
         (Self::Core(Mutant::SkipChannelDedup), 0),
-        (Self::Core(Mutant::SkipDoorDedup), 1),
-        (Self::Core(Mutant::ForgetQueue), 0),
+        (Self::Core(Mutant::SkipGatewayDedup), 1),
+        (Self::Core(Mutant::DropQueue), 0),
         (Self::Core(Mutant::AckEarly), 0),
-        (Self::Core(Mutant::ForgetTail), 2),
+        (Self::Core(Mutant::DropTail), 2),
         (Self::Core(Mutant::ForeignEntropy(0)), 0),
     ];
 

@@ -142,7 +142,7 @@ impl Bus for SimulatedBus {
             };
             match self.network.send(self.life, message) {
                 Err(BusError::NoResponders { .. }) => {
-                    let word = BusMessage::nobody_listens(reply);
+                    let word = BusMessage::no_responders(reply);
                     self.network.send(self.life, word)
                 }
                 sent => sent,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::command::{Command, DoorHeader, DoorSequence, Idempotency, SendRequest};
+use cluster::command::{Command, GatewayHeader, GatewaySequence, Idempotency, SendRequest};
 use cluster::outcome::{Outcome, Progress};
 use cluster::{codes, shard_of};
 use cluster_raft::Groups;
@@ -15,7 +15,7 @@ use cluster_raft::errors::ProposeError;
 use serde_json::json;
 use tests::random::Random;
 use tokio::sync::oneshot;
-use transport::{DoorOrigin, HybridTime, MessageId, NodeId, Stamp};
+use transport::{GatewayOrigin, HybridTime, MessageId, NodeId, Stamp};
 
 use crate::SHARDS;
 use crate::machine::Machine;
@@ -252,7 +252,7 @@ fn judge(add: &mut Add, answer: Option<&Answer>) -> bool {
                 add.verdict = Verdict::Acknowledged;
                 !add.bad && matches!(receipt.progress, Progress::Applied { .. })
             }
-            Some(Outcome::Refused(refusal)) if refusal.code == codes::OUTCOME_UNKNOWN => {
+            Some(Outcome::Rejected(refusal)) if refusal.code == codes::OUTCOME_UNKNOWN => {
                 add.verdict = Verdict::Unknown;
                 false
             }
@@ -292,12 +292,12 @@ fn target(add: &Add) -> transport::Address {
 }
 
 fn command(add: &Add, groups: &Arc<Groups>, sequence: u64, now_ms: u64) -> Command {
-    let origin = DoorSequence {
+    let origin = GatewaySequence {
         node: NodeId(groups.local()),
         incarnation: groups.incarnation(),
         sequence,
     };
-    let id = MessageId::root(&DoorOrigin {
+    let id = MessageId::root(&GatewayOrigin {
         cluster: groups
             .cluster()
             .expect("a node that started has its cluster"),
@@ -316,7 +316,7 @@ fn command(add: &Add, groups: &Arc<Groups>, sequence: u64, now_ms: u64) -> Comma
     });
     let key = format!("add-{}", add.id);
     Command::Send(SendRequest {
-        door: DoorHeader {
+        gateway: GatewayHeader {
             origin,
             stamp: Stamp::root(id, HybridTime::new(now_ms, 0), None),
             idempotency: add.keyed.then(|| Idempotency {

@@ -12,9 +12,9 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
 use cluster_raft::group::timing::Timing;
 use cluster_raft::membership::discovery::Discovery;
+use cluster_raft::ports::bus_permissions::AllowAll;
 use cluster_raft::ports::disk::{Disk, MemoryDisk};
 use cluster_raft::ports::http::{HttpClient, NoHttp};
-use cluster_raft::ports::reach::Everything;
 use cluster_raft::ports::{Clock, Entropy};
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config, Groups, Ports};
@@ -176,7 +176,7 @@ impl Machine {
             engine: Arc::new(ScriptEngine),
             apply: ApplyTasks::new(seed(), Arc::clone(slow_ms)),
             http: Arc::clone(&self.http),
-            reach: Arc::new(Everything),
+            bus_permissions: Arc::new(AllowAll),
             spans: Arc::new(NoSpans),
         }
     }
@@ -324,9 +324,9 @@ fn config(number: usize, discovery: Discovery) -> Config {
     // Some commands are longer, programs and batches of parcels among them, and most are not.
     config.proposer_limits.payload_bytes_min = 600;
     config.payload_limits.grace_ms = 4_000;
-    config.payload_limits.look_ms = 500;
+    config.payload_limits.collect_interval_ms = 500;
     // Logs are cut early, so that those who were away get snapshots and payloads in every order.
-    config.payload_limits.named_bytes_max = 4 << 10;
+    config.payload_limits.referenced_bytes_max = 4 << 10;
     config
 }
 

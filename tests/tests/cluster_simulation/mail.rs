@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::command::{Command, DoorHeader, DoorSequence, StartRequest};
+use cluster::command::{Command, GatewayHeader, GatewaySequence, StartRequest};
 use cluster::{query, shard_of};
 use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
 use futures::future::BoxFuture;
@@ -83,13 +83,13 @@ impl Mail {
         let here = (0..MAILERS).filter(|number| shard_of(&mailer(*number), SHARDS) == shard);
         let start = |number: u64| {
             let id = MessageId([number as u8 + 1; 16]);
-            let origin = DoorSequence {
+            let origin = GatewaySequence {
                 node: NodeId(u64::MAX),
                 incarnation: Incarnation(1),
                 sequence: number + 1,
             };
             Command::Start(StartRequest {
-                door: DoorHeader {
+                gateway: GatewayHeader {
                     origin,
                     stamp: Stamp::root(id, HybridTime::new(0, 0), None),
                     idempotency: None,
@@ -99,7 +99,7 @@ impl Mail {
                 message: None,
             })
         };
-        let follow = Command::Follow(vm::semantics::LATEST);
+        let follow = Command::SetSemantics(vm::semantics::LATEST);
         std::iter::once(follow).chain(here.map(start)).collect()
     }
 

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cluster::placement::{Place, Wish};
+use cluster::placement::{Placement, PlacementReason};
 use cluster::system::{Member, MemberState};
 use cluster::{SystemCommand, SystemState};
 use cluster_raft::Groups;
@@ -89,16 +89,18 @@ impl Operator {
             },
             3 => {
                 let places = groups.even_by_load().into_iter();
-                SystemCommand::Place(places.map(|(shard, place)| (shard, Some(place))).collect())
+                SystemCommand::SetPlacements(
+                    places.map(|(shard, place)| (shard, Some(place))).collect(),
+                )
             }
             _ => {
-                let place = Place {
+                let place = Placement {
                     leader: Some(node),
                     replicas: Vec::new(),
-                    wish: Wish::Transfer,
+                    reason: PlacementReason::Transfer,
                 };
                 let shard = *shards.get(self.random.below(shards.len().max(1)))?;
-                SystemCommand::Place(vec![(shard, Some(place))])
+                SystemCommand::SetPlacements(vec![(shard, Some(place))])
             }
         })
     }
@@ -108,13 +110,13 @@ impl Operator {
         while nodes.len() > self.replicas {
             nodes.remove(self.random.below(nodes.len()));
         }
-        let place = Place {
+        let place = Placement {
             leader: None,
             replicas: nodes,
-            wish: Wish::Rebalance,
+            reason: PlacementReason::Rebalance,
         };
         let shard = *shards.get(self.random.below(shards.len().max(1)))?;
-        Some(SystemCommand::Place(vec![(shard, Some(place))]))
+        Some(SystemCommand::SetPlacements(vec![(shard, Some(place))]))
     }
 }
 
@@ -126,9 +128,12 @@ pub(crate) fn calm(state: &SystemState) -> Vec<SystemCommand> {
         node: member.id,
         state: MemberState::Active,
     });
-    let asked = state.shards.iter().filter(|(_, one)| one.place.is_some());
+    let asked = state
+        .shards
+        .iter()
+        .filter(|(_, one)| one.placement.is_some());
     let forgotten: Vec<_> = asked.map(|(shard, _)| (*shard, None)).collect();
-    let forget = (!forgotten.is_empty()).then_some(SystemCommand::Place(forgotten));
+    let forget = (!forgotten.is_empty()).then_some(SystemCommand::SetPlacements(forgotten));
     back.chain(forget).collect()
 }
 

@@ -65,7 +65,7 @@ impl Shape {
             Bug::ShortTimes => Timing::for_round_trip(NEAR_MS),
             // By default a lease is long enough for a start and an election.
             Bug::ForgottenPledge => Timing {
-                pledge: Duration::ZERO,
+                lease_guard: Duration::ZERO,
                 ..Timing::default()
             },
             _ if self.distance_ms == 0 => Timing::for_round_trip(NEAR_MS),

@@ -325,7 +325,7 @@ fn a_node_that_is_left_without_a_quorum_says_so() {
 }
 
 #[test]
-fn a_door_with_one_place_refuses_who_finds_it_taken() {
+fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
     let _turn = turn();
     let options = Options {
         settings: "requests_max = 1\nrequests_waiting_max = 0\nunflushed_mib = 1\n".to_owned(),

@@ -166,7 +166,7 @@ impl Chaos {
 
     fn mend(&self, own: u8, other: u8, cut: Cut) {
         let network = self.cluster.network.as_ref().unwrap();
-        ways(own, other, cut).for_each(|(from, to)| network.mend(from, to).unwrap());
+        ways(own, other, cut).for_each(|(from, to)| network.heal(from, to).unwrap());
     }
 
     fn progress(&self) {

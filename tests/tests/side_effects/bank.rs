@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::message::Body;
-use sandbox::Outside;
+use sandbox::ExternalServices;
 use tests::random::Random;
 use transport::MessageId;
 use vm::{Data, StepKey};
@@ -14,7 +14,7 @@ pub(crate) struct Bank {
     /// The ledger: the keys of the requests that were performed.
     pub performed: BTreeSet<StepKey>,
     /// Answers that have not been delivered.
-    pub answers: Vec<(MessageId, Word)>,
+    pub answers: Vec<(MessageId, RequestEvent)>,
     /// Requests that the shard has dispatched for the first time, until the harness takes them.
     pub first_dispatches: Vec<Dispatch>,
     dispatched: BTreeSet<MessageId>,
@@ -32,28 +32,32 @@ impl Bank {
     }
 }
 
-impl Outside for Bank {
+impl ExternalServices for Bank {
     fn dispatched(&mut self, request: &Dispatch) {
         if self.dispatched.insert(request.stamp.id) {
             self.first_dispatches.push(request.clone());
         }
     }
 
-    fn ask(&mut self, request: &Dispatch) -> Option<Word> {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         let may_refuse = request.call.is_some() && !self.performed.contains(&request.key);
         let answer = match self.random.below(12) {
-            0 if may_refuse => Word::Error(ServiceError::new("E-service-error", "declined", false)),
-            1 if may_refuse => Word::Error(ServiceError::new("E-service-error", "busy", true)),
+            0 if may_refuse => {
+                RequestEvent::Error(ServiceError::new("E-service-error", "declined", false))
+            }
+            1 if may_refuse => {
+                RequestEvent::Error(ServiceError::new("E-service-error", "busy", true))
+            }
             _ => {
                 self.performed.insert(request.key);
-                Word::Answer(request.call.map(|_| Body::from_data(Data::Boolean(true))))
+                RequestEvent::Answer(request.call.map(|_| Body::from_data(Data::Boolean(true))))
             }
         };
         self.answers.push((request.stamp.id, answer));
         None
     }
 
-    fn forget(&mut self, request: MessageId) {
+    fn abandon(&mut self, request: MessageId) {
         self.answers.retain(|(id, _)| *id != request);
     }
 }

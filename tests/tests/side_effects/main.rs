@@ -15,13 +15,13 @@ mod world;
 use std::collections::BTreeMap;
 
 use tests::budget::Budget;
-use vm::migration::Accepted;
+use vm::migration::AcceptedRisks;
 use vm::semantics::LATEST;
 
 use trace::Violation;
 use world::{Rules, World};
 
-fn run(seed: u64, semantics: u32, accepted: Accepted) -> World {
+fn run(seed: u64, semantics: u32, accepted: AcceptedRisks) -> World {
     let mut world = World::run(
         seed,
         Rules {
@@ -71,7 +71,7 @@ fn no_case_violates_a_guarantee() {
     let mut failed: BTreeMap<Violation, Vec<u64>> = BTreeMap::new();
     let mut example = None;
     for seed in seeds {
-        let world = run(seed, LATEST, Accepted::default());
+        let world = run(seed, LATEST, AcceptedRisks::default());
         cases += 1;
         requests += world.trace.performed.len();
         moved += world.moved;
@@ -102,7 +102,7 @@ fn rare_cases_violate_no_guarantee() {
         (60_267, "a message moves to the former place of a request"),
         (68_823, "a repetition of a performed step times out"),
     ] {
-        let world = run(seed, LATEST, Accepted::default());
+        let world = run(seed, LATEST, AcceptedRisks::default());
         assert!(
             world.violations.is_empty(),
             "{situation}\n{}",
@@ -112,7 +112,7 @@ fn rare_cases_violate_no_guarantee() {
 }
 
 /// Runs cases until each of the violations has occurred.
-fn assert_found(semantics: u32, accepted: Accepted, mut missing: Vec<Violation>) {
+fn assert_found(semantics: u32, accepted: AcceptedRisks, mut missing: Vec<Violation>) {
     for seed in 0..3_000 {
         let found = run(seed, semantics, accepted).violations;
         missing.retain(|wanted| found.iter().all(|(violation, _)| violation != wanted));
@@ -132,16 +132,16 @@ fn the_checks_find_the_faults_of_semantics_3() {
         Violation::ParentOvertook,
         Violation::CompletedWhileBusy,
     ];
-    assert_found(3, Accepted::default(), faults);
+    assert_found(3, AcceptedRisks::default(), faults);
 }
 
 #[test]
 fn the_checks_find_unsafe_migrations_that_were_accepted() {
-    let accepted = Accepted {
+    let accepted = AcceptedRisks {
         order: true,
         keys: true,
         undo: true,
-        ..Accepted::default()
+        ..AcceptedRisks::default()
     };
     assert_found(
         LATEST,

@@ -1,14 +1,14 @@
 //! Sagas in situations that the generator does not produce: large values, limits, and the text of reports.
 
 use cluster::ProgramId;
-use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::engine::script;
 use cluster::message::Body;
 use cluster::query::{self, InstanceView};
 use cluster::record::InstanceStatus;
 use cluster::replay::Replay;
-use sandbox::{Address, Given, Namespace, Outside, Sandbox, Settings};
-use vm::migration::{Accepted, Plan};
+use sandbox::{Address, ExternalServices, InjectedMessage, Namespace, Sandbox, Settings};
+use vm::migration::{AcceptedRisks, Plan};
 use vm::semantics::LATEST;
 use vm::{BuildLimits, Data, Intent, Program, Source};
 
@@ -18,18 +18,18 @@ struct Service {
     requests: Vec<String>,
 }
 
-impl Outside for Service {
-    fn ask(&mut self, request: &Dispatch) -> Option<Word> {
+impl ExternalServices for Service {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         let json = request.body.data().unwrap().to_json();
         self.requests.push(json.clone());
         match json.contains("refuse") {
-            true => Some(Word::Error(ServiceError::new(
+            true => Some(RequestEvent::Error(ServiceError::new(
                 "E-service-error",
                 "declined",
                 false,
             ))),
             false => (!json.contains("hang"))
-                .then(|| Word::Answer(request.call.map(|_| Body::from_data(Data::Null)))),
+                .then(|| RequestEvent::Answer(request.call.map(|_| Body::from_data(Data::Null)))),
         }
     }
 }
@@ -73,7 +73,7 @@ impl Case {
     fn send(&mut self, body: Data) {
         let (to, intent) = (self.root.clone(), Intent::Tell);
         self.sandbox
-            .give(Given {
+            .inject(InjectedMessage {
                 to,
                 from: None,
                 body,
@@ -89,7 +89,7 @@ impl Case {
     }
 
     fn requests(&self) -> &[String] {
-        &self.sandbox.outside().requests
+        &self.sandbox.services().requests
     }
 
     fn notes(&self) -> Vec<String> {
@@ -187,7 +187,7 @@ fn a_run_that_is_migrated_while_it_undoes_still_fails_with_its_error() {
 
     let new = compile(&body("complete(2)"));
     case.sandbox.deploy(&new, &["Root"]).unwrap();
-    let plan = Plan::new(&case.program, &new, "Root", Accepted::default()).unwrap();
+    let plan = Plan::new(&case.program, &new, "Root", AcceptedRisks::default()).unwrap();
     case.sandbox
         .migrate(&case.root, &case.program, &plan)
         .unwrap();

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster::ProgramId;
 use cluster::query::{self, InstanceView};
 use cluster::record::{InstanceStatus, TurnInput};
-use sandbox::{Address, Event, Given, Namespace, Sandbox, SandboxError, Settings};
+use sandbox::{Address, Event, InjectedMessage, Namespace, Sandbox, SandboxError, Settings};
 use tests::random::Random;
-use vm::migration::{Accepted, Plan};
+use vm::migration::{AcceptedRisks, Plan};
 use vm::{BuildLimits, CallId, Data, Intent, Program, Source, Worker};
 
 use crate::bank::Bank;
@@ -24,7 +24,7 @@ const VERSIONS_MAX: usize = 3;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub semantics: u32,
-    pub accepted: Accepted,
+    pub accepted: AcceptedRisks,
 }
 
 pub(crate) struct World {
@@ -105,7 +105,7 @@ impl World {
         let root = self.roots[self.random.below(self.roots.len())].clone();
         match self.random.below(100) {
             0..50 => {
-                let open = self.sandbox.outside().answers.len();
+                let open = self.sandbox.services().answers.len();
                 let at = self.random.below(open.max(1));
                 self.answer(at);
             }
@@ -118,7 +118,7 @@ impl World {
             84 => self.operate(&root, Some(0), |sandbox| sandbox.stop(&root, false)),
             85 => self.operate(&root, Some(1), |sandbox| sandbox.restart(&root)),
             86..90 => {
-                self.sandbox.outside_mut().answers.clear();
+                self.sandbox.services_mut().answers.clear();
                 self.sandbox = self.sandbox.fail_over().unwrap();
                 self.observe();
             }
@@ -129,11 +129,11 @@ impl World {
     }
 
     fn answer(&mut self, at: usize) {
-        if at < self.sandbox.outside().answers.len() {
-            let (request, word) = self.sandbox.outside_mut().answers.remove(at);
-            self.sandbox.hear(request, word).unwrap();
+        if at < self.sandbox.services().answers.len() {
+            let (request, word) = self.sandbox.services_mut().answers.remove(at);
+            self.sandbox.report(request, word).unwrap();
             // An answer frees its slot before it reaches the worker, so these dispatches precede any end that it causes.
-            self.sandbox.outside_mut().first_dispatches.clear();
+            self.sandbox.services_mut().first_dispatches.clear();
             self.observe();
         }
     }
@@ -160,13 +160,13 @@ impl World {
                 .view(root)
                 .filter(|view| view.status == InstanceStatus::Running);
             if view.is_some_and(|view| view.mailbox < 4 || self.worker(&view).accepts_messages()) {
-                let given = Given {
+                let given = InjectedMessage {
                     to: root.clone(),
                     from: None,
                     body: Data::text(format!("w{wait}")),
                     intent: Intent::Existing,
                 };
-                self.sandbox.give(given).unwrap();
+                self.sandbox.inject(given).unwrap();
                 self.observe();
             }
         }
@@ -216,7 +216,7 @@ impl World {
 
     fn drain(&mut self) {
         for _ in 0..DRAIN_STEPS_MAX {
-            if !self.sandbox.outside().answers.is_empty() {
+            if !self.sandbox.services().answers.is_empty() {
                 self.answer(0);
             } else if self.running().is_empty() {
                 return;
@@ -232,7 +232,7 @@ impl World {
 
     /// Adds the events of the last step to the trace, and checks the requests that it dispatched.
     fn observe(&mut self) {
-        for request in std::mem::take(&mut self.sandbox.outside_mut().first_dispatches) {
+        for request in std::mem::take(&mut self.sandbox.services_mut().first_dispatches) {
             let (Some(call), Some(from)) = (request.call, &request.from) else {
                 continue;
             };
@@ -306,7 +306,7 @@ impl World {
 
     /// Completes the trace from the stored state.
     fn finish(&mut self) {
-        self.trace.performed = std::mem::take(&mut self.sandbox.outside_mut().performed);
+        self.trace.performed = std::mem::take(&mut self.sandbox.services_mut().performed);
         for view in self.instances() {
             let address = view.address.clone();
             let history = query::history(self.sandbox.state(), &address, 0, usize::MAX).unwrap();
@@ -315,7 +315,7 @@ impl World {
             let versions = history.iter().filter_map(|(_, step)| match step.input {
                 TurnInput::Start { program, .. }
                 | TurnInput::Restart { program, .. }
-                | TurnInput::Moved { program, .. } => Some(self.version_of(program)),
+                | TurnInput::Migrated { program, .. } => Some(self.version_of(program)),
                 _ => None,
             });
             let versions: BTreeSet<usize> = versions.collect();

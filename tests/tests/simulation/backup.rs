@@ -157,8 +157,8 @@ struct Restored {
 impl Restored {
     fn begin(&mut self) {
         for at in 0..self.shards.len() {
-            assert!(self.shards[at].0.awaits_life());
-            self.apply(at, vec![Command::BeginLife(NEW_LIFE)]);
+            assert!(self.shards[at].0.awaits_incarnation());
+            self.apply(at, vec![Command::BeginIncarnation(NEW_LIFE)]);
         }
     }
 
@@ -191,7 +191,7 @@ impl Restored {
 
     fn perform(&mut self, at: usize, action: Action) {
         match action {
-            Action::Meet(other) => self.meet(at, other),
+            Action::Handshake(other) => self.meet(at, other),
             Action::Send(batch) => {
                 let target = batch.target.0;
                 let lives = (NEW_LIFE, batch.target_incarnation);
@@ -215,14 +215,15 @@ impl Restored {
     fn meet(&mut self, at: usize, other: ShardId) {
         let own = (ShardId(at as u32), NEW_LIFE);
         let store = self.shards[at].0.store();
-        let Some(meet) = cluster::shard::meeting(store, own, (other, NEW_LIFE)).unwrap() else {
+        let Some(meet) = cluster::shard::pending_handshake(store, own, (other, NEW_LIFE)).unwrap()
+        else {
             return;
         };
-        let outcomes = self.apply(other.0 as usize, vec![Command::Meet(meet)]);
+        let outcomes = self.apply(other.0 as usize, vec![Command::Handshake(meet)]);
         match outcomes.into_iter().next() {
-            Some(Outcome::Met(met)) => {
-                assert_eq!(met.forgotten, 0, "nothing that was acknowledged is missing");
-                self.apply(at, vec![Command::Met(met)]);
+            Some(Outcome::HandshakeAck(met)) => {
+                assert_eq!(met.lost, 0, "nothing that was acknowledged is missing");
+                self.apply(at, vec![Command::HandshakeAck(met)]);
             }
             other => panic!("{other:?}"),
         }

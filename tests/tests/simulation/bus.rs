@@ -12,7 +12,7 @@ use crate::random::Random;
 #[derive(Clone, Debug)]
 pub(crate) enum ReplyTo {
     /// A client's request, by its number at this attempt.
-    Door {
+    Gateway {
         client: usize,
         request: transport::MessageId,
     },

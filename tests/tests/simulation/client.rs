@@ -5,11 +5,11 @@
 //! another door under its idempotency key. Leaves to others: judging.
 
 use cluster::Command;
-use cluster::command::{DoorHeader, DoorSequence, Idempotency, SendRequest};
+use cluster::command::{GatewayHeader, GatewaySequence, Idempotency, SendRequest};
 use cluster::engine::model::Do;
 use cluster::message::Body;
 use cluster::outcome::Outcome;
-use transport::{Address, DoorOrigin, HybridTime, MessageId, Namespace, Stamp};
+use transport::{Address, GatewayOrigin, HybridTime, MessageId, Namespace, Stamp};
 
 use crate::random::Random;
 use crate::{CLUSTER, SHARDS, scripts};
@@ -41,7 +41,7 @@ pub(crate) struct Transfer {
 
 pub(crate) struct Client {
     pub(crate) number: usize,
-    pub(crate) door: usize,
+    pub(crate) gateway: usize,
     pub(crate) left: u64,
     pub(crate) current: Option<Request>,
     pub(crate) finished: Vec<(Transfer, Verdict)>,
@@ -55,12 +55,12 @@ pub(crate) struct Request {
     pub(crate) gives_up_ms: u64,
     pub(crate) again_ms: u64,
     /// Attempts through further doors that are left; only with an idempotency key.
-    doors_left: u64,
+    gateways_left: u64,
 }
 
 /// The doors' counters: one for each node, raised with its incarnation.
 #[derive(Clone, Debug)]
-pub(crate) struct Door {
+pub(crate) struct Gateway {
     pub(crate) incarnation: u32,
     pub(crate) sequence: u64,
 }
@@ -73,7 +73,7 @@ impl Client {
     pub(crate) fn new(number: usize, transfers: u64) -> Client {
         Client {
             number,
-            door: number % crate::NODES,
+            gateway: number % crate::NODES,
             left: transfers,
             current: None,
             finished: Vec::new(),
@@ -86,27 +86,27 @@ impl Client {
     }
 
     /// Begins the next transfer.
-    pub(crate) fn begin(&mut self, random: &mut Random, doors: &mut [Door], now_ms: u64) {
+    pub(crate) fn begin(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
         self.left -= 1;
         self.made += 1;
         let transfer = transfer(random, format!("c{}-{}", self.number, self.made));
-        self.door = random.below(crate::NODES as u64) as usize;
-        self.ask(transfer, 2, random, doors, now_ms);
+        self.gateway = random.below(crate::NODES as u64) as usize;
+        self.ask(transfer, 2, random, gateways, now_ms);
     }
 
     fn ask(
         &mut self,
         transfer: Transfer,
-        doors_left: u64,
+        gateways_left: u64,
         random: &mut Random,
-        doors: &mut [Door],
+        gateways: &mut [Gateway],
         now_ms: u64,
     ) {
-        let header = header(&mut doors[self.door], self.door, &transfer, now_ms);
+        let header = header(&mut gateways[self.gateway], self.gateway, &transfer, now_ms);
         // The id is of door, life and sequence: an answer to another request is not taken for it.
         let request = header.stamp.id;
         let command = Command::Send(SendRequest {
-            door: header,
+            gateway: header,
             to: transfer.to.clone(),
             from: None,
             body: transfer.body.clone(),
@@ -117,7 +117,7 @@ impl Client {
             request,
             gives_up_ms: now_ms + 500 + random.below(3000),
             again_ms: now_ms,
-            doors_left,
+            gateways_left,
         });
     }
 
@@ -131,26 +131,26 @@ impl Client {
             // The node does not lead: ask on.
             None => {}
             Some(Outcome::Accepted(_)) => self.finish(Verdict::Done),
-            Some(Outcome::Refused(refusal)) if refusal.code == cluster::codes::OUTCOME_UNKNOWN => {
+            Some(Outcome::Rejected(refusal)) if refusal.code == cluster::codes::OUTCOME_UNKNOWN => {
                 self.finish(Verdict::Unknown);
             }
-            Some(Outcome::Refused(_)) => self.finish(Verdict::Refused),
+            Some(Outcome::Rejected(_)) => self.finish(Verdict::Refused),
             Some(other) => panic!("no answer to a request: {other:?}"),
         }
     }
 
     /// Gives up through this door: through another one with a key, else for good.
-    pub(crate) fn give_up(&mut self, random: &mut Random, doors: &mut [Door], now_ms: u64) {
+    pub(crate) fn give_up(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
         let Some(current) = self.current.take() else {
             return;
         };
-        if current.transfer.with_key && current.doors_left > 0 {
-            self.door = (self.door + 1) % crate::NODES;
+        if current.transfer.with_key && current.gateways_left > 0 {
+            self.gateway = (self.gateway + 1) % crate::NODES;
             self.ask(
                 current.transfer,
-                current.doors_left - 1,
+                current.gateways_left - 1,
                 random,
-                doors,
+                gateways,
                 now_ms,
             );
         } else {
@@ -161,7 +161,7 @@ impl Client {
     fn finish(&mut self, verdict: Verdict) {
         if let Some(current) = self.current.take() {
             // With a key, an earlier attempt may have happened although the last was refused.
-            let unsure = current.transfer.with_key && current.doors_left < 2;
+            let unsure = current.transfer.with_key && current.gateways_left < 2;
             let verdict = match verdict {
                 Verdict::Refused if unsure => Verdict::Unknown,
                 verdict => verdict,
@@ -171,14 +171,19 @@ impl Client {
     }
 }
 
-pub(crate) fn header(door: &mut Door, node: usize, transfer: &Transfer, now_ms: u64) -> DoorHeader {
-    door.sequence += 1;
-    let origin = DoorSequence {
+pub(crate) fn header(
+    gateway: &mut Gateway,
+    node: usize,
+    transfer: &Transfer,
+    now_ms: u64,
+) -> GatewayHeader {
+    gateway.sequence += 1;
+    let origin = GatewaySequence {
         node: crate::node_id(node),
-        incarnation: transport::Incarnation(door.incarnation),
-        sequence: door.sequence,
+        incarnation: transport::Incarnation(gateway.incarnation),
+        sequence: gateway.sequence,
     };
-    let id = MessageId::root(&DoorOrigin {
+    let id = MessageId::root(&GatewayOrigin {
         cluster: CLUSTER,
         node: origin.node,
         node_incarnation: origin.incarnation,
@@ -188,7 +193,7 @@ pub(crate) fn header(door: &mut Door, node: usize, transfer: &Transfer, now_ms: 
         key: transfer.tag.clone(),
         digest: *blake3::hash(transfer.tag.as_bytes()).as_bytes(),
     });
-    DoorHeader {
+    GatewayHeader {
         origin,
         stamp: Stamp::root(id, HybridTime::new(now_ms, 0), None),
         idempotency,

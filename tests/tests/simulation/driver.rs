@@ -9,7 +9,7 @@ use cluster::action::{Action, ChannelBatch};
 use cluster::codes;
 use cluster::command::{ChannelAcked, Deliver};
 use cluster::cut::marked;
-use cluster::dispatch::{Dispatch, Heard, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError, ServiceReport};
 use cluster::engine::model::Do;
 use transport::Incarnation;
 
@@ -32,19 +32,19 @@ impl Driver {
             match action {
                 Action::Send(batch) => self.batches.push(batch),
                 Action::Timer { at_ms } => self.timer_ms = Some(at_ms),
-                Action::Ask(call) => self.calls.push(call),
+                Action::Dispatch(call) => self.calls.push(call),
                 Action::Continue => self.go_on = true,
                 // Shards here follow the latest version from their first entry on.
-                Action::Perform(_) | Action::Forget(_) => {}
+                Action::Perform(_) | Action::AbandonRequest(_) => {}
                 Action::Output(_)
                 | Action::Turn(_)
                 | Action::Settled(_)
                 | Action::Replied(_)
-                | Action::Began(_)
+                | Action::StoryStarted(_)
                 | Action::RunEnded(_)
-                | Action::LeftOut { .. }
+                | Action::Skipped { .. }
                 | Action::Missed { .. }
-                | Action::Meet(_) => {}
+                | Action::Handshake(_) => {}
             }
         }
     }
@@ -94,23 +94,23 @@ impl Driver {
     /// What external services said: an answer, an acknowledgement, that they work on it, an error, or nothing.
     pub(crate) fn answers(&mut self, random: &mut Random, silent_percent: u64) -> Vec<Command> {
         let calls = std::mem::take(&mut self.calls).into_iter();
-        let word = |call: &Dispatch, random: &mut Random| match random.below(100) {
-            silence if silence < silent_percent => Word::Silence {
+        let event = |call: &Dispatch, random: &mut Random| match random.below(100) {
+            silence if silence < silent_percent => RequestEvent::NoResponse {
                 attempt: call.attempt,
                 reason: "silence".to_owned(),
             },
-            busy if busy % 7 == 0 => Word::Working { for_ms: busy },
+            busy if busy % 7 == 0 => RequestEvent::Working { for_ms: busy },
             failed if failed % 7 == 1 => {
-                Word::Error(ServiceError::new(codes::SERVICE_ERROR, "not now", true))
+                RequestEvent::Error(ServiceError::new(codes::SERVICE_ERROR, "not now", true))
             }
-            even if even % 2 == 0 => Word::Answer(None),
-            _ => Word::Answer(Some(Do::body(&[Do::Key("answer".to_owned())]))),
+            even if even % 2 == 0 => RequestEvent::Answer(None),
+            _ => RequestEvent::Answer(Some(Do::body(&[Do::Key("answer".to_owned())]))),
         };
         calls
             .map(|call| {
-                let word = word(&call, random);
+                let event = event(&call, random);
                 let request = call.stamp.id;
-                Command::Heard(Heard { request, word })
+                Command::ServiceReport(ServiceReport { request, event })
             })
             .collect()
     }

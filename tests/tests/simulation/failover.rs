@@ -83,9 +83,9 @@ impl Case {
             body: scripts::message(&message),
             with_key: false,
         };
-        let door = header(&mut self.world.doors[2], 2, &transfer, self.now_ms);
+        let gateway = header(&mut self.world.gateways[2], 2, &transfer, self.now_ms);
         self.propose(Command::Send(SendRequest {
-            door,
+            gateway,
             to: transfer.to,
             from: None,
             body: transfer.body,
@@ -127,16 +127,16 @@ fn a_till_that_failed_goes_on_under_another_leader() {
     case.now_ms += 5;
     case.propose(Command::TimerFired);
     let (view, count) = case.view();
-    assert!(view.rests_until_ms.is_some(), "it rests: {view:?}");
+    assert!(view.backoff_until_ms.is_some(), "it rests: {view:?}");
     assert_eq!(count, 2);
     let due_ms = case.fail_over(1);
-    assert_eq!(Some(due_ms), view.rests_until_ms);
+    assert_eq!(Some(due_ms), view.backoff_until_ms);
     case.tell("waiting", 0, 0);
     assert_eq!(case.view().0.mailbox, 1, "it still rests");
     case.now_ms = due_ms;
     case.propose(Command::TimerFired);
     let (view, count) = case.view();
-    assert_eq!((view.mailbox, view.rests_until_ms), (0, None));
+    assert_eq!((view.mailbox, view.backoff_until_ms), (0, None));
     assert_eq!(count, 3, "its state is that of before the failure");
 }
 

@@ -156,8 +156,8 @@ fn caught(bug: Bug) -> Option<u64> {
 fn seeded_bugs_are_caught() {
     let bugs = [
         Bug::Core(Mutant::SkipChannelDedup),
-        Bug::Core(Mutant::SkipDoorDedup),
-        Bug::Core(Mutant::ForgetQueue),
+        Bug::Core(Mutant::SkipGatewayDedup),
+        Bug::Core(Mutant::DropQueue),
         Bug::Core(Mutant::ForeignEntropy(0)),
         Bug::Core(Mutant::AckEarly),
         Bug::LyingDisk,

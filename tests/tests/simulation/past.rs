@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cluster::Shard;
-use cluster::query::{self, Until};
+use cluster::query::{self, PointInTime};
 use cluster::record::TurnInput;
 use cluster::replay::Replay;
 use transport::{Address, Namespace};
@@ -32,10 +32,11 @@ pub(crate) fn causes_come_first(shards: &[&Shard]) {
         let (store, namespace) = (shard.store(), Namespace::default());
         for view in query::instances(store, &namespace, None, None, INSTANCES).unwrap() {
             for (step, record) in query::history(store, &view.address, 0, 1000).unwrap() {
-                let at = query::taken_at(store, &view.address, step)
+                let at = query::executed_at(store, &view.address, step)
                     .unwrap()
                     .unwrap();
-                let last = query::last_until(store, &view.address, Until::Turn(at)).unwrap();
+                let last =
+                    query::last_step_at(store, &view.address, PointInTime::Turn(at)).unwrap();
                 assert!(
                     last >= Some(step),
                     "{} had taken step {step} then",
@@ -95,7 +96,7 @@ impl Past {
                 let (at, record) = steps.first().expect("no history is forgotten here");
                 if let TurnInput::Start { program, .. }
                 | TurnInput::Restart { program, .. }
-                | TurnInput::Moved { program, .. } = &record.input
+                | TurnInput::Migrated { program, .. } = &record.input
                 {
                     let bytes = query::installed_program(store, *program).unwrap();
                     replay.add_program(*program, &bytes.unwrap()).unwrap();

@@ -17,7 +17,7 @@ use cluster::store::StateRead;
 use cluster::{Command, ProgramId};
 use serde_json::{Value, json};
 use transport::{Address, Namespace};
-use vm::migration::{Accepted, Plan};
+use vm::migration::{AcceptedRisks, Plan};
 
 use crate::client::{ACCOUNTS, account};
 use crate::random::Random;
@@ -127,7 +127,7 @@ fn activate(number: u64) -> Command {
 /// The commands that give running tills the other version.
 pub(crate) fn migrate(number: u64) -> [Command; 2] {
     let (new, old) = versions(number);
-    let plan = Plan::new(old, new, TILL, Accepted::default()).expect("both have tills");
+    let plan = Plan::new(old, new, TILL, AcceptedRisks::default()).expect("both have tills");
     let migrate = Migrate {
         name: Address::bare(Namespace::default(), TILL).expect("a name"),
         to: id(new),

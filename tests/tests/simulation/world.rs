@@ -16,7 +16,7 @@ use transport::{Incarnation, Namespace, ShardId};
 
 use crate::backup::Backup;
 use crate::bus::{Bus, Packet, ReplyTo, Weather};
-use crate::client::{Client, Door};
+use crate::client::{Client, Gateway};
 use crate::driver::{self, Driver};
 use crate::group::{Group, group_id};
 use crate::past::Past;
@@ -44,7 +44,7 @@ pub(crate) struct World {
     pub(crate) groups: Vec<Group>,
     pub(crate) stores: Vec<MemoryStores>,
     pub(crate) alive: Vec<bool>,
-    pub(crate) doors: Vec<Door>,
+    pub(crate) gateways: Vec<Gateway>,
     pub(crate) clients: Vec<Client>,
     pub(crate) trace: blake3::Hasher,
     pub(crate) lines: u64,
@@ -85,8 +85,8 @@ impl World {
                 .collect(),
             stores: (0..NODES).map(|_| stores()).collect(),
             alive: vec![false; NODES],
-            doors: vec![
-                Door {
+            gateways: vec![
+                Gateway {
                     incarnation: 0,
                     sequence: 0
                 };
@@ -184,8 +184,8 @@ impl World {
     fn start(&mut self, node: usize) {
         self.say(&format!("start {node}"));
         self.alive[node] = true;
-        self.doors[node].incarnation += 1;
-        self.doors[node].sequence = 0;
+        self.gateways[node].incarnation += 1;
+        self.gateways[node].sequence = 0;
         for group in &mut self.groups {
             if self.random.percent(30) {
                 group.install_snapshot(node, &self.stores[node]);
@@ -194,7 +194,7 @@ impl World {
             replica.start(identity, &self.stores[node]);
             if let Some(shard) = &mut replica.shard {
                 // A few of them.
-                shard.keep_hot(8 << 10);
+                shard.set_cache_budget(8 << 10);
                 seed_bug(shard, self.bug, node);
             }
         }
@@ -215,8 +215,8 @@ impl World {
         self.stores[node].crash(seed);
         // What its door had in hand is gone with it.
         for client in &mut self.clients {
-            if client.door == node && client.current.is_some() {
-                client.give_up(&mut self.random, &mut self.doors, self.now_ms);
+            if client.gateway == node && client.current.is_some() {
+                client.give_up(&mut self.random, &mut self.gateways, self.now_ms);
             }
         }
     }
@@ -254,13 +254,13 @@ impl World {
 
     fn client(&mut self) {
         let at = self.random.below(CLIENTS as u64) as usize;
-        let (random, doors) = (&mut self.random, &mut self.doors);
+        let (random, gateways) = (&mut self.random, &mut self.gateways);
         let client = &mut self.clients[at];
         match &mut client.current {
-            None if client.left > 0 => client.begin(random, doors, self.now_ms),
+            None if client.left > 0 => client.begin(random, gateways, self.now_ms),
             None => {}
             Some(current) if current.gives_up_ms <= self.now_ms => {
-                client.give_up(random, doors, self.now_ms);
+                client.give_up(random, gateways, self.now_ms);
             }
             Some(current) if current.again_ms <= self.now_ms => {
                 current.again_ms = self.now_ms + 20 + random.below(60);
@@ -268,7 +268,7 @@ impl World {
                     shard: crate::client::home(&current.transfer.to),
                     node: random.below(NODES as u64) as usize,
                     commands: vec![current.command.clone()],
-                    reply_to: ReplyTo::Door {
+                    reply_to: ReplyTo::Gateway {
                         client: at,
                         request: current.request,
                     },
@@ -311,7 +311,7 @@ impl World {
 
     fn answered(&mut self, to: ReplyTo, outcome: Option<Outcome>) {
         match (to, outcome) {
-            (ReplyTo::Door { client, request }, outcome) => {
+            (ReplyTo::Gateway { client, request }, outcome) => {
                 self.clients[client].answered(request, outcome);
             }
             (
@@ -463,7 +463,7 @@ impl World {
         let id = cluster::ProgramId(*blake3::hash(&bytes).as_bytes());
         let limits = ShardLimits {
             command_instructions: 3000,
-            door_window: 64,
+            gateway_window: 64,
             service_backoff_max_ms: 500,
             ..ShardLimits::default()
         };
@@ -479,7 +479,7 @@ impl World {
             let group = &mut self.groups[shard];
             assert!(group.elect(0, &[true; NODES], stamp), "all are up");
             let mut commands = vec![
-                Command::Follow(vm::semantics::LATEST),
+                Command::SetSemantics(vm::semantics::LATEST),
                 Command::Configure(Box::new(limits.clone())),
                 Command::Install(install.clone()),
                 Command::Activate(activate.clone()),

@@ -15,7 +15,7 @@ use transport::{BusMessage, Subject};
 use crate::connection::Connection;
 use crate::frame::{Content, Frame};
 use crate::lane::Lane;
-use crate::limits::{CONNECT_DEADLINE, GREETINGS};
+use crate::limits::{CONNECT_DEADLINE, HANDSHAKES_MAX};
 use crate::shared::Shared;
 
 /// First token of the reply subjects that address a connection: `_DIRECT.CONNECTION.NUMBER`.
@@ -26,7 +26,7 @@ static CONNECTIONS: AtomicU64 = AtomicU64::new(1);
 
 /// Accepts connections until the node stops.
 pub(crate) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
-    let greetings = Arc::new(Semaphore::new(GREETINGS));
+    let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
     loop {
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
@@ -37,19 +37,15 @@ pub(crate) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
                 continue;
             }
         };
-        let Ok(greeting) = Arc::clone(&greetings).acquire_owned().await else {
+        let Ok(permit) = Arc::clone(&handshakes).acquire_owned().await else {
             return;
         };
         let served = Arc::clone(&shared);
-        shared.spawn(async move { serve(&served, stream, greeting).await });
+        shared.spawn(async move { serve(&served, stream, permit).await });
     }
 }
 
-async fn serve(
-    shared: &Arc<Shared>,
-    stream: TcpStream,
-    greeting: tokio::sync::OwnedSemaphorePermit,
-) {
+async fn serve(shared: &Arc<Shared>, stream: TcpStream, permit: tokio::sync::OwnedSemaphorePermit) {
     let admitted = timeout(CONNECT_DEADLINE, shared.tls.accept(stream, &shared.token)).await;
     let (kind, halves) = match admitted {
         Ok(Ok(admitted)) => admitted,
@@ -59,18 +55,18 @@ async fn serve(
         }
         Err(_) => return,
     };
-    drop(greeting);
+    drop(permit);
     let lane = shared.lane(kind);
     let number = CONNECTIONS.fetch_add(1, Ordering::Relaxed);
     let (connection, queue) = Connection::new();
     lane.accepted().insert(number, Arc::clone(&connection));
-    let take = |frame| take(lane, &connection, number, frame);
+    let take = |frame| handle_frame(lane, &connection, number, frame);
     // The peer that opened the connection reconnects.
     let _ = connection.run(halves, queue, take).await;
     lane.accepted().remove(&number);
 }
 
-fn take(lane: &Lane, connection: &Arc<Connection>, number: u64, frame: Frame) {
+fn handle_frame(lane: &Lane, connection: &Arc<Connection>, number: u64, frame: Frame) {
     match frame {
         Frame::Request(request, content) => {
             let Ok(reply) = Subject::new(&format!("{REPLY}.{number}.{request}")) else {
@@ -79,14 +75,14 @@ fn take(lane: &Lane, connection: &Arc<Connection>, number: u64, frame: Frame) {
             let message = message(content, Some(reply));
             if !lane.routes.deliver(&message) {
                 let connection = Arc::clone(connection);
-                tokio::spawn(async move { connection.send(Frame::Nobody(request)).await });
+                tokio::spawn(async move { connection.send(Frame::NoResponders(request)).await });
             }
         }
-        Frame::Word(content) => {
+        Frame::Message(content) => {
             lane.routes.deliver(&message(content, None));
         }
         // `Connection::run` handles responses itself.
-        Frame::Answer(..) | Frame::Nobody(_) => {}
+        Frame::Reply(..) | Frame::NoResponders(_) => {}
     }
 }
 

@@ -12,17 +12,17 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 use transport::{Bus, BusState, Headers, NodeId, SubscribeOptions, codec};
 
-use crate::book::Place;
+use crate::address_book::Endpoint;
 use crate::dial;
 use crate::handshake::Token;
 use crate::limits::ANNOUNCE_EVERY;
 use crate::shared::Shared;
 
 /// Maximum size of an announcement.
-const WORD_BYTES: usize = 16 * 1024;
+const ANNOUNCEMENT_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Word {
+struct Announcement {
     /// The node ids that it serves.
     nodes: Vec<NodeId>,
     /// Its listening address.
@@ -30,7 +30,7 @@ struct Word {
     /// The token that a connecting peer must present.
     token: Token,
     /// Whether the other nodes should announce themselves in response.
-    asks: bool,
+    wants_response: bool,
 }
 
 /// Publishes and receives announcements until the node stops.
@@ -38,22 +38,22 @@ pub(crate) async fn announce(shared: Arc<Shared>, bus: Arc<dyn Bus>) {
     loop {
         let pattern = shared.subjects.peers().pattern();
         match bus.subscribe(pattern, SubscribeOptions::default()).await {
-            Ok(mut words) => {
+            Ok(mut announcements) => {
                 let mut states = bus.watch_state();
-                tell(&shared, &*bus, true).await;
+                publish(&shared, &*bus, true).await;
                 loop {
-                    let said = shared.renamed.notified();
+                    let id_added = shared.id_added.notified();
                     tokio::select! {
-                        word = words.receive() => match word {
-                            Some(word) => hear(&shared, &*bus, &word.payload).await,
+                        announcement = announcements.receive() => match announcement {
+                            Some(announcement) => receive(&shared, &*bus, &announcement.payload).await,
                             None => return,
                         },
                         state = states.next() => match state {
-                            Some(BusState::Connected) => tell(&shared, &*bus, true).await,
+                            Some(BusState::Connected) => publish(&shared, &*bus, true).await,
                             Some(BusState::Disconnected) => {}
                             Some(BusState::Closed) | None => return,
                         },
-                        _ = timeout(ANNOUNCE_EVERY, said) => tell(&shared, &*bus, true).await,
+                        _ = timeout(ANNOUNCE_EVERY, id_added) => publish(&shared, &*bus, true).await,
                     }
                 }
             }
@@ -64,52 +64,52 @@ pub(crate) async fn announce(shared: Arc<Shared>, bus: Arc<dyn Bus>) {
     }
 }
 
-async fn tell(shared: &Shared, bus: &dyn Bus, asks: bool) {
-    let word = Word {
+async fn publish(shared: &Shared, bus: &dyn Bus, wants_response: bool) {
+    let announcement = Announcement {
         nodes: shared.book.own(),
         address: shared.address.clone(),
         token: shared.token,
-        asks,
+        wants_response,
     };
-    let payload: Bytes = match codec::encode(&word, WORD_BYTES) {
+    let payload: Bytes = match codec::encode(&announcement, ANNOUNCEMENT_BYTES_MAX) {
         Ok(payload) => payload,
         Err(error) => {
             tracing::error!(%error, "cannot encode this node's announcement");
             return;
         }
     };
-    let told = bus.publish(shared.subjects.peers(), Headers::new(), payload);
-    if let Err(error) = told.await {
+    let published = bus.publish(shared.subjects.peers(), Headers::new(), payload);
+    if let Err(error) = published.await {
         tracing::debug!(%error, "cannot publish this node's announcement");
     }
 }
 
-async fn hear(shared: &Arc<Shared>, bus: &dyn Bus, payload: &[u8]) {
-    let word: Word = match codec::decode(payload, WORD_BYTES) {
-        Ok(word) => word,
+async fn receive(shared: &Arc<Shared>, bus: &dyn Bus, payload: &[u8]) {
+    let announcement: Announcement = match codec::decode(payload, ANNOUNCEMENT_BYTES_MAX) {
+        Ok(announcement) => announcement,
         Err(error) => {
             tracing::debug!(%error, "cannot decode a peer announcement");
             return;
         }
     };
-    if word.token == shared.token {
+    if announcement.token == shared.token {
         return;
     }
-    let mut news = false;
-    for node in word.nodes {
-        let place = Place {
-            address: word.address.clone(),
-            token: word.token,
+    let mut has_changed = false;
+    for node in announcement.nodes {
+        let endpoint = Endpoint {
+            address: announcement.address.clone(),
+            token: announcement.token,
         };
-        news |= shared.book.note(node, &place);
+        has_changed |= shared.book.insert(node, &endpoint);
         for lane in &shared.lanes {
-            dial::keep(shared, lane, node);
+            dial::maintain(shared, lane, node);
         }
     }
-    if news {
-        shared.moved.notify_waiters();
+    if has_changed {
+        shared.endpoint_changed.notify_waiters();
     }
-    if word.asks && !shared.book.own().is_empty() {
-        tell(shared, bus, false).await;
+    if announcement.wants_response && !shared.book.own().is_empty() {
+        publish(shared, bus, false).await;
     }
 }

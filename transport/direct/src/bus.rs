@@ -15,7 +15,7 @@ use transport::{
 };
 
 use crate::accept;
-use crate::connection::{AskError, Connection};
+use crate::connection::{Connection, RequestError};
 use crate::frame::{Content, Frame};
 use crate::lane::Lane;
 use crate::shared::Shared;
@@ -24,15 +24,15 @@ use crate::shared::Shared;
 pub struct DirectBus {
     shared: Arc<Shared>,
     lane: Arc<Lane>,
-    below: Arc<dyn Bus>,
+    underlying: Arc<dyn Bus>,
 }
 
 impl DirectBus {
-    pub(crate) fn new(shared: Arc<Shared>, lane: Arc<Lane>, below: Arc<dyn Bus>) -> DirectBus {
+    pub(crate) fn new(shared: Arc<Shared>, lane: Arc<Lane>, underlying: Arc<dyn Bus>) -> DirectBus {
         DirectBus {
             shared,
             lane,
-            below,
+            underlying,
         }
     }
 
@@ -61,14 +61,14 @@ impl DirectBus {
 
     fn check(&self, headers: &Headers, payload: &Bytes) -> Result<(), BusError> {
         let bytes = headers.wire_bytes() + payload.len();
-        let max = self.below.max_payload();
+        let max = self.underlying.max_payload();
         if bytes > max {
             return Err(BusError::TooLarge { bytes, max });
         }
         Ok(())
     }
 
-    async fn tell(
+    async fn send_message(
         &self,
         subject: Subject,
         headers: Headers,
@@ -83,25 +83,28 @@ impl DirectBus {
             self.check(&headers, &payload)?;
             // If the connection has closed, drop the reply, as NATS does for a disconnected client.
             if let Some(connection) = connection {
-                let _ = connection.send(Frame::Answer(request, content)).await;
+                let _ = connection.send(Frame::Reply(request, content)).await;
             }
             return Ok(());
         }
-        let told = self.below.publish(subject.clone(), headers, payload).await;
-        if told == Err(BusError::Disconnected) && subject == self.shared.subjects.hello() {
+        let published = self
+            .underlying
+            .publish(subject.clone(), headers, payload)
+            .await;
+        if published == Err(BusError::Disconnected) && subject == self.shared.subjects.hello() {
             // Connected nodes keep exchanging hellos while the underlying bus is down.
             let open = self.lane.open();
             for connection in &open {
-                let _ = connection.send(Frame::Word(content.clone())).await;
+                let _ = connection.send(Frame::Message(content.clone())).await;
             }
             if !open.is_empty() {
                 return Ok(());
             }
         }
-        told
+        published
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         subject: Subject,
         headers: Headers,
@@ -110,7 +113,7 @@ impl DirectBus {
     ) -> Result<BusMessage, BusError> {
         let Some(connection) = self.connection(&subject) else {
             return self
-                .below
+                .underlying
                 .request(subject, headers, payload, deadline)
                 .await;
         };
@@ -120,21 +123,21 @@ impl DirectBus {
             headers: headers.clone(),
             payload: payload.clone(),
         };
-        match connection.ask(content, deadline).await {
-            Ok(answer) => Ok(BusMessage {
-                subject: answer.subject,
+        match connection.request(content, deadline).await {
+            Ok(reply) => Ok(BusMessage {
+                subject: reply.subject,
                 reply: None,
-                headers: answer.headers,
-                payload: answer.payload,
+                headers: reply.headers,
+                payload: reply.payload,
             }),
-            Err(AskError::Unsent) => {
-                self.below
+            Err(RequestError::Unsent) => {
+                self.underlying
                     .request(subject, headers, payload, deadline)
                     .await
             }
-            Err(AskError::Nobody) => Err(BusError::NoResponders { subject }),
-            Err(AskError::Deadline) => Err(BusError::Deadline { subject, deadline }),
-            Err(AskError::Ended) => Err(BusError::Disconnected),
+            Err(RequestError::NoResponders) => Err(BusError::NoResponders { subject }),
+            Err(RequestError::Deadline) => Err(BusError::Deadline { subject, deadline }),
+            Err(RequestError::Ended) => Err(BusError::Disconnected),
         }
     }
 
@@ -144,26 +147,26 @@ impl DirectBus {
         options: SubscribeOptions,
     ) -> Result<Subscription, BusError> {
         let capacity = options.capacity;
-        let below = self.below.subscribe(pattern.clone(), options).await?;
+        let underlying = self.underlying.subscribe(pattern.clone(), options).await?;
         let node = self.node_of(pattern.as_str());
         let is_hello = pattern == self.shared.subjects.hello().pattern();
         if node.is_none() && !is_hello {
-            return Ok(below);
+            return Ok(underlying);
         }
-        let drops = below.drop_counter();
+        let drops = underlying.drop_counter();
         let listener = self.lane.routes.listen(pattern, capacity, drops.clone());
         if let Some(node) = node
-            && self.shared.book.is_own(node)
+            && self.shared.book.add_own(node)
         {
-            self.shared.renamed.notify_waiters();
+            self.shared.id_added.notify_waiters();
         }
         let direct = stream::unfold(listener, |mut listener| async move {
             let message = listener.next().await?;
             Some((message, listener))
         });
         // The subscription ends when the underlying one does.
-        let below = below.map(Some).chain(stream::once(async { None }));
-        let both = stream::select(below, direct.map(Some));
+        let underlying = underlying.map(Some).chain(stream::once(async { None }));
+        let both = stream::select(underlying, direct.map(Some));
         let messages = both
             .take_while(|message| std::future::ready(message.is_some()))
             .filter_map(std::future::ready);
@@ -173,7 +176,7 @@ impl DirectBus {
 
 impl Bus for DirectBus {
     fn publish(&self, subject: Subject, headers: Headers, payload: Bytes) -> BusFuture<'_, ()> {
-        Box::pin(self.tell(subject, headers, payload))
+        Box::pin(self.send_message(subject, headers, payload))
     }
 
     fn publish_with_reply(
@@ -183,7 +186,7 @@ impl Bus for DirectBus {
         headers: Headers,
         payload: Bytes,
     ) -> BusFuture<'_, ()> {
-        self.below
+        self.underlying
             .publish_with_reply(subject, reply, headers, payload)
     }
 
@@ -194,7 +197,7 @@ impl Bus for DirectBus {
         payload: Bytes,
         deadline: Duration,
     ) -> BusFuture<'_, BusMessage> {
-        Box::pin(self.ask(subject, headers, payload, deadline))
+        Box::pin(self.send_request(subject, headers, payload, deadline))
     }
 
     fn subscribe(
@@ -206,30 +209,30 @@ impl Bus for DirectBus {
     }
 
     fn listeners(&self, subject: Subject) -> BusFuture<'_, Option<Listeners>> {
-        self.below.listeners(subject)
+        self.underlying.listeners(subject)
     }
 
     fn state(&self) -> BusState {
-        self.below.state()
+        self.underlying.state()
     }
 
     fn reaches(&self, node: NodeId) -> bool {
-        self.lane.connection(node).is_some() || self.below.reaches(node)
+        self.lane.connection(node).is_some() || self.underlying.reaches(node)
     }
 
-    fn refused_patterns(&self) -> Vec<String> {
-        self.below.refused_patterns()
+    fn rejected_patterns(&self) -> Vec<String> {
+        self.underlying.rejected_patterns()
     }
 
     fn watch_state(&self) -> BoxStream<'static, BusState> {
-        self.below.watch_state()
+        self.underlying.watch_state()
     }
 
     fn max_payload(&self) -> usize {
-        self.below.max_payload()
+        self.underlying.max_payload()
     }
 
     fn close(&self) -> BusFuture<'_, ()> {
-        self.below.close()
+        self.underlying.close()
     }
 }

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::frame::{self, Content, Frame};
-use crate::limits::{BATCH_FRAMES, BUFFER_BYTES, OUTGOING_FRAMES, SILENCE};
+use crate::limits::{BATCH_FRAMES, BUFFER_BYTES, OUTGOING_FRAMES, UNRESPONSIVE_TIMEOUT};
 
 /// The read and write halves of a byte stream.
 pub(crate) struct Halves {
@@ -25,9 +25,9 @@ pub(crate) struct Halves {
 
 /// The reason why a request got no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AskError {
+pub(crate) enum RequestError {
     /// The peer has no subscriber for the subject.
-    Nobody,
+    NoResponders,
     /// The deadline passed.
     Deadline,
     /// The connection closed. The request may or may not have been processed.
@@ -36,16 +36,16 @@ pub(crate) enum AskError {
     Unsent,
 }
 
-type Waiting = oneshot::Sender<Result<Content, AskError>>;
+type ReplySender = oneshot::Sender<Result<Content, RequestError>>;
 
 /// An open connection.
 pub(crate) struct Connection {
     outgoing: mpsc::Sender<Frame>,
     next: AtomicU64,
-    waiting: Mutex<BTreeMap<u64, Waiting>>,
+    waiting: Mutex<BTreeMap<u64, ReplySender>>,
     /// Arrival time of the last frame, in milliseconds since `opened`.
-    heard_ms: AtomicU64,
-    began: Instant,
+    received_ms: AtomicU64,
+    opened: Instant,
     closed: AtomicBool,
     closing: Notify,
 }
@@ -70,8 +70,8 @@ impl Connection {
             outgoing,
             next: AtomicU64::new(1),
             waiting: Mutex::default(),
-            heard_ms: AtomicU64::new(0),
-            began: Instant::now(),
+            received_ms: AtomicU64::new(0),
+            opened: Instant::now(),
             closed: AtomicBool::new(false),
             closing: Notify::new(),
         };
@@ -79,61 +79,62 @@ impl Connection {
     }
 
     /// Queues a frame without waiting for a reply.
-    pub(crate) async fn send(&self, frame: Frame) -> Result<(), AskError> {
+    pub(crate) async fn send(&self, frame: Frame) -> Result<(), RequestError> {
         if self.is_closed() {
-            return Err(AskError::Unsent);
+            return Err(RequestError::Unsent);
         }
         let sent = self.outgoing.send(frame).await;
-        sent.map_err(|_| AskError::Unsent)
+        sent.map_err(|_| RequestError::Unsent)
     }
 
     /// Sends a request and waits for the reply.
-    pub(crate) async fn ask(
+    pub(crate) async fn request(
         &self,
         content: Content,
         deadline: Duration,
-    ) -> Result<Content, AskError> {
+    ) -> Result<Content, RequestError> {
         let until = Instant::now() + deadline;
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let (answer, receiver) = oneshot::channel();
-        self.waiting().insert(number, answer);
+        let (reply, receiver) = oneshot::channel();
+        self.waiting().insert(number, reply);
         let _ticket = Ticket {
             connection: self,
             number,
         };
-        let asked_ms = self.elapsed_ms();
+        let sent_ms = self.elapsed_ms();
         match timeout_at(until, self.send(Frame::Request(number, content))).await {
             Ok(sent) => sent?,
-            Err(_) => return Err(AskError::Deadline),
+            Err(_) => return Err(RequestError::Deadline),
         }
         match timeout_at(until, receiver).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => Err(AskError::Ended),
+            Ok(Ok(reply)) => reply,
+            Ok(Err(_)) => Err(RequestError::Ended),
             Err(_) => {
-                self.suspect(asked_ms);
-                Err(AskError::Deadline)
+                self.close_if_unresponsive(sent_ms);
+                Err(RequestError::Deadline)
             }
         }
     }
 
     /// Called after a timeout. Closes the connection if no frame at all has arrived for too long since the request was
     /// sent.
-    fn suspect(&self, asked_ms: u64) {
-        let heard_ms = self.heard_ms.load(Ordering::Relaxed).max(asked_ms);
-        if self.elapsed_ms().saturating_sub(heard_ms) >= SILENCE.as_millis() as u64 {
+    fn close_if_unresponsive(&self, sent_ms: u64) {
+        let received_ms = self.received_ms.load(Ordering::Relaxed).max(sent_ms);
+        if self.elapsed_ms().saturating_sub(received_ms) >= UNRESPONSIVE_TIMEOUT.as_millis() as u64
+        {
             self.close();
         }
     }
 
     fn elapsed_ms(&self) -> u64 {
-        self.began.elapsed().as_millis() as u64
+        self.opened.elapsed().as_millis() as u64
     }
 
     /// Passes a reply to its pending request. Late replies are dropped.
-    fn answered(&self, number: u64, answer: Result<Content, AskError>) {
+    fn complete(&self, number: u64, reply: Result<Content, RequestError>) {
         if let Some(waiting) = self.waiting().remove(&number) {
             // The caller may have cancelled the request.
-            let _ = waiting.send(answer);
+            let _ = waiting.send(reply);
         }
     }
 
@@ -149,7 +150,7 @@ impl Connection {
         self.closed.load(Ordering::Acquire)
     }
 
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, Waiting>> {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, ReplySender>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -159,11 +160,11 @@ impl Connection {
         &self,
         halves: Halves,
         queue: mpsc::Receiver<Frame>,
-        take: impl FnMut(Frame) + Send,
+        on_frame: impl FnMut(Frame) + Send,
     ) -> io::Result<()> {
         let closing = self.closing.notified();
         let ended = tokio::select! {
-            ended = self.read(halves.reader, take) => ended,
+            ended = self.read(halves.reader, on_frame) => ended,
             ended = write(halves.writer, queue) => ended,
             () = closing => Ok(()),
         };
@@ -174,7 +175,7 @@ impl Connection {
     async fn read(
         &self,
         reader: Box<dyn AsyncRead + Send + Unpin>,
-        mut take: impl FnMut(Frame) + Send,
+        mut on_frame: impl FnMut(Frame) + Send,
     ) -> io::Result<()> {
         let mut reader = BufReader::with_capacity(BUFFER_BYTES, reader);
         loop {
@@ -183,11 +184,13 @@ impl Connection {
             let length = frame::length(length).map_err(io::Error::other)?;
             let mut bytes = BytesMut::zeroed(length);
             reader.read_exact(&mut bytes).await?;
-            self.heard_ms.store(self.elapsed_ms(), Ordering::Relaxed);
+            self.received_ms.store(self.elapsed_ms(), Ordering::Relaxed);
             match Frame::read(bytes.freeze()).map_err(io::Error::other)? {
-                Frame::Answer(number, content) => self.answered(number, Ok(content)),
-                Frame::Nobody(number) => self.answered(number, Err(AskError::Nobody)),
-                other => take(other),
+                Frame::Reply(number, content) => self.complete(number, Ok(content)),
+                Frame::NoResponders(number) => {
+                    self.complete(number, Err(RequestError::NoResponders))
+                }
+                other => on_frame(other),
             }
         }
     }

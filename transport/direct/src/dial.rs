@@ -14,45 +14,47 @@ use crate::limits::{CONNECT_DEADLINE, RETRY_MAX, RETRY_MIN};
 use crate::shared::Shared;
 
 /// Starts a task that maintains a connection to `node`, unless one is running.
-pub(crate) fn keep(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) {
+pub(crate) fn maintain(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) {
     let mut peers = lane.peers();
     let peer = peers.entry(node).or_default();
-    if !std::mem::replace(&mut peer.kept, true) {
-        let task = keep_up(Arc::clone(shared), Arc::clone(lane), node);
+    if !std::mem::replace(&mut peer.is_maintained, true) {
+        let task = reconnect_loop(Arc::clone(shared), Arc::clone(lane), node);
         shared.spawn(task);
     }
 }
 
-async fn keep_up(shared: Arc<Shared>, lane: Arc<Lane>, node: NodeId) {
-    let mut pause = RETRY_MIN;
+async fn reconnect_loop(shared: Arc<Shared>, lane: Arc<Lane>, node: NodeId) {
+    let mut backoff = RETRY_MIN;
     loop {
-        let moved = shared.moved.notified();
+        let moved = shared.endpoint_changed.notified();
         if connect(&shared, &lane, node).await {
-            pause = RETRY_MIN;
+            backoff = RETRY_MIN;
         }
         // Try a new address immediately.
-        let waited: Result<(), _> = timeout(pause, moved).await;
-        pause = match waited {
+        let waited: Result<(), _> = timeout(backoff, moved).await;
+        backoff = match waited {
             Ok(()) => RETRY_MIN,
-            Err(_) => (2 * pause).min(RETRY_MAX),
+            Err(_) => (2 * backoff).min(RETRY_MAX),
         };
     }
 }
 
 /// Connects and transfers frames until the connection closes. Returns whether it was established.
 async fn connect(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) -> bool {
-    let Some(place) = shared.book.find(node) else {
+    let Some(endpoint) = shared.book.find(node) else {
         return false;
     };
-    let connecting = shared.tls.connect(&place.address, &place.token, lane.kind);
+    let connecting = shared
+        .tls
+        .connect(&endpoint.address, &endpoint.token, lane.kind);
     let halves = match timeout(CONNECT_DEADLINE, connecting).await {
         Ok(Ok(halves)) => halves,
         Ok(Err(error)) => {
-            tracing::debug!(%node, address = place.address, %error, "direct connection failed");
+            tracing::debug!(%node, address = endpoint.address, %error, "direct connection failed");
             return false;
         }
         Err(_) => {
-            tracing::debug!(%node, address = place.address, "direct connection timed out");
+            tracing::debug!(%node, address = endpoint.address, "direct connection timed out");
             return false;
         }
     };
@@ -60,7 +62,7 @@ async fn connect(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) -> bool {
     if let Some(peer) = lane.peers().get_mut(&node) {
         peer.connection = Some(Arc::clone(&connection));
     }
-    tracing::info!(%node, lane = ?lane.kind, address = place.address, "connected directly");
+    tracing::info!(%node, lane = ?lane.kind, address = endpoint.address, "connected directly");
     // A peer sends only replies on a connection that this node opened.
     let ended = connection.run(halves, queue, |_| {}).await;
     let error = ended.err().map(|error| error.to_string());

@@ -12,11 +12,11 @@ pub(crate) enum Frame {
     /// A request with its number.
     Request(u64, Content),
     /// The reply to the request with that number.
-    Answer(u64, Content),
+    Reply(u64, Content),
     /// The subject of the request with that number has no subscriber.
-    Nobody(u64),
+    NoResponders(u64),
     /// A one-way message.
-    Word(Content),
+    Message(Content),
 }
 
 /// The message in a frame.
@@ -28,9 +28,9 @@ pub(crate) struct Content {
 }
 
 const REQUEST: u8 = 1;
-const ANSWER: u8 = 2;
-const NOBODY: u8 = 3;
-const WORD: u8 = 4;
+const REPLY: u8 = 2;
+const NO_RESPONDERS: u8 = 3;
+const MESSAGE: u8 = 4;
 
 /// An invalid frame, which closes the connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -57,10 +57,10 @@ impl Frame {
         buffer.put_u32(0);
         match self {
             Frame::Request(number, content) => write_content(buffer, REQUEST, *number, content),
-            Frame::Answer(number, content) => write_content(buffer, ANSWER, *number, content),
-            Frame::Word(content) => write_content(buffer, WORD, 0, content),
-            Frame::Nobody(number) => {
-                buffer.put_u8(NOBODY);
+            Frame::Reply(number, content) => write_content(buffer, REPLY, *number, content),
+            Frame::Message(content) => write_content(buffer, MESSAGE, 0, content),
+            Frame::NoResponders(number) => {
+                buffer.put_u8(NO_RESPONDERS);
                 buffer.put_u64(*number);
             }
         }
@@ -74,9 +74,9 @@ impl Frame {
         let number = bytes.try_get_u64().map_err(|_| FrameError::Malformed)?;
         match kind {
             REQUEST => Ok(Frame::Request(number, read_content(bytes)?)),
-            ANSWER => Ok(Frame::Answer(number, read_content(bytes)?)),
-            WORD => Ok(Frame::Word(read_content(bytes)?)),
-            NOBODY if bytes.is_empty() => Ok(Frame::Nobody(number)),
+            REPLY => Ok(Frame::Reply(number, read_content(bytes)?)),
+            MESSAGE => Ok(Frame::Message(read_content(bytes)?)),
+            NO_RESPONDERS if bytes.is_empty() => Ok(Frame::NoResponders(number)),
             _ => Err(FrameError::Malformed),
         }
     }
@@ -140,12 +140,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read() {
+    fn frames_round_trip() {
         let frames = [
             Frame::Request(7, content()),
-            Frame::Answer(u64::MAX, content()),
-            Frame::Word(content()),
-            Frame::Nobody(3),
+            Frame::Reply(u64::MAX, content()),
+            Frame::Message(content()),
+            Frame::NoResponders(3),
         ];
         for frame in frames {
             let mut buffer = BytesMut::new();
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_or_strange_is_refused() {
+    fn truncated_and_unknown_frames_are_rejected() {
         let mut buffer = BytesMut::new();
         Frame::Request(7, content()).write(&mut buffer);
         let whole = buffer.freeze().slice(4..);

@@ -53,9 +53,12 @@ pub(crate) async fn admit(
     let mut greeting = [0; BYTES];
     stream.read_exact(&mut greeting).await?;
     let (magic, rest) = greeting.split_at(MAGIC.len());
-    let told = &rest[1..17];
+    let presented = &rest[1..17];
     // Compare in constant time.
-    let wrong = told.iter().zip(token).fold(0, |all, (a, b)| all | (a ^ b));
+    let wrong = presented
+        .iter()
+        .zip(token)
+        .fold(0, |all, (a, b)| all | (a ^ b));
     let lane = LaneKind::of(rest[17]);
     match lane {
         Some(lane) if magic == MAGIC && rest[0] == VERSION && wrong == 0 => {

@@ -36,7 +36,7 @@ pub(crate) struct Peer {
     /// The latest connection, which may be closed.
     pub(crate) connection: Option<Arc<Connection>>,
     /// Whether a task maintains the connection.
-    pub(crate) kept: bool,
+    pub(crate) is_maintained: bool,
 }
 
 /// One lane of this node.

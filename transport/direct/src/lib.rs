@@ -9,8 +9,8 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod accept;
+mod address_book;
 mod announce;
-mod book;
 mod bus;
 mod connection;
 mod dial;

@@ -23,7 +23,7 @@ pub(crate) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Timeout for the TCP connect. The kernel retransmits a lost SYN after one second and then doubles the delay, so a new
 /// attempt notices a recovered network sooner. Nodes with a higher latency could not sustain raft heartbeats anyway.
-pub(crate) const REACH_DEADLINE: Duration = Duration::from_millis(250);
+pub(crate) const TCP_CONNECT_DEADLINE: Duration = Duration::from_millis(250);
 
 /// Initial backoff after a failed connection.
 pub(crate) const RETRY_MIN: Duration = Duration::from_millis(50);
@@ -32,19 +32,19 @@ pub(crate) const RETRY_MAX: Duration = Duration::from_millis(200);
 
 /// A connection that receives nothing for this long while a reply is due is closed. The underlying bus may still reach
 /// the node, and reconnecting is faster than TCP retransmission.
-pub(crate) const SILENCE: Duration = Duration::from_millis(500);
+pub(crate) const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// `TCP_USER_TIMEOUT`: closes a connection whose data stays unacknowledged. Longer than [`UNRESPONSIVE_TIMEOUT`]; it
 /// frees the accepting side of a connection that the peer has abandoned.
 #[cfg(target_os = "linux")]
-pub(crate) const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
+pub(crate) const USER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Idle time before TCP keepalive probes start.
 #[cfg(target_os = "linux")]
-pub(crate) const QUIET: Duration = Duration::from_secs(10);
+pub(crate) const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
 
 /// Interval between announcements, in case one was lost.
 pub(crate) const ANNOUNCE_EVERY: Duration = Duration::from_secs(10);
 
 /// Maximum number of concurrent handshakes. Bounds the memory that unauthenticated peers can use.
-pub(crate) const GREETINGS: usize = 64;
+pub(crate) const HANDSHAKES_MAX: usize = 64;

@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use transport::{Bus, Subjects};
 
-use crate::book::Book;
+use crate::address_book::AddressBook;
 use crate::bus::DirectBus;
 use crate::handshake::fresh_token;
 use crate::lane::{Lane, LaneKind};
@@ -77,10 +77,10 @@ impl Direct {
             address,
             token: fresh_token().map_err(failed)?,
             tls,
-            book: Book::default(),
+            book: AddressBook::default(),
             lanes: LaneKind::ALL.map(|kind| Arc::new(Lane::new(kind))),
-            moved: Notify::new(),
-            renamed: Notify::new(),
+            endpoint_changed: Notify::new(),
+            id_added: Notify::new(),
             tasks: Mutex::default(),
         });
         shared.spawn(shared.tls.clone().watch());
@@ -97,9 +97,9 @@ impl Direct {
 
     /// Returns the bus of one lane, layered over `underlying`.
     #[must_use]
-    pub fn bus(&self, kind: LaneKind, below: Arc<dyn Bus>) -> DirectBus {
+    pub fn bus(&self, kind: LaneKind, underlying: Arc<dyn Bus>) -> DirectBus {
         let lane = Arc::clone(self.shared.lane(kind));
-        DirectBus::new(Arc::clone(&self.shared), lane, below)
+        DirectBus::new(Arc::clone(&self.shared), lane, underlying)
     }
 
     /// Returns the nodes to which a lane has an open connection.
@@ -115,6 +115,6 @@ impl Direct {
 
 impl Drop for Direct {
     fn drop(&mut self) {
-        self.shared.end();
+        self.shared.stop();
     }
 }

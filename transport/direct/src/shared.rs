@@ -6,7 +6,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use transport::Subjects;
 
-use crate::book::Book;
+use crate::address_book::AddressBook;
 use crate::handshake::Token;
 use crate::lane::{Lane, LaneKind};
 use crate::tls::Tls;
@@ -16,12 +16,12 @@ pub(crate) struct Shared {
     pub(crate) address: String,
     pub(crate) token: Token,
     pub(crate) tls: Tls,
-    pub(crate) book: Book,
+    pub(crate) book: AddressBook,
     pub(crate) lanes: [Arc<Lane>; 3],
     /// Notified when a peer's endpoint changes.
-    pub(crate) moved: Notify,
+    pub(crate) endpoint_changed: Notify,
     /// Notified when this node gets an additional id.
-    pub(crate) renamed: Notify,
+    pub(crate) id_added: Notify,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -41,7 +41,7 @@ impl Shared {
         tasks.push(tokio::spawn(task));
     }
 
-    pub(crate) fn end(&self) {
+    pub(crate) fn stop(&self) {
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         for task in tasks.drain(..) {
             task.abort();

@@ -5,12 +5,12 @@ use std::io;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::limits::REACH_DEADLINE;
+use crate::limits::TCP_CONNECT_DEADLINE;
 
-pub(crate) async fn reach(address: &str) -> io::Result<TcpStream> {
-    let late = |_| io::Error::new(io::ErrorKind::TimedOut, "TCP connect timed out");
-    let connecting = timeout(REACH_DEADLINE, TcpStream::connect(address));
-    let stream = connecting.await.map_err(late)??;
+pub(crate) async fn connect(address: &str) -> io::Result<TcpStream> {
+    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "TCP connect timed out");
+    let connecting = timeout(TCP_CONNECT_DEADLINE, TcpStream::connect(address));
+    let stream = connecting.await.map_err(timed_out)??;
     prepare(&stream)?;
     Ok(stream)
 }
@@ -18,18 +18,18 @@ pub(crate) async fn reach(address: &str) -> io::Result<TcpStream> {
 /// Sets the socket options for either end of a connection.
 pub(crate) fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    notice_loss(stream)
+    detect_dead_peer(stream)
 }
 
 #[cfg(target_os = "linux")]
-fn notice_loss(stream: &TcpStream) -> io::Result<()> {
-    use crate::limits::{QUIET, UNACKNOWLEDGED};
+fn detect_dead_peer(stream: &TcpStream) -> io::Result<()> {
+    use crate::limits::{KEEPALIVE_IDLE, USER_TIMEOUT};
     use rustix::net::sockopt;
 
-    let unacknowledged_ms = UNACKNOWLEDGED.as_millis() as u32;
+    let unacknowledged_ms = USER_TIMEOUT.as_millis() as u32;
     sockopt::set_tcp_user_timeout(stream, unacknowledged_ms)?;
-    sockopt::set_tcp_keepidle(stream, QUIET)?;
-    sockopt::set_tcp_keepintvl(stream, UNACKNOWLEDGED)?;
+    sockopt::set_tcp_keepidle(stream, KEEPALIVE_IDLE)?;
+    sockopt::set_tcp_keepintvl(stream, USER_TIMEOUT)?;
     sockopt::set_socket_keepalive(stream, true)?;
     Ok(())
 }
@@ -37,7 +37,7 @@ fn notice_loss(stream: &TcpStream) -> io::Result<()> {
 /// On other systems, the requesting side detects a dead peer by its request timeouts, and the accepting side only
 /// later.
 #[cfg(not(target_os = "linux"))]
-fn notice_loss(_stream: &TcpStream) -> io::Result<()> {
+fn detect_dead_peer(_stream: &TcpStream) -> io::Result<()> {
     Ok(())
 }
 
@@ -48,10 +48,10 @@ mod tests {
     use tokio::net::TcpListener;
 
     #[tokio::test]
-    async fn both_ends_notice_that_the_other_is_gone() {
+    async fn both_ends_detect_a_dead_peer() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let (reached, accepted) = tokio::join!(reach(&address), listener.accept());
+        let (reached, accepted) = tokio::join!(connect(&address), listener.accept());
         let (reached, (accepted, _)) = (reached.unwrap(), accepted.unwrap());
         prepare(&accepted).unwrap();
         for end in [&reached, &accepted] {

@@ -17,7 +17,7 @@ use transport_memory::MemoryNetwork;
 
 use crate::{Direct, DirectBus, DirectOptions, LaneKind, TlsFiles};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn subjects() -> Subjects {
     Subjects::new(&ClusterName::new("test").unwrap())
@@ -40,11 +40,11 @@ impl Harness for Loopback {
     fn bus(&self) -> BoxFuture<'_, Arc<dyn Bus>> {
         async move {
             let number = self.nodes.fetch_add(1, Ordering::Relaxed);
-            let below: Arc<dyn Bus> = Arc::new(self.network.bus(NodeId(number)));
+            let underlying: Arc<dyn Bus> = Arc::new(self.network.bus(NodeId(number)));
             let options = options();
-            let direct = Direct::start(&options, subjects(), Arc::clone(&below));
+            let direct = Direct::start(&options, subjects(), Arc::clone(&underlying));
             let direct = direct.await.unwrap();
-            let bus = direct.bus(LaneKind::Traffic, below);
+            let bus = direct.bus(LaneKind::Traffic, underlying);
             // Leak it: its tasks must run until the test's runtime shuts down.
             std::mem::forget(direct);
             Arc::new(bus) as Arc<dyn Bus>
@@ -84,10 +84,10 @@ async fn serve(bus: Arc<DirectBus>, mut requests: Subscription) {
 impl TestNode {
     async fn start(network: &MemoryNetwork, number: u64, options: &DirectOptions) -> TestNode {
         let id = NodeId(number);
-        let below: Arc<dyn Bus> = Arc::new(network.bus(id));
-        let direct = Direct::start(options, subjects(), Arc::clone(&below));
+        let underlying: Arc<dyn Bus> = Arc::new(network.bus(id));
+        let direct = Direct::start(options, subjects(), Arc::clone(&underlying));
         let direct = direct.await.unwrap();
-        let bus = Arc::new(direct.bus(LaneKind::Traffic, below));
+        let bus = Arc::new(direct.bus(LaneKind::Traffic, underlying));
         let requests = bus.subscribe(shard_subject(id).pattern(), SubscribeOptions::default());
         let requests = requests.await.unwrap();
         let serving = tokio::spawn(serve(Arc::clone(&bus), requests));
@@ -99,12 +99,12 @@ impl TestNode {
         }
     }
 
-    async fn ask(&self, node: NodeId, what: &str) -> Result<String, BusError> {
+    async fn request(&self, node: NodeId, what: &str) -> Result<String, BusError> {
         let payload = Bytes::copy_from_slice(what.as_bytes());
-        let asked = self
+        let response = self
             .bus
-            .request(shard_subject(node), Headers::new(), payload, PATIENCE);
-        let answer = asked.await?;
+            .request(shard_subject(node), Headers::new(), payload, TIMEOUT);
+        let answer = response.await?;
         Ok(String::from_utf8(answer.payload.to_vec()).unwrap())
     }
 
@@ -115,9 +115,9 @@ impl TestNode {
 }
 
 async fn until(what: &str, condition: impl Fn() -> bool) {
-    let began = Instant::now();
+    let started = Instant::now();
     while !condition() {
-        assert!(began.elapsed() < PATIENCE, "{what}");
+        assert!(started.elapsed() < TIMEOUT, "{what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -133,45 +133,45 @@ async fn pair(network: &MemoryNetwork) -> (TestNode, TestNode) {
 }
 
 #[tokio::test]
-async fn nodes_reach_each_other_while_the_bus_below_is_down() {
+async fn nodes_reach_each_other_while_the_underlying_bus_is_down() {
     let network = MemoryNetwork::default();
     let (first, second) = pair(&network).await;
     network.cut(first.id);
     network.cut(second.id);
-    assert_eq!(first.ask(second.id, "a").await, Ok("a".to_owned()));
-    assert_eq!(second.ask(first.id, "b").await, Ok("b".to_owned()));
+    assert_eq!(first.request(second.id, "a").await, Ok("a".to_owned()));
+    assert_eq!(second.request(first.id, "b").await, Ok("b".to_owned()));
     let other = first.bus.request(
         Subject::new("elsewhere").unwrap(),
         Headers::new(),
         Bytes::new(),
-        PATIENCE,
+        TIMEOUT,
     );
     assert_eq!(other.await.unwrap_err(), BusError::Disconnected);
 }
 
 #[tokio::test]
-async fn hellos_pass_while_the_bus_below_is_down() {
+async fn hellos_pass_while_the_underlying_bus_is_down() {
     let network = MemoryNetwork::default();
     let (first, second) = pair(&network).await;
     let hello = subjects().hello();
-    let heard = second
+    let hellos = second
         .bus
         .subscribe(hello.pattern(), SubscribeOptions::default());
-    let mut heard = heard.await.unwrap();
+    let mut hellos = hellos.await.unwrap();
     network.cut(first.id);
-    let told = first
+    let published = first
         .bus
         .publish(hello, Headers::new(), Bytes::from_static(b"here"));
-    told.await.unwrap();
-    assert_eq!(heard.receive().await.unwrap().payload, "here");
+    published.await.unwrap();
+    assert_eq!(hellos.receive().await.unwrap().payload, "here");
 }
 
 #[tokio::test]
-async fn a_node_that_takes_no_connections_is_reached_by_the_bus_below() {
+async fn a_node_without_a_listener_is_reached_through_the_underlying_bus() {
     let network = MemoryNetwork::default();
     let first = TestNode::start(&network, 1, &options()).await;
-    let below: Arc<dyn Bus> = Arc::new(network.bus(NodeId(2)));
-    let requests = below.subscribe(
+    let underlying: Arc<dyn Bus> = Arc::new(network.bus(NodeId(2)));
+    let requests = underlying.subscribe(
         shard_subject(NodeId(2)).pattern(),
         SubscribeOptions::default(),
     );
@@ -179,49 +179,49 @@ async fn a_node_that_takes_no_connections_is_reached_by_the_bus_below() {
     tokio::spawn(async move {
         let request = requests.receive().await.unwrap();
         let payload = request.payload.clone();
-        below.respond(&request, Headers::new(), payload).await
+        underlying.respond(&request, Headers::new(), payload).await
     });
-    assert_eq!(first.ask(NodeId(2), "a").await, Ok("a".to_owned()));
+    assert_eq!(first.request(NodeId(2), "a").await, Ok("a".to_owned()));
 }
 
 #[tokio::test]
-async fn requests_of_one_sender_arrive_in_order_and_answers_find_their_question() {
+async fn concurrent_requests_get_their_own_replies() {
     let network = MemoryNetwork::default();
     let (first, second) = pair(&network).await;
-    let asked = (0..500).map(|number| {
+    let response = (0..500).map(|number| {
         let text = number.to_string();
         let (first, second) = (&first, second.id);
-        async move { first.ask(second, &text).await.unwrap() }
+        async move { first.request(second, &text).await.unwrap() }
     });
-    let answers = futures::future::join_all(asked).await;
+    let answers = futures::future::join_all(response).await;
     let expected: Vec<String> = (0..500).map(|number| number.to_string()).collect();
     assert_eq!(answers, expected);
 }
 
 #[tokio::test]
-async fn nobody_and_too_large_are_told_as_the_bus_below_tells_them() {
+async fn errors_match_those_of_the_underlying_bus() {
     let network = MemoryNetwork::default();
     let (first, second) = pair(&network).await;
     let strange = subjects().node(second.id, "other");
-    let asked = first
+    let response = first
         .bus
-        .request(strange, Headers::new(), Bytes::new(), PATIENCE);
+        .request(strange, Headers::new(), Bytes::new(), TIMEOUT);
     assert!(matches!(
-        asked.await.unwrap_err(),
+        response.await.unwrap_err(),
         BusError::NoResponders { .. }
     ));
     let large = Bytes::from(vec![0; first.bus.max_payload() + 1]);
-    let asked = first
+    let response = first
         .bus
-        .request(shard_subject(second.id), Headers::new(), large, PATIENCE);
+        .request(shard_subject(second.id), Headers::new(), large, TIMEOUT);
     assert!(matches!(
-        asked.await.unwrap_err(),
+        response.await.unwrap_err(),
         BusError::TooLarge { .. }
     ));
 }
 
 #[tokio::test]
-async fn a_node_that_begins_anew_is_found_again() {
+async fn a_restarted_node_is_reconnected() {
     let network = MemoryNetwork::default();
     let (first, second) = pair(&network).await;
     drop(second);
@@ -232,11 +232,11 @@ async fn a_node_that_begins_anew_is_found_again() {
     let second = TestNode::start(&network, 2, &options()).await;
     until("it is found again", || first.knows(&second)).await;
     network.cut(first.id);
-    assert_eq!(first.ask(second.id, "a").await, Ok("a".to_owned()));
+    assert_eq!(first.request(second.id, "a").await, Ok("a".to_owned()));
 }
 
 #[tokio::test]
-async fn a_stranger_is_not_let_in() {
+async fn a_peer_without_the_token_is_rejected() {
     let network = MemoryNetwork::default();
     let node = TestNode::start(&network, 1, &options()).await;
     for greeting in [
@@ -253,7 +253,7 @@ async fn a_stranger_is_not_let_in() {
 }
 
 #[tokio::test]
-async fn a_connection_that_falls_silent_is_given_up_for_the_bus_below() {
+async fn an_unresponsive_connection_falls_back_to_the_underlying_bus() {
     let network = MemoryNetwork::default();
     let first = TestNode::start(&network, 1, &options()).await;
     let second = TestNode::start(&network, 2, &options()).await;
@@ -271,12 +271,12 @@ async fn a_connection_that_falls_silent_is_given_up_for_the_bus_below() {
         }
     });
     until("the first knows the second", || first.knows(&second)).await;
-    let place = crate::book::Place {
+    let endpoint = crate::address_book::Endpoint {
         address,
         token: [0; 16],
     };
     let bus = &first.bus;
-    bus.shared_for_tests().book.note(second.id, &place);
+    bus.shared_for_tests().book.insert(second.id, &endpoint);
     let open = bus.lane_for_tests().connection(second.id).unwrap();
     open.close();
     until("it is connected to the fake peer", || {
@@ -284,36 +284,36 @@ async fn a_connection_that_falls_silent_is_given_up_for_the_bus_below() {
         now.is_some_and(|now| !Arc::ptr_eq(&now, &open))
     })
     .await;
-    let asked = bus.request(
+    let response = bus.request(
         shard_subject(second.id),
         Headers::new(),
         Bytes::new(),
         Duration::from_millis(1500),
     );
     assert!(matches!(
-        asked.await.unwrap_err(),
+        response.await.unwrap_err(),
         BusError::Deadline { .. }
     ));
     // The next request uses the underlying bus until the connection is reopened.
-    assert_eq!(first.ask(second.id, "a").await, Ok("a".to_owned()));
+    assert_eq!(first.request(second.id, "a").await, Ok("a".to_owned()));
 }
 
 /// A certificate authority that writes its certificates to files.
 struct Authority {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     issuer: rcgen::Issuer<'static, rcgen::KeyPair>,
 }
 
 impl Authority {
     fn new() -> Authority {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let mut parameters = rcgen::CertificateParams::new(Vec::new()).unwrap();
         parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = parameters.self_signed(&key).unwrap();
-        std::fs::write(folder.path().join("authority.pem"), certificate.pem()).unwrap();
+        std::fs::write(directory.path().join("authority.pem"), certificate.pem()).unwrap();
         Authority {
-            folder,
+            directory,
             issuer: rcgen::Issuer::new(parameters, key),
         }
     }
@@ -322,19 +322,19 @@ impl Authority {
         let parameters = rcgen::CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = parameters.signed_by(&key, &self.issuer).unwrap();
-        let path = |end: &str| self.folder.path().join(format!("{name}-{end}.pem"));
+        let path = |end: &str| self.directory.path().join(format!("{name}-{end}.pem"));
         std::fs::write(path("certificate"), certificate.pem()).unwrap();
         std::fs::write(path("key"), key.serialize_pem()).unwrap();
         TlsFiles {
             certificate: path("certificate"),
             key: path("key"),
-            authority: self.folder.path().join("authority.pem"),
+            authority: self.directory.path().join("authority.pem"),
         }
     }
 }
 
 #[tokio::test]
-async fn certificates_of_one_authority_let_nodes_in_and_others_out() {
+async fn only_certificates_of_the_same_authority_are_accepted() {
     let authority = Authority::new();
     let network = MemoryNetwork::default();
     let safe = |name: &str, authority: &Authority| DirectOptions {
@@ -351,12 +351,12 @@ async fn certificates_of_one_authority_let_nodes_in_and_others_out() {
     let plain = TestNode::start(&network, 4, &options()).await;
     for stranger in [&other, &plain] {
         // It is reached only through the underlying bus.
-        assert_eq!(first.ask(stranger.id, "a").await, Ok("a".to_owned()));
-        assert_eq!(stranger.ask(first.id, "a").await, Ok("a".to_owned()));
+        assert_eq!(first.request(stranger.id, "a").await, Ok("a".to_owned()));
+        assert_eq!(stranger.request(first.id, "a").await, Ok("a".to_owned()));
         assert!(!first.knows(stranger) && !stranger.knows(&first));
     }
     network.cut(first.id);
-    assert_eq!(first.ask(second.id, "a").await, Ok("a".to_owned()));
+    assert_eq!(first.request(second.id, "a").await, Ok("a".to_owned()));
 }
 
 #[tokio::test]
@@ -398,15 +398,15 @@ async fn replaced_certificates_and_authorities_apply_without_a_restart() {
 #[tokio::test]
 async fn certificates_that_cannot_be_used_are_named() {
     let network = MemoryNetwork::default();
-    let below: Arc<dyn Bus> = Arc::new(network.bus(NodeId(1)));
+    let underlying: Arc<dyn Bus> = Arc::new(network.bus(NodeId(1)));
     let authority = Authority::new();
     let mut files = authority.files("node");
-    files.key = authority.folder.path().join("missing.pem");
+    files.key = authority.directory.path().join("missing.pem");
     let options = DirectOptions {
         tls: Some(files),
         ..options()
     };
-    let error = match Direct::start(&options, subjects(), below).await {
+    let error = match Direct::start(&options, subjects(), underlying).await {
         Ok(_) => panic!("the start succeeded"),
         Err(error) => error.to_string(),
     };

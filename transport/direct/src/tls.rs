@@ -54,7 +54,7 @@ impl Tls {
         token: &Token,
         lane: LaneKind,
     ) -> io::Result<Halves> {
-        let mut stream = socket::reach(address).await?;
+        let mut stream = socket::connect(address).await?;
         match self {
             Tls::None => {
                 handshake::greet(&mut stream, token, lane).await?;

@@ -13,7 +13,7 @@ use transport::{
 };
 
 use crate::pending::Pending;
-use crate::routes::{Handed, Route};
+use crate::routes::{Route, Routed};
 use crate::shared::Shared;
 use crate::subscriber::Subscriber;
 
@@ -72,7 +72,7 @@ impl MemoryBus {
         Ok(())
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         subject: Subject,
         headers: Headers,
@@ -88,11 +88,11 @@ impl MemoryBus {
             headers,
             payload,
         };
-        if self.shared.send(self.node, message) == Handed::Nobody {
+        if self.shared.send(self.node, message) == Routed::NoSubscriber {
             return Err(BusError::NoResponders { subject });
         }
-        match tokio::time::timeout(deadline, &mut ticket.answer).await {
-            Ok(Ok(answer)) => Ok(answer),
+        match tokio::time::timeout(deadline, &mut ticket.reply).await {
+            Ok(Ok(reply)) => Ok(reply),
             Ok(Err(_)) => Err(BusError::Disconnected),
             Err(_) => Err(BusError::Deadline { subject, deadline }),
         }
@@ -163,9 +163,9 @@ impl Bus for MemoryBus {
                 headers,
                 payload,
             };
-            if self.shared.send(self.node, message) == Handed::Nobody {
-                let word = BusMessage::nobody_listens(reply);
-                self.shared.send(self.node, word);
+            if self.shared.send(self.node, message) == Routed::NoSubscriber {
+                let notice = BusMessage::no_responders(reply);
+                self.shared.send(self.node, notice);
             }
             Ok(())
         })
@@ -178,7 +178,7 @@ impl Bus for MemoryBus {
         payload: Bytes,
         deadline: Duration,
     ) -> BusFuture<'_, BusMessage> {
-        Box::pin(self.ask(subject, headers, payload, deadline))
+        Box::pin(self.send_request(subject, headers, payload, deadline))
     }
 
     fn subscribe(

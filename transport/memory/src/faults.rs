@@ -58,7 +58,7 @@ impl Faults {
     }
 
     /// Returns whether a message between these nodes must go through `carry`.
-    pub(crate) fn concern(&self, from: NodeId, to: NodeId) -> bool {
+    pub(crate) fn apply_to(&self, from: NodeId, to: NodeId) -> bool {
         self.active.load(Ordering::Acquire) && from != to
     }
 

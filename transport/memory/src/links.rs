@@ -84,9 +84,9 @@ impl Links {
     }
 
     /// Replaces the set of blocked directions.
-    pub(crate) fn block(&self, ways: &[(NodeId, NodeId)]) {
+    pub(crate) fn block(&self, directions: &[(NodeId, NodeId)]) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
-        table.blocked = ways.iter().copied().collect();
+        table.blocked = directions.iter().copied().collect();
         self.faulty.store(table.is_faulty(), Ordering::Release);
     }
 
@@ -104,7 +104,7 @@ impl Links {
         self.faulty.load(Ordering::Acquire)
     }
 
-    fn read<T>(&self, look: impl FnOnce(&Table) -> T) -> T {
-        look(&self.table.read().unwrap_or_else(PoisonError::into_inner))
+    fn read<T>(&self, inspect: impl FnOnce(&Table) -> T) -> T {
+        inspect(&self.table.read().unwrap_or_else(PoisonError::into_inner))
     }
 }

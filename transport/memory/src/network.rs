@@ -49,8 +49,8 @@ impl MemoryNetwork {
     }
 
     /// Drops all messages from the first to the second node of each pair. Replaces earlier blocks.
-    pub fn block(&self, ways: &[(NodeId, NodeId)]) {
-        self.shared.links.block(ways);
+    pub fn block(&self, directions: &[(NodeId, NodeId)]) {
+        self.shared.links.block(directions);
     }
 
     /// Sets the loss and delay between nodes; `None` disables them. Messages already delayed still arrive, in order.

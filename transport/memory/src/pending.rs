@@ -12,12 +12,12 @@ const PREFIX: &str = "_INBOX.";
 /// Open requests by number.
 #[derive(Default)]
 pub(crate) struct Pending {
-    open: Mutex<HashMap<u64, Open>>,
+    open: Mutex<HashMap<u64, PendingRequest>>,
 }
 
-struct Open {
-    asker: NodeId,
-    answer: oneshot::Sender<BusMessage>,
+struct PendingRequest {
+    requester: NodeId,
+    reply: oneshot::Sender<BusMessage>,
 }
 
 /// A pending request. Dropping it removes the request.
@@ -25,22 +25,22 @@ pub(crate) struct Ticket<'p> {
     pending: &'p Pending,
     id: u64,
     /// The reply, or an error if the requester was cut off.
-    pub(crate) answer: oneshot::Receiver<BusMessage>,
+    pub(crate) reply: oneshot::Receiver<BusMessage>,
 }
 
 impl Pending {
     /// Registers a request under an unused number.
-    pub(crate) fn open(&self, id: u64, asker: NodeId) -> Ticket<'_> {
-        let (sender, answer) = oneshot::channel();
-        let open = Open {
-            asker,
-            answer: sender,
+    pub(crate) fn open(&self, id: u64, requester: NodeId) -> Ticket<'_> {
+        let (sender, reply) = oneshot::channel();
+        let open = PendingRequest {
+            requester,
+            reply: sender,
         };
         self.lock().insert(id, open);
         Ticket {
             pending: self,
             id,
-            answer,
+            reply,
         }
     }
 
@@ -55,25 +55,25 @@ impl Pending {
     }
 
     /// Returns the node that made a request, if it is still pending.
-    pub(crate) fn asker(&self, id: u64) -> Option<NodeId> {
-        self.lock().get(&id).map(|open| open.asker)
+    pub(crate) fn requester(&self, id: u64) -> Option<NodeId> {
+        self.lock().get(&id).map(|open| open.requester)
     }
 
     /// Completes a request, if it is still pending.
-    pub(crate) fn answer(&self, id: u64, message: BusMessage) {
+    pub(crate) fn reply(&self, id: u64, message: BusMessage) {
         let open = self.lock().remove(&id);
         if let Some(open) = open {
             // The requester may have stopped waiting.
-            let _ = open.answer.send(message);
+            let _ = open.reply.send(message);
         }
     }
 
     /// Fails all pending requests of a node.
     pub(crate) fn fail_node(&self, node: NodeId) {
-        self.lock().retain(|_, open| open.asker != node);
+        self.lock().retain(|_, open| open.requester != node);
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, Open>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<u64, PendingRequest>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

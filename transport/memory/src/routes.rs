@@ -14,11 +14,11 @@ use crate::links::Links;
 
 /// The result of routing a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Handed {
+pub(crate) enum Routed {
     /// There is a subscriber. A faulty link or a full queue may still drop the message.
     Sent,
     /// There is no subscriber.
-    Nobody,
+    NoSubscriber,
 }
 
 /// The sending side of a subscription.
@@ -100,7 +100,7 @@ impl Routes {
         for route in plain.chain(wildcard) {
             match &route.group {
                 Some(group) => listeners.groups.push(group.clone()),
-                None => listeners.alone += 1,
+                None => listeners.ungrouped += 1,
             }
         }
         listeners.groups.sort_unstable();
@@ -109,7 +109,7 @@ impl Routes {
     }
 
     /// Delivers a message to every matching subscription outside a queue group, and to one member of each group.
-    pub(crate) fn deliver(&self, message: BusMessage, links: &Links, from: NodeId) -> Handed {
+    pub(crate) fn deliver(&self, message: BusMessage, links: &Links, from: NodeId) -> Routed {
         let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
         let plain = table.plain.get(message.subject.as_str());
         let wildcard = table
@@ -119,7 +119,7 @@ impl Routes {
         let mut matching = plain.into_iter().flatten().chain(wildcard);
         // Most subjects have one subscriber, which avoids cloning the message.
         let Some(first) = matching.next() else {
-            return Handed::Nobody;
+            return Routed::NoSubscriber;
         };
         let Some(second) = matching.next() else {
             return deliver_to(first, message, links, from);
@@ -128,12 +128,12 @@ impl Routes {
         all.extend(matching);
         all.retain(|route| links.is_connected(route.node));
         if all.is_empty() {
-            return Handed::Nobody;
+            return Routed::NoSubscriber;
         }
         for route in self.chosen(&all) {
-            hand_over(route, message.clone(), links, from);
+            send_over_link(route, message.clone(), links, from);
         }
-        Handed::Sent
+        Routed::Sent
     }
 
     /// Selects all subscriptions without a group and one member of each group.
@@ -156,20 +156,20 @@ impl Routes {
     }
 }
 
-fn deliver_to(route: &Arc<Route>, message: BusMessage, links: &Links, from: NodeId) -> Handed {
+fn deliver_to(route: &Arc<Route>, message: BusMessage, links: &Links, from: NodeId) -> Routed {
     if !links.is_connected(route.node) {
-        return Handed::Nobody;
+        return Routed::NoSubscriber;
     }
-    hand_over(route, message, links, from);
-    Handed::Sent
+    send_over_link(route, message, links, from);
+    Routed::Sent
 }
 
 /// Delivers a message to a subscription, subject to the faults of the link.
-fn hand_over(route: &Arc<Route>, message: BusMessage, links: &Links, from: NodeId) {
+fn send_over_link(route: &Arc<Route>, message: BusMessage, links: &Links, from: NodeId) {
     if !links.pass(from, route.node) {
         return;
     }
-    if links.faults.concern(from, route.node) {
+    if links.faults.apply_to(from, route.node) {
         let to = Arc::clone(route);
         let deliver = Box::new(move || to.push(message));
         links.faults.carry(from, route.node, deliver);

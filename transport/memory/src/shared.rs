@@ -8,7 +8,7 @@ use transport::{BusMessage, NodeId};
 
 use crate::links::Links;
 use crate::pending::Pending;
-use crate::routes::{Handed, Routes};
+use crate::routes::{Routed, Routes};
 
 /// Settings of a network.
 #[derive(Debug, Clone)]
@@ -47,27 +47,27 @@ impl Shared {
     }
 
     /// Delivers a message to its subscribers, or a reply to its pending request.
-    pub(crate) fn send(&self, from: NodeId, message: BusMessage) -> Handed {
+    pub(crate) fn send(&self, from: NodeId, message: BusMessage) -> Routed {
         if let Some(id) = Pending::id_of(&message.subject) {
-            return self.answer(id, from, message);
+            return self.deliver_reply(id, from, message);
         }
         self.routes.deliver(message, &self.links, from)
     }
 
-    fn answer(&self, id: u64, from: NodeId, message: BusMessage) -> Handed {
-        let Some(asker) = self.pending.asker(id) else {
-            return Handed::Nobody;
+    fn deliver_reply(&self, id: u64, from: NodeId, message: BusMessage) -> Routed {
+        let Some(requester) = self.pending.requester(id) else {
+            return Routed::NoSubscriber;
         };
-        if !self.links.pass(from, asker) {
-            return Handed::Sent;
+        if !self.links.pass(from, requester) {
+            return Routed::Sent;
         }
-        if self.links.faults.concern(from, asker) {
+        if self.links.faults.apply_to(from, requester) {
             let pending = Arc::clone(&self.pending);
-            let deliver = Box::new(move || pending.answer(id, message));
-            self.links.faults.carry(from, asker, deliver);
+            let deliver = Box::new(move || pending.reply(id, message));
+            self.links.faults.carry(from, requester, deliver);
         } else {
-            self.pending.answer(id, message);
+            self.pending.reply(id, message);
         }
-        Handed::Sent
+        Routed::Sent
     }
 }

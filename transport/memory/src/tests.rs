@@ -49,9 +49,9 @@ async fn listen(bus: &MemoryBus) -> Subscription {
         .unwrap()
 }
 
-async fn ask(bus: &MemoryBus, deadline: Duration) -> Result<(), BusError> {
-    let asked = bus.request(subject(), Headers::new(), Bytes::new(), deadline);
-    asked.await.map(|_| ())
+async fn request(bus: &MemoryBus, deadline: Duration) -> Result<(), BusError> {
+    let response = bus.request(subject(), Headers::new(), Bytes::new(), deadline);
+    response.await.map(|_| ())
 }
 
 async fn serve(bus: &MemoryBus, requests: &mut Subscription) {
@@ -62,12 +62,12 @@ async fn serve(bus: &MemoryBus, requests: &mut Subscription) {
     }
 }
 
-fn nobody() -> Result<(), BusError> {
+fn no_responders() -> Result<(), BusError> {
     Err(BusError::NoResponders { subject: subject() })
 }
 
 #[tokio::test]
-async fn a_node_that_is_cut_off_is_told_and_unseen_until_it_is_healed() {
+async fn a_cut_node_is_disconnected_and_invisible_until_healed() {
     let network = MemoryNetwork::default();
     let (client, server) = (network.bus(NodeId(1)), network.bus(NodeId(2)));
     let mut requests = listen(&server).await;
@@ -78,8 +78,8 @@ async fn a_node_that_is_cut_off_is_told_and_unseen_until_it_is_healed() {
     assert_eq!(states.next().await, Some(BusState::Disconnected));
     assert_eq!(server.state(), BusState::Disconnected);
     assert_eq!(client.state(), BusState::Connected);
-    assert_eq!(ask(&client, LONG).await, nobody());
-    assert_eq!(ask(&server, LONG).await, Err(BusError::Disconnected));
+    assert_eq!(request(&client, LONG).await, no_responders());
+    assert_eq!(request(&server, LONG).await, Err(BusError::Disconnected));
     let lost = client.publish(subject(), Headers::new(), Bytes::new());
     lost.await.unwrap();
     assert_eq!(requests.receive().now_or_never(), None);
@@ -87,7 +87,7 @@ async fn a_node_that_is_cut_off_is_told_and_unseen_until_it_is_healed() {
     network.heal(NodeId(2));
     assert_eq!(states.next().await, Some(BusState::Connected));
     tokio::select! {
-        answered = ask(&client, LONG) => assert_eq!(answered, Ok(())),
+        answered = request(&client, LONG) => assert_eq!(answered, Ok(())),
         () = serve(&server, &mut requests) => panic!("the subscription ended"),
     }
 }
@@ -97,14 +97,14 @@ async fn a_cut_fails_the_open_requests_of_the_node() {
     let network = MemoryNetwork::default();
     let (client, server) = (network.bus(NodeId(1)), network.bus(NodeId(2)));
     let _requests = listen(&server).await;
-    let mut asked = Box::pin(ask(&client, LONG));
-    assert_eq!((&mut asked).now_or_never(), None);
+    let mut response = Box::pin(request(&client, LONG));
+    assert_eq!((&mut response).now_or_never(), None);
     network.cut(NodeId(1));
-    assert_eq!(asked.await, Err(BusError::Disconnected));
+    assert_eq!(response.await, Err(BusError::Disconnected));
 }
 
 #[tokio::test]
-async fn a_partition_loses_what_passes_between_its_sets() {
+async fn a_partition_drops_messages_between_its_sets() {
     let network = MemoryNetwork::default();
     let buses = [1, 2, 3].map(|node| network.bus(NodeId(node)));
     let mut requests = listen(&buses[2]).await;
@@ -113,51 +113,51 @@ async fn a_partition_loses_what_passes_between_its_sets() {
     tokio::select! {
         () = serve(&buses[2], &mut requests) => panic!("the subscription ended"),
         () = async {
-            assert!(matches!(ask(&buses[0], SHORT).await, Err(BusError::Deadline { .. })));
-            assert_eq!(ask(&buses[1], LONG).await, Ok(()));
+            assert!(matches!(request(&buses[0], SHORT).await, Err(BusError::Deadline { .. })));
+            assert_eq!(request(&buses[1], LONG).await, Ok(()));
             network.heal_partition();
-            assert_eq!(ask(&buses[0], LONG).await, Ok(()));
+            assert_eq!(request(&buses[0], LONG).await, Ok(()));
         } => {}
     }
 }
 
 #[tokio::test]
-async fn a_blocked_way_loses_what_goes_it_and_nothing_else() {
+async fn a_block_drops_messages_in_one_direction() {
     let network = MemoryNetwork::default();
     let buses = [1, 2].map(|node| network.bus(NodeId(node)));
     let mut requests = listen(&buses[1]).await;
-    let late = |asked| matches!(asked, Err(BusError::Deadline { .. }));
+    let late = |response| matches!(response, Err(BusError::Deadline { .. }));
     network.block(&[(NodeId(1), NodeId(2))]);
-    assert!(late(ask(&buses[0], SHORT).await));
+    assert!(late(request(&buses[0], SHORT).await));
     assert!(requests.receive().now_or_never().is_none());
     network.block(&[(NodeId(2), NodeId(1))]);
-    assert!(late(ask(&buses[0], SHORT).await));
+    assert!(late(request(&buses[0], SHORT).await));
     assert!(requests.receive().await.is_some(), "the request arrived");
     network.block(&[]);
     tokio::select! {
         () = serve(&buses[1], &mut requests) => panic!("the subscription ended"),
-        asked = ask(&buses[0], LONG) => assert_eq!(asked, Ok(())),
+        response = request(&buses[0], LONG) => assert_eq!(response, Ok(())),
     }
 }
 
 #[tokio::test]
-async fn an_answer_is_lost_where_the_partition_comes_in_between() {
+async fn a_partition_drops_the_reply_to_an_earlier_request() {
     let network = MemoryNetwork::default();
     let (client, server) = (network.bus(NodeId(1)), network.bus(NodeId(2)));
     let mut requests = listen(&server).await;
-    let asked = ask(&client, SHORT);
+    let response = request(&client, SHORT);
     let answer = async {
         let request = requests.receive().await.unwrap();
         network.partition(&[BTreeSet::from([NodeId(1)])]);
         let sent = server.respond(&request, Headers::new(), Bytes::new());
         sent.await.unwrap();
     };
-    let (asked, ()) = futures::future::join(asked, answer).await;
-    assert!(matches!(asked, Err(BusError::Deadline { .. })));
+    let (response, ()) = futures::future::join(response, answer).await;
+    assert!(matches!(response, Err(BusError::Deadline { .. })));
 }
 
 #[tokio::test]
-async fn nothing_stays_behind_when_buses_and_subscriptions_are_dropped() {
+async fn dropping_a_bus_removes_its_subscriptions() {
     let network = MemoryNetwork::new(MemoryOptions {
         max_payload_bytes: 16,
     });
@@ -172,7 +172,7 @@ async fn nothing_stays_behind_when_buses_and_subscriptions_are_dropped() {
         None,
         "a dropped bus ends its subscriptions"
     );
-    assert_eq!(ask(&other, LONG).await, nobody());
+    assert_eq!(request(&other, LONG).await, no_responders());
 }
 
 /// Sends numbered messages over a faulty link and returns those that arrived, in order.
@@ -200,7 +200,7 @@ async fn over_a_faulty_link(faults: LinkFaults) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_seed_chooses_what_a_link_loses_and_order_is_kept() {
+async fn losses_follow_the_seed_and_order_is_preserved() {
     let faults = LinkFaults {
         seed: 1,
         lost_per_thousand: 300,
@@ -225,7 +225,7 @@ async fn a_seed_chooses_what_a_link_loses_and_order_is_kept() {
 }
 
 #[tokio::test]
-async fn answers_are_late_and_lost_as_well() {
+async fn replies_are_delayed_and_lost_too() {
     let network = MemoryNetwork::default();
     let (client, server) = (network.bus(NodeId(1)), network.bus(NodeId(2)));
     let mut requests = listen(&server).await;
@@ -238,9 +238,9 @@ async fn answers_are_late_and_lost_as_well() {
     tokio::select! {
         () = serve(&server, &mut requests) => panic!("the subscription ended"),
         () = async {
-            assert_eq!(ask(&client, LONG).await, Ok(()));
+            assert_eq!(request(&client, LONG).await, Ok(()));
             network.set_faults(Some(LinkFaults { lost_per_thousand: 1_000, ..faults }));
-            assert!(matches!(ask(&client, SHORT).await, Err(BusError::Deadline { .. })));
+            assert!(matches!(request(&client, SHORT).await, Err(BusError::Deadline { .. })));
         } => {}
     }
 }

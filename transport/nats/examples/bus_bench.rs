@@ -59,9 +59,9 @@ fn print_requests(name: &str, outstanding: usize, rate: f64, cpu: f64) {
 async fn measure_library(url: &str) {
     let client = async_nats::connect(url).await.unwrap();
     let server = async_nats::connect(url).await.unwrap();
-    let mut asked = server.subscribe("bench.library").await.unwrap();
+    let mut incoming = server.subscribe("bench.library").await.unwrap();
     tokio::spawn(async move {
-        while let Some(request) = asked.next().await {
+        while let Some(request) = incoming.next().await {
             let reply = request.reply.unwrap();
             server.publish(reply, request.payload).await.unwrap();
         }
@@ -70,7 +70,7 @@ async fn measure_library(url: &str) {
     while client.request("bench.library", body.clone()).await.is_err() {}
     for (outstanding, count) in LANES {
         let run = || async {
-            let began = Instant::now();
+            let started = Instant::now();
             let lanes = (0..outstanding).map(|_| {
                 let (client, body) = (client.clone(), body.clone());
                 tokio::spawn(async move {
@@ -83,7 +83,7 @@ async fn measure_library(url: &str) {
             stream::iter(lanes)
                 .for_each(|lane| async { lane.await.unwrap() })
                 .await;
-            (count / outstanding * outstanding) as f64 / began.elapsed().as_secs_f64()
+            (count / outstanding * outstanding) as f64 / started.elapsed().as_secs_f64()
         };
         let (rate, cpu) = median(count, run).await;
         print_requests("library", outstanding, rate, cpu);
@@ -138,11 +138,11 @@ fn cpu_seconds() -> f64 {
 
 async fn echo(server: Arc<dyn Bus>) {
     let pattern = Pattern::new("bench.echo").unwrap();
-    let mut asked = server
+    let mut incoming = server
         .subscribe(pattern, SubscribeOptions::default())
         .await
         .unwrap();
-    while let Some(request) = asked.receive().await {
+    while let Some(request) = incoming.receive().await {
         let body = request.payload.clone();
         server
             .respond(&request, Headers::new(), body)
@@ -163,13 +163,13 @@ async fn requests(client: &Arc<dyn Bus>, outstanding: usize, count: usize) -> f6
     {
         tokio::task::yield_now().await;
     }
-    let began = Instant::now();
+    let started = Instant::now();
     let lanes = (0..outstanding).map(|_| {
         let (client, to, body) = (Arc::clone(client), to.clone(), body.clone());
         tokio::spawn(async move {
             for _ in 0..count / outstanding {
-                let asked = client.request(to.clone(), Headers::new(), body.clone(), DEADLINE);
-                asked.await.unwrap();
+                let response = client.request(to.clone(), Headers::new(), body.clone(), DEADLINE);
+                response.await.unwrap();
             }
         })
     });
@@ -177,7 +177,7 @@ async fn requests(client: &Arc<dyn Bus>, outstanding: usize, count: usize) -> f6
     stream::iter(lanes)
         .for_each(|lane| async { lane.await.unwrap() })
         .await;
-    (count / outstanding * outstanding) as f64 / began.elapsed().as_secs_f64()
+    (count / outstanding * outstanding) as f64 / started.elapsed().as_secs_f64()
 }
 
 /// Returns the messages per second from one publisher to one subscriber.
@@ -192,7 +192,7 @@ async fn publishes(
     let mut messages = server.subscribe(pattern, options).await.unwrap();
     let (client, to) = (Arc::clone(client), Subject::new("bench.publish").unwrap());
     let body = Bytes::from(vec![7; bytes]);
-    let began = Instant::now();
+    let started = Instant::now();
     let publisher = tokio::spawn(async move {
         for n in 0..count {
             client
@@ -207,7 +207,7 @@ async fn publishes(
     });
     let mut batch = Vec::new();
     let mut received = 0;
-    let mut ended = began;
+    let mut ended = started;
     while received < count {
         let taken = messages.receive_many(&mut batch, 1_024);
         let Ok(taken) = tokio::time::timeout(Duration::from_secs(2), taken).await else {
@@ -224,5 +224,5 @@ async fn publishes(
         0,
         "the subscription can hold a whole run"
     );
-    received as f64 / (ended - began).as_secs_f64()
+    received as f64 / (ended - started).as_secs_f64()
 }

@@ -66,7 +66,7 @@ impl NatsAuth {
     }
 
     /// Builds the credentials for one connection, signing the server's `nonce` if there is a key.
-    pub(crate) fn shown(&self, nonce: &[u8]) -> Result<Auth, AuthError> {
+    pub(crate) fn to_auth(&self, nonce: &[u8]) -> Result<Auth, AuthError> {
         let mut auth = Auth::new();
         match self {
             NatsAuth::None => {}
@@ -85,7 +85,7 @@ impl NatsAuth {
                 auth.jwt = Some(jwt.to_owned());
                 auth.signature = Some(sign(&key(seed)?, nonce)?);
             }
-            NatsAuth::File(path) => return NatsAuth::read(&file(path)?).shown(nonce),
+            NatsAuth::File(path) => return NatsAuth::read(&file(path)?).to_auth(nonce),
         }
         Ok(auth)
     }
@@ -140,8 +140,8 @@ mod tests {
     fn of_file(text: &str) -> Auth {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
-        let shown = NatsAuth::File(file.path().to_owned()).shown(b"nonce");
-        shown.unwrap_or_else(|error| panic!("{error}"))
+        let auth = NatsAuth::File(file.path().to_owned()).to_auth(b"nonce");
+        auth.unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]
@@ -149,23 +149,23 @@ mod tests {
         let key = KeyPair::new_user();
         let seed = key.seed().unwrap();
         let signed = Some(key.sign(b"nonce").unwrap());
-        let shown = of_file(&format!("{seed}\n"));
+        let auth = of_file(&format!("{seed}\n"));
         assert_eq!(
-            (shown.nkey, shown.signature),
+            (auth.nkey, auth.signature),
             (Some(key.public_key()), signed.clone())
         );
         let text = format!(
             "-----BEGIN NATS USER JWT-----\nabc.def\n------END NATS USER JWT------\n\n\
              -----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
         );
-        let shown = of_file(&text);
+        let auth = of_file(&text);
         assert_eq!(
-            (shown.jwt.as_deref(), shown.signature),
+            (auth.jwt.as_deref(), auth.signature),
             (Some("abc.def"), signed)
         );
-        let shown = of_file("node:pass:word\n");
+        let auth = of_file("node:pass:word\n");
         assert_eq!(
-            (shown.username.as_deref(), shown.password.as_deref()),
+            (auth.username.as_deref(), auth.password.as_deref()),
             (Some("node"), Some("pass:word"))
         );
         assert!(of_file(&format!("\u{feff}{seed}\r\n")).nkey.is_some());
@@ -173,12 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_said_without_its_text() {
+    fn errors_do_not_contain_the_credentials() {
         let hidden = NatsAuth::Credentials {
             text: "hidden".to_owned(),
         };
         for auth in [hidden, NatsAuth::File("/nowhere/bus.key".into())] {
-            let error = auth.shown(b"").err().map(|error| error.to_string());
+            let error = auth.to_auth(b"").err().map(|error| error.to_string());
             let error = error.expect("the credentials are invalid");
             assert!(!error.contains("hidden"), "{error}");
         }

@@ -21,13 +21,13 @@ use crate::convert;
 use crate::inbox::Inbox;
 use crate::listeners;
 use crate::options::NatsOptions;
-use crate::pending::Answer;
+use crate::pending::Response;
 use crate::resubscribe::Resubscriber;
 use crate::state::Shared;
 use crate::subscriber;
 
 /// How often a waiting call polls the connection state, in case an event was lost.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A connection to NATS. Dropping it closes it.
 pub struct NatsBus {
@@ -65,7 +65,7 @@ impl NatsBus {
                 None => BusError::Disconnected,
             }),
             Ok(()) => {
-                self.announce().await;
+                self.sync_watchers().await;
                 Ok(())
             }
             other => other,
@@ -74,16 +74,18 @@ impl NatsBus {
 
     /// Returns whether the server accepts clients without authentication. Always `false` before the first connection.
     #[must_use]
-    pub fn lets_everyone_in(&self) -> bool {
+    pub fn allows_anonymous(&self) -> bool {
         let server = self.client.server_info();
         !server.version.is_empty() && !server.auth_required
     }
 
     /// Waits until state watchers have seen the connection too.
-    async fn announce(&self) {
+    async fn sync_watchers(&self) {
         let mut state = self.shared.watch();
-        let told = state.wait_for(|state| *state != BusState::Disconnected);
-        if timeout(LOOK_AGAIN, told).await.is_err() && self.now() == BusState::Connected {
+        let notified = state.wait_for(|state| *state != BusState::Disconnected);
+        if timeout(POLL_INTERVAL, notified).await.is_err()
+            && self.current_state() == BusState::Connected
+        {
             // The client library drops events under load.
             self.shared.set(BusState::Connected);
         }
@@ -98,7 +100,7 @@ impl NatsBus {
     }
 
     /// Returns the current connection state, which may be newer than the last event.
-    fn now(&self) -> BusState {
+    fn current_state(&self) -> BusState {
         if self.shared.is_closed() {
             return BusState::Closed;
         }
@@ -109,7 +111,7 @@ impl NatsBus {
     }
 
     fn check_state(&self) -> Result<(), BusError> {
-        match self.now() {
+        match self.current_state() {
             BusState::Connected => Ok(()),
             BusState::Disconnected => Err(BusError::Disconnected),
             BusState::Closed => Err(BusError::Closed),
@@ -137,7 +139,7 @@ impl NatsBus {
             if Instant::now() >= until {
                 return Err(BusError::Disconnected);
             }
-            let _ = timeout_at(until.min(Instant::now() + LOOK_AGAIN), state.changed()).await;
+            let _ = timeout_at(until.min(Instant::now() + POLL_INTERVAL), state.changed()).await;
         }
     }
 
@@ -146,12 +148,12 @@ impl NatsBus {
     async fn barrier(&self, until: Instant) -> Result<(), BusError> {
         loop {
             self.connected_by(until).await?;
-            let (mut ticket, inbox) = self.inbox.ask(&self.shared.pending);
+            let (mut ticket, inbox) = self.inbox.register(&self.shared.pending);
             self.client
                 .publish(inbox, Bytes::new())
                 .await
                 .map_err(|error| self.failed(&error))?;
-            match timeout_at(until, &mut ticket.answer).await {
+            match timeout_at(until, &mut ticket.response).await {
                 Ok(Ok(_)) => return Ok(()),
                 // The connection was lost; retry after the reconnect.
                 Ok(Err(_)) => tokio::task::yield_now().await,
@@ -195,7 +197,7 @@ impl NatsBus {
         sent.map_err(|error| self.failed(&error))
     }
 
-    async fn tell(
+    async fn send_message(
         &self,
         subject: Subject,
         reply: Option<Subject>,
@@ -211,7 +213,7 @@ impl NatsBus {
         }
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         subject: Subject,
         headers: Headers,
@@ -219,19 +221,19 @@ impl NatsBus {
         deadline: Duration,
     ) -> Result<BusMessage, BusError> {
         self.check(&headers, &payload)?;
-        let (mut ticket, reply) = self.inbox.ask(&self.shared.pending);
-        let answered = timeout(deadline, async {
+        let (mut ticket, reply) = self.inbox.register(&self.shared.pending);
+        let response = timeout(deadline, async {
             self.send(&subject, Some(reply), &headers, payload).await?;
-            (&mut ticket.answer)
+            (&mut ticket.response)
                 .await
                 .map_err(|_| match self.shared.is_closed() {
                     true => BusError::Closed,
                     false => BusError::Disconnected,
                 })
         });
-        match answered.await {
-            Ok(Ok(Answer::Message(message))) => Ok(message),
-            Ok(Ok(Answer::NoResponders)) => Err(BusError::NoResponders { subject }),
+        match response.await {
+            Ok(Ok(Response::Message(message))) => Ok(message),
+            Ok(Ok(Response::NoResponders)) => Err(BusError::NoResponders { subject }),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(BusError::Deadline { subject, deadline }),
         }
@@ -246,14 +248,15 @@ impl NatsBus {
         self.connected_by(until).await?;
         let subject = pattern.as_str().to_owned();
         let wanted = (subject, options.queue_group);
-        let made = Resubscriber::new(&self.client, wanted, &self.shared.refusals).await;
-        let made = made.map_err(|error| match self.shared.is_closed() {
+        let resubscriber = Resubscriber::new(&self.client, wanted, &self.shared.rejections).await;
+        let resubscriber = resubscriber.map_err(|error| match self.shared.is_closed() {
             true => BusError::Closed,
             false => BusError::Refused {
                 reason: error.to_string(),
             },
         })?;
-        let subscription = subscriber::subscription(made, options.capacity, self.shared.watch());
+        let subscription =
+            subscriber::subscription(resubscriber, options.capacity, self.shared.watch());
         self.barrier(until).await?;
         Ok(subscription)
     }
@@ -261,7 +264,7 @@ impl NatsBus {
 
 impl Bus for NatsBus {
     fn publish(&self, subject: Subject, headers: Headers, payload: Bytes) -> BusFuture<'_, ()> {
-        Box::pin(self.tell(subject, None, headers, payload))
+        Box::pin(self.send_message(subject, None, headers, payload))
     }
 
     fn publish_with_reply(
@@ -271,7 +274,7 @@ impl Bus for NatsBus {
         headers: Headers,
         payload: Bytes,
     ) -> BusFuture<'_, ()> {
-        Box::pin(self.tell(subject, Some(reply), headers, payload))
+        Box::pin(self.send_message(subject, Some(reply), headers, payload))
     }
 
     fn request(
@@ -281,7 +284,7 @@ impl Bus for NatsBus {
         payload: Bytes,
         deadline: Duration,
     ) -> BusFuture<'_, BusMessage> {
-        Box::pin(self.ask(subject, headers, payload, deadline))
+        Box::pin(self.send_request(subject, headers, payload, deadline))
     }
 
     fn subscribe(
@@ -300,11 +303,11 @@ impl Bus for NatsBus {
     }
 
     fn state(&self) -> BusState {
-        self.now()
+        self.current_state()
     }
 
-    fn refused_patterns(&self) -> Vec<String> {
-        self.shared.refusals.current()
+    fn rejected_patterns(&self) -> Vec<String> {
+        self.shared.rejections.current()
     }
 
     fn watch_state(&self) -> BoxStream<'static, BusState> {

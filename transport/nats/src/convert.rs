@@ -3,7 +3,7 @@
 //! Headers that Troupe sends round-trip unchanged. Headers from other clients are subject to Troupe's limits.
 
 use async_nats::{HeaderMap, HeaderName, HeaderValue, Message, StatusCode};
-use transport::headers::NOBODY_LISTENS;
+use transport::headers::NO_RESPONDERS;
 use transport::{BusMessage, Headers, Subject};
 
 /// Converts outgoing headers. Returns `None` if there are none, which saves the server work.
@@ -26,7 +26,7 @@ pub(crate) fn received(message: Message) -> BusMessage {
     let subject = Subject::received(message.subject.as_str());
     let reply = message.reply.map(|reply| Subject::received(reply.as_str()));
     if message.status == Some(StatusCode::NO_RESPONDERS) {
-        return BusMessage::nobody_listens(subject);
+        return BusMessage::no_responders(subject);
     }
     let headers = message
         .headers
@@ -46,7 +46,7 @@ fn received_headers(map: &HeaderMap) -> Headers {
         let name = name.to_string();
         // Only the server may report that there are no responders.
         if let Some(value) = values.first()
-            && !name.eq_ignore_ascii_case(NOBODY_LISTENS)
+            && !name.eq_ignore_ascii_case(NO_RESPONDERS)
         {
             let _ = headers.set(name, value.as_str());
         }

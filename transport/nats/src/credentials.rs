@@ -13,8 +13,8 @@ use crate::auth::NatsAuth;
 
 /// Parses comma-separated URLs into servers and their common credentials.
 pub(crate) fn read(urls: &str) -> Result<(Vec<ServerAddr>, NatsAuth), BusError> {
-    let refused = |why: String| BusError::Refused {
-        reason: format!("`{}`: {why}", shown(urls)),
+    let refused = |reason: String| BusError::Refused {
+        reason: format!("`{}`: {reason}", redact_urls(urls)),
     };
     let mut servers = Vec::new();
     let mut auth = None;
@@ -32,7 +32,7 @@ pub(crate) fn read(urls: &str) -> Result<(Vec<ServerAddr>, NatsAuth), BusError> 
                     .to_owned(),
             ));
         }
-        servers.push(without(server).map_err(refused)?);
+        servers.push(without_credentials(server).map_err(refused)?);
     }
     Ok((servers, auth.unwrap_or_default()))
 }
@@ -54,7 +54,7 @@ fn auth_of(server: &ServerAddr) -> Result<NatsAuth, String> {
 }
 
 /// Removes the credentials, because the library includes the address in its errors.
-fn without(server: ServerAddr) -> Result<ServerAddr, String> {
+fn without_credentials(server: ServerAddr) -> Result<ServerAddr, String> {
     let mut url = server.into_inner();
     let removed = url.set_username("").and_then(|()| url.set_password(None));
     removed.map_err(|()| "the URL has no host".to_owned())?;
@@ -63,7 +63,7 @@ fn without(server: ServerAddr) -> Result<ServerAddr, String> {
 
 /// Replaces the credentials in URLs with `…`, for logging.
 #[must_use]
-pub fn shown(urls: &str) -> String {
+pub fn redact_urls(urls: &str) -> String {
     let parts = urls.split("://").map(|part| match part.rsplit_once('@') {
         Some((_, host)) => format!("…@{host}"),
         None => part.to_owned(),
@@ -99,9 +99,9 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_is_said_of_a_url_has_its_secret() {
+    fn secrets_in_urls_are_redacted() {
         assert_eq!(
-            shown("nats://u:hidden@a:4222,nats://hidden@b"),
+            redact_urls("nats://u:hidden@a:4222,nats://hidden@b"),
             "nats://…@a:4222,nats://…@b"
         );
         for wrong in [

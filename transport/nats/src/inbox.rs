@@ -8,7 +8,7 @@ use tokio::task::coop::unconstrained;
 use transport::{BusError, BusState};
 
 use crate::convert;
-use crate::pending::{Answer, Pending, Ticket};
+use crate::pending::{Pending, Response, Ticket};
 use crate::resubscribe::Resubscriber;
 use crate::state::Shared;
 
@@ -23,7 +23,7 @@ impl Inbox {
     pub(crate) async fn open(client: &Client, shared: &Arc<Shared>) -> Result<Self, BusError> {
         let prefix = format!("{}.", client.new_inbox());
         let subscriber =
-            Resubscriber::new(client, (format!("{prefix}*"), None), &shared.refusals).await;
+            Resubscriber::new(client, (format!("{prefix}*"), None), &shared.rejections).await;
         let subscriber = subscriber.map_err(|error| BusError::Refused {
             reason: error.to_string(),
         })?;
@@ -35,7 +35,7 @@ impl Inbox {
     }
 
     /// Registers a request and returns its ticket and reply subject.
-    pub(crate) fn ask<'p>(&self, pending: &'p Pending) -> (Ticket<'p>, String) {
+    pub(crate) fn register<'p>(&self, pending: &'p Pending) -> (Ticket<'p>, String) {
         let ticket = pending.open();
         let subject = format!("{}{}", self.prefix, ticket.id);
         (ticket, subject)
@@ -44,7 +44,7 @@ impl Inbox {
 
 /// Dispatches replies until the bus is closed.
 async fn dispatch(
-    mut answers: Resubscriber,
+    mut replies: Resubscriber,
     prefix: String,
     shared: Arc<Shared>,
     mut state: watch::Receiver<BusState>,
@@ -54,7 +54,7 @@ async fn dispatch(
     loop {
         let message = tokio::select! {
             biased;
-            message = answers.next() => message,
+            message = replies.next() => message,
             _ = &mut closed => None,
         };
         let Some(message) = message else { return };
@@ -64,10 +64,10 @@ async fn dispatch(
             .and_then(|id| id.parse().ok());
         let Some(id) = id else { continue };
         if message.status == Some(StatusCode::NO_RESPONDERS) {
-            shared.pending.complete(id, Answer::NoResponders);
+            shared.pending.complete(id, Response::NoResponders);
         } else {
             let message = convert::received(message);
-            shared.pending.complete(id, Answer::Message(message));
+            shared.pending.complete(id, Response::Message(message));
         }
     }
 }

@@ -16,13 +16,13 @@ pub mod limits;
 mod listeners;
 mod options;
 mod pending;
-mod reach;
-mod refusals;
+mod probe;
+mod rejections;
 mod resubscribe;
 mod state;
 mod subscriber;
 
 pub use auth::NatsAuth;
 pub use bus::NatsBus;
-pub use credentials::shown;
+pub use credentials::redact_urls;
 pub use options::{NatsOptions, Server};

@@ -9,14 +9,14 @@ pub const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(50);
 pub const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(10);
 
 /// Backoff after the server rejected this node's credentials.
-pub const REFUSED_DELAY: Duration = Duration::from_secs(2);
+pub const AUTH_FAILURE_DELAY: Duration = Duration::from_secs(2);
 
 /// Interval between pings on an idle connection. A dead connection is closed after three missed pings, which is faster
 /// than TCP retransmission recovers from a brief network outage.
 pub const PING_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Interval between probes of an unreachable server. Earlier probes keep running.
-pub const REACH_EVERY: Duration = Duration::from_millis(200);
+pub const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Timeout of one connection attempt.
 pub const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -41,4 +41,4 @@ pub const RESUBSCRIBE_DELAY: Duration = Duration::from_secs(1);
 
 /// How long a subscription counts as rejected after its last rejection. Long enough for the result of the next retry to
 /// arrive.
-pub const REFUSAL_LIFETIME: Duration = Duration::from_millis(2_500);
+pub const REJECTION_LIFETIME: Duration = Duration::from_millis(2_500);

@@ -49,23 +49,23 @@ pub(crate) async fn of(client: &Client, subject: &Subject) -> Result<Option<List
     published.map_err(|error| refused(&error))?;
     let until = Instant::now() + TRACE_DEADLINE;
     let mut listeners = Listeners::default();
-    let (mut expected, mut heard) = (1, 0);
-    while heard < expected {
+    let (mut expected, mut received) = (1, 0);
+    while received < expected {
         let Ok(Some(message)) = timeout_at(until, reports.next()).await else {
             // A later report may be missing because that server does not support tracing, so return the partial result.
-            return Ok((heard > 0).then_some(listeners));
+            return Ok((received > 0).then_some(listeners));
         };
         let Ok(report) = serde_json::from_slice::<Report>(&message.payload) else {
             return Ok(None);
         };
-        heard += 1;
+        received += 1;
         for event in report.events.iter().filter(|event| event.kind == "eg") {
             match (&event.hop, &event.queue, &event.sub) {
                 (Some(_), ..) => expected += 1,
                 (None, Some(group), _) => listeners.groups.push(group.clone()),
                 // A subscription to all subjects is a monitor, not a service.
                 (None, None, Some(sub)) if sub == ">" => {}
-                (None, None, _) => listeners.alone += 1,
+                (None, None, _) => listeners.ungrouped += 1,
             }
         }
     }

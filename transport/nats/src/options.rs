@@ -14,7 +14,7 @@ use crate::credentials;
 use crate::limits::{
     CALL_DEADLINE, CLIENT_QUEUE_MESSAGES, CONNECT_DEADLINE, PING_INTERVAL, SEND_QUEUE_MESSAGES,
 };
-use crate::reach;
+use crate::probe;
 use crate::state::Shared;
 
 /// Settings of a connection.
@@ -100,7 +100,7 @@ impl NatsOptions {
             .skip_subject_validation(true)
             .require_tls(self.tls_required)
             .reconnect_to_server_callback(move |servers, _| {
-                let reached = reach::wait_until_reached(servers, Arc::clone(&reach));
+                let reached = probe::wait_until_reached(servers, Arc::clone(&reach));
                 // Spawn a task, because the probe's future does not meet the library's trait bounds.
                 let reached = tokio::spawn(reached);
                 async move {
@@ -127,14 +127,14 @@ impl NatsOptions {
     fn authenticated(&self) -> Result<ConnectOptions, BusError> {
         let auth = match &self.auth {
             NatsAuth::None => credentials::read(&self.url)?.1,
-            given => given.clone(),
+            configured => configured.clone(),
         };
         // Report invalid credentials before the first connection.
-        auth.shown(b"").map_err(|error| BusError::Refused {
+        auth.to_auth(b"").map_err(|error| BusError::Refused {
             reason: error.to_string(),
         })?;
         Ok(ConnectOptions::with_auth_callback(move |nonce| {
-            std::future::ready(auth.shown(&nonce))
+            std::future::ready(auth.to_auth(&nonce))
         }))
     }
 }
@@ -142,7 +142,7 @@ impl NatsOptions {
 impl fmt::Debug for NatsOptions {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = out.debug_struct("NatsOptions");
-        fields.field("url", &credentials::shown(&self.url));
+        fields.field("url", &credentials::redact_urls(&self.url));
         fields.field("client_name", &self.client_name);
         fields.field("auth", &self.auth);
         fields.field("tls_required", &self.tls_required);
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn unreadable_credentials_are_refused() {
+    fn unreadable_credentials_are_rejected() {
         let mut options = NatsOptions::new("nats://a:4222");
         options.auth = NatsAuth::Credentials {
             text: "none".to_owned(),

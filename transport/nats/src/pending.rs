@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use transport::BusMessage;
 
 /// The response to a request.
-pub(crate) enum Answer {
+pub(crate) enum Response {
     /// A reply from a subscriber.
     Message(BusMessage),
     /// The server reported that the subject has no subscriber.
@@ -19,7 +19,7 @@ pub(crate) enum Answer {
 #[derive(Default)]
 pub(crate) struct Pending {
     next: AtomicU64,
-    open: Mutex<HashMap<u64, oneshot::Sender<Answer>>>,
+    open: Mutex<HashMap<u64, oneshot::Sender<Response>>>,
 }
 
 /// A pending request. Dropping it removes the request.
@@ -27,26 +27,26 @@ pub(crate) struct Ticket<'p> {
     pending: &'p Pending,
     pub(crate) id: u64,
     /// The response, or an error if the connection was lost or the bus closed.
-    pub(crate) answer: oneshot::Receiver<Answer>,
+    pub(crate) response: oneshot::Receiver<Response>,
 }
 
 impl Pending {
     pub(crate) fn open(&self) -> Ticket<'_> {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         self.lock().insert(id, sender);
         Ticket {
             pending: self,
             id,
-            answer,
+            response,
         }
     }
 
-    pub(crate) fn complete(&self, id: u64, answer: Answer) {
+    pub(crate) fn complete(&self, id: u64, response: Response) {
         let sender = self.lock().remove(&id);
         if let Some(sender) = sender {
             // The requester may have stopped waiting.
-            let _ = sender.send(answer);
+            let _ = sender.send(response);
         }
     }
 
@@ -56,7 +56,7 @@ impl Pending {
         drop(open);
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<Answer>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<Response>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

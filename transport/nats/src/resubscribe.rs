@@ -6,14 +6,14 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::limits::RESUBSCRIBE_DELAY;
-use crate::refusals::{Refusals, Refused};
+use crate::rejections::{RejectionTimes, Rejections};
 
 /// Dropping it unsubscribes.
 pub(crate) struct Resubscriber {
     client: Client,
     pattern: String,
     queue_group: Option<String>,
-    refusals: watch::Receiver<Refused>,
+    rejections: watch::Receiver<RejectionTimes>,
     subscriber: Subscriber,
     subscribed_at: Instant,
     /// Whether `subscriber` was unsubscribed and will be replaced once it is drained.
@@ -24,16 +24,16 @@ impl Resubscriber {
     pub(crate) async fn new(
         client: &Client,
         (pattern, queue_group): (String, Option<String>),
-        refusals: &Refusals,
+        rejections: &Rejections,
     ) -> Result<Self, SubscribeError> {
         // Take both before subscribing, so that no rejection is missed.
-        let (refusals, subscribed_at) = (refusals.watch(), Instant::now());
+        let (rejections, subscribed_at) = (rejections.watch(), Instant::now());
         Ok(Self {
             subscriber: subscribe(client, pattern.clone(), queue_group.clone()).await?,
             client: client.clone(),
             pattern,
             queue_group,
-            refusals,
+            rejections,
             subscribed_at,
             is_ending: false,
         })
@@ -48,16 +48,18 @@ impl Resubscriber {
                     return Some(message);
                 }
                 (self.is_ending, self.subscribed_at) = (false, Instant::now());
-                let again = subscribe(&self.client, self.pattern.clone(), self.queue_group.clone());
-                self.subscriber = again.await.ok()?;
+                let subscribing =
+                    subscribe(&self.client, self.pattern.clone(), self.queue_group.clone());
+                self.subscriber = subscribing.await.ok()?;
             }
             let (pattern, since) = (&self.pattern, self.subscribed_at);
-            let is_refused = |all: &Refused| all.get(pattern).is_some_and(|at| *at >= since);
-            let refused = async { self.refusals.wait_for(is_refused).await.is_ok() };
+            let is_rejected =
+                |all: &RejectionTimes| all.get(pattern).is_some_and(|at| *at >= since);
+            let rejected = async { self.rejections.wait_for(is_rejected).await.is_ok() };
             tokio::select! {
                 biased;
                 message = self.subscriber.next() => return message,
-                true = refused => {}
+                true = rejected => {}
             }
             tokio::time::sleep(RESUBSCRIBE_DELAY).await;
             self.subscriber.unsubscribe().await.ok()?;

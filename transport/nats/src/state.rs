@@ -11,9 +11,9 @@ use async_nats::Event;
 use tokio::sync::watch;
 use transport::BusState;
 
-use crate::limits::{RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN, REFUSED_DELAY};
+use crate::limits::{AUTH_FAILURE_DELAY, RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN};
 use crate::pending::Pending;
-use crate::refusals::Refusals;
+use crate::rejections::Rejections;
 
 /// The state that a bus shares with the callbacks of its connection.
 pub(crate) struct Shared {
@@ -22,14 +22,14 @@ pub(crate) struct Shared {
     overruns: AtomicU64,
     last_error: Mutex<Option<String>>,
     pub(crate) pending: Pending,
-    pub(crate) refusals: Refusals,
+    pub(crate) rejections: Rejections,
 }
 
 /// The backoff after the bus is closed, since the library keeps retrying.
 const ABANDONED_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Returns whether the server rejected the credentials. That needs an operator, so fast retries are pointless.
-fn is_refusal(error: &str) -> bool {
+fn is_auth_failure(error: &str) -> bool {
     error.to_ascii_lowercase().contains("authorization")
 }
 
@@ -41,7 +41,7 @@ impl Default for Shared {
             overruns: AtomicU64::new(0),
             last_error: Mutex::new(None),
             pending: Pending::default(),
-            refusals: Refusals::default(),
+            rejections: Rejections::default(),
         }
     }
 }
@@ -71,7 +71,7 @@ impl Shared {
                 }
             }
             Event::LameDuckMode => tracing::info!("the bus server is about to shut down"),
-            Event::ServerError(error) if self.refusals.record(&error.to_string()) => {}
+            Event::ServerError(error) if self.rejections.record(&error.to_string()) => {}
             Event::ServerError(error) => {
                 tracing::warn!(%error, "the bus server reported an error");
                 self.error(Some(error.to_string()));
@@ -86,8 +86,11 @@ impl Shared {
         if self.is_closed() {
             return ABANDONED_DELAY;
         }
-        match self.last_error().is_some_and(|error| is_refusal(&error)) {
-            true => REFUSED_DELAY.max(reconnect_delay(attempt)),
+        match self
+            .last_error()
+            .is_some_and(|error| is_auth_failure(&error))
+        {
+            true => AUTH_FAILURE_DELAY.max(reconnect_delay(attempt)),
             false => reconnect_delay(attempt),
         }
     }

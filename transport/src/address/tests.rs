@@ -9,7 +9,7 @@ fn parse(text: &str) -> Result<Address, AddressError> {
 }
 
 #[test]
-fn a_name_and_a_key_are_told_apart_at_the_first_slash() {
+fn name_and_key_split_at_the_first_slash() {
     let bare = parse("Account").unwrap();
     assert_eq!((bare.name(), bare.key()), ("Account", None));
     let instance = parse("Account/a/b").unwrap();
@@ -22,7 +22,7 @@ fn a_name_and_a_key_are_told_apart_at_the_first_slash() {
 }
 
 #[test]
-fn limits_are_named() {
+fn each_limit_has_its_error_code() {
     let long = |bytes: usize| "x".repeat(bytes);
     assert!(parse(&format!("{}/{}", long(NAME_BYTES_MAX), long(KEY_BYTES_MAX))).is_ok());
     let cases = [
@@ -52,7 +52,7 @@ fn limits_are_named() {
 }
 
 #[test]
-fn decoding_checks_what_it_reads() {
+fn decoding_validates_addresses() {
     let address = Address::instance(Namespace::new("shop").unwrap(), "Cart", "7").unwrap();
     let json = serde_json::to_string(&address).unwrap();
     assert_eq!(json, r#"{"namespace":"shop","name":"Cart","key":"7"}"#);

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 
 #[test]
-fn a_clock_that_stands_still_counts_and_flows_over() {
+fn the_counter_advances_and_carries_while_the_wall_clock_stalls() {
     let time = HybridTime::new(1_000, 0);
     assert_eq!(time.tick(1_000), HybridTime::new(1_000, 1));
     assert_eq!(time.tick(999), HybridTime::new(1_000, 1));
@@ -17,7 +17,7 @@ fn a_clock_that_stands_still_counts_and_flows_over() {
 }
 
 #[test]
-fn what_was_seen_comes_before() {
+fn a_merge_is_later_than_both_times() {
     let (here, seen) = (HybridTime::new(1_000, 7), HybridTime::new(5_000, 2));
     assert_eq!(here.merge(seen, 1_001), HybridTime::new(5_000, 3));
     assert_eq!(seen.merge(here, 1_001), HybridTime::new(5_000, 3));

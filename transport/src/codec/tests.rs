@@ -37,7 +37,7 @@ fn each_fault_has_its_error() {
 }
 
 #[test]
-fn what_would_be_refused_is_not_encoded() {
+fn oversized_values_are_not_encoded() {
     let exact = encode("123", 5).unwrap();
     assert_eq!(exact.len(), 5);
     assert_eq!(
@@ -48,7 +48,7 @@ fn what_would_be_refused_is_not_encoded() {
 }
 
 #[test]
-fn a_length_that_lies_takes_no_memory() {
+fn a_false_length_allocates_no_memory() {
     // A vector that claims 2^63 bytes.
     let mut bytes = vec![VERSION];
     bytes.extend([0xff; 9]);
@@ -84,8 +84,8 @@ proptest! {
 }
 
 #[test]
-fn values_around_the_usual_size_are_read_back() {
-    for length in USUAL_BYTES - 6..USUAL_BYTES + 6 {
+fn values_around_the_stack_buffer_size_round_trip() {
+    for length in STACK_BUFFER_BYTES - 6..STACK_BUFFER_BYTES + 6 {
         let value = "x".repeat(length);
         let bytes = encode(&value, usize::MAX).unwrap();
         assert_eq!(bytes.len(), 1 + 2 + length);

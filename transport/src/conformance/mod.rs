@@ -101,8 +101,8 @@ async fn subscribe(bus: &Arc<dyn Bus>, to: &str) -> Subscription {
 }
 
 async fn subscribe_with(bus: &Arc<dyn Bus>, to: &str, options: SubscribeOptions) -> Subscription {
-    let made = bus.subscribe(pattern(to), options).await;
-    made.expect("a connected bus subscribes")
+    let subscription = bus.subscribe(pattern(to), options).await;
+    subscription.expect("a connected bus subscribes")
 }
 
 /// Returns the next message, or panics on timeout.

@@ -131,10 +131,10 @@ pub async fn rejects_an_oversized_message(harness: &dyn Harness) {
     let to = subject("suite.large");
     let sent = bus.publish(to.clone(), Headers::new(), large.clone()).await;
     assert_eq!(sent, Err(refused.clone()));
-    let asked = bus
+    let response = bus
         .request(to, Headers::new(), large, super::PATIENCE)
         .await;
-    assert_eq!(asked, Err(refused));
+    assert_eq!(response, Err(refused));
     let mut headers = Headers::new();
     headers
         .set("X", "counts too")

@@ -14,7 +14,7 @@ use crate::bus::{Bus, BusError, BusMessage, SubscribeOptions};
 use crate::headers::Headers;
 use crate::subscription::Subscription;
 
-async fn ask(
+async fn send_request(
     bus: &Arc<dyn Bus>,
     to: &str,
     payload: Bytes,
@@ -49,8 +49,8 @@ pub async fn delivers_replies(harness: &dyn Harness) {
     headers
         .set("X-Question", "why")
         .expect("the suite's headers are valid");
-    let asked = client.request(subject("suite.ask"), headers, number(42), PATIENCE);
-    let (answer, ()) = join(asked, serve).await;
+    let response = client.request(subject("suite.ask"), headers, number(42), PATIENCE);
+    let (answer, ()) = join(response, serve).await;
     let answer = answer.expect("an answered request succeeds");
     assert_eq!(read_number(&answer), 42);
     assert_eq!(answer.headers.get("X-Answer"), Some("because"));
@@ -61,21 +61,21 @@ pub async fn delivers_replies_to_the_reply_subject(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut answers = subscribe(&client, "suite.answers.*").await;
     let mut requests = subscribe(&server, "suite.work").await;
-    let ask = |to: &str, reply: &str| {
+    let send_request = |to: &str, reply: &str| {
         client.publish_with_reply(subject(to), subject(reply), Headers::new(), number(7))
     };
-    let asked = ask("suite.work", "suite.answers.1").await;
-    asked.expect("a connected bus accepts a message");
+    let response = send_request("suite.work", "suite.answers.1").await;
+    response.expect("a connected bus accepts a message");
     let request = next(harness, &mut requests).await;
     answer(&server, &request, number(8)).await;
-    let heard = next(harness, &mut answers).await;
-    assert_eq!(heard.subject, subject("suite.answers.1"));
-    assert!(!heard.is_nobody_listens() && read_number(&heard) == 8);
-    let asked = ask("suite.nobody", "suite.answers.2").await;
-    asked.expect("a connected bus accepts a message");
-    let heard = next(harness, &mut answers).await;
-    assert_eq!(heard.subject, subject("suite.answers.2"));
-    assert!(heard.is_nobody_listens());
+    let received = next(harness, &mut answers).await;
+    assert_eq!(received.subject, subject("suite.answers.1"));
+    assert!(!received.is_no_responders() && read_number(&received) == 8);
+    let response = send_request("suite.nobody", "suite.answers.2").await;
+    response.expect("a connected bus accepts a message");
+    let received = next(harness, &mut answers).await;
+    assert_eq!(received.subject, subject("suite.answers.2"));
+    assert!(received.is_no_responders());
 }
 
 /// `listeners` reports the subscribers without sending them a message.
@@ -93,7 +93,7 @@ pub async fn lists_subscribers_without_messaging_them(harness: &dyn Harness) {
         return;
     };
     assert_eq!(
-        (listeners.alone, listeners.groups),
+        (listeners.ungrouped, listeners.groups),
         (1, vec!["workers".to_owned()])
     );
     let listeners = client.listeners(subject("suite.unserved")).await;
@@ -116,8 +116,8 @@ pub async fn keeps_concurrent_requests_apart(harness: &dyn Harness) {
             answer(&server, request, number(read_number(request) + 1_000)).await;
         }
     };
-    let asked = (0..100).map(|n| ask(&client, "suite.many", number(n), PATIENCE));
-    let (answers, ()) = join(join_all(asked), serve).await;
+    let response = (0..100).map(|n| send_request(&client, "suite.many", number(n), PATIENCE));
+    let (answers, ()) = join(join_all(response), serve).await;
     for (n, answer) in (0..).zip(answers) {
         assert_eq!(
             read_number(&answer.expect("an answered request succeeds")),
@@ -131,11 +131,11 @@ pub async fn ends_a_request_at_its_deadline(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut requests = subscribe(&server, "suite.silence").await;
     let deadline = Duration::from_secs(1);
-    let asked = ask(&client, "suite.silence", Bytes::new(), deadline);
-    let mut asked = Box::pin(asked);
-    let early = within(harness, deadline / 10, &mut asked).await;
+    let response = send_request(&client, "suite.silence", Bytes::new(), deadline);
+    let mut response = Box::pin(response);
+    let early = within(harness, deadline / 10, &mut response).await;
     assert_eq!(early, None, "the request waits until its deadline");
-    let ended = within(harness, PATIENCE, asked).await;
+    let ended = within(harness, PATIENCE, response).await;
     let expected = BusError::Deadline {
         subject: subject("suite.silence"),
         deadline,
@@ -149,8 +149,8 @@ pub async fn ends_a_request_at_its_deadline(harness: &dyn Harness) {
 /// A request to a subject without subscribers fails immediately with `NoResponders`.
 pub async fn reports_no_responders(harness: &dyn Harness) {
     let client = harness.bus().await;
-    let asked = ask(&client, "suite.nobody", Bytes::new(), PATIENCE * 6);
-    let ended = within(harness, PATIENCE, asked).await;
+    let response = send_request(&client, "suite.nobody", Bytes::new(), PATIENCE * 6);
+    let ended = within(harness, PATIENCE, response).await;
     let expected = BusError::NoResponders {
         subject: subject("suite.nobody"),
     };
@@ -179,9 +179,9 @@ pub async fn discards_a_cancelled_request(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut requests = subscribe(&server, "suite.given-up").await;
     for n in 0..1_000 {
-        let mut asked = Box::pin(ask(&client, "suite.given-up", number(n), PATIENCE));
+        let mut response = Box::pin(send_request(&client, "suite.given-up", number(n), PATIENCE));
         let request = {
-            let seen = futures::future::select(&mut asked, Box::pin(requests.receive())).await;
+            let seen = futures::future::select(&mut response, Box::pin(requests.receive())).await;
             match seen {
                 futures::future::Either::Right((request, _)) => request,
                 futures::future::Either::Left((ended, _)) => {
@@ -189,7 +189,7 @@ pub async fn discards_a_cancelled_request(harness: &dyn Harness) {
                 }
             }
         };
-        drop(asked);
+        drop(response);
         let request = request.expect("a subscription lasts as long as its bus");
         let _ = server.respond(&request, Headers::new(), number(n)).await;
     }
@@ -197,7 +197,11 @@ pub async fn discards_a_cancelled_request(harness: &dyn Harness) {
         let request = next(harness, &mut requests).await;
         answer(&server, &request, number(2)).await;
     };
-    let (answer, ()) = join(ask(&client, "suite.given-up", number(1), PATIENCE), serve).await;
+    let (answer, ()) = join(
+        send_request(&client, "suite.given-up", number(1), PATIENCE),
+        serve,
+    )
+    .await;
     assert_eq!(
         read_number(&answer.expect("an answered request succeeds")),
         2

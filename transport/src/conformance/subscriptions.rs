@@ -25,8 +25,8 @@ pub async fn listens_as_soon_as_subscribed(harness: &dyn Harness) {
             let answered = server.respond(&request, Headers::new(), Bytes::new()).await;
             answered.expect("a connected bus accepts a reply");
         };
-        let asked = client.request(subject(&to), Headers::new(), Bytes::new(), PATIENCE);
-        let (answer, ()) = join(asked, serve).await;
+        let response = client.request(subject(&to), Headers::new(), Bytes::new(), PATIENCE);
+        let (answer, ()) = join(response, serve).await;
         assert_eq!(answer.err(), None, "subscription {n} was not ready");
     }
 }
@@ -79,13 +79,13 @@ pub async fn stops_listening_when_dropped(harness: &dyn Harness) {
     let gone = async {
         loop {
             let deadline = Duration::from_millis(50);
-            let asked = client.request(
+            let response = client.request(
                 subject("suite.drop"),
                 Headers::new(),
                 Bytes::new(),
                 deadline,
             );
-            match asked.await {
+            match response.await {
                 Err(BusError::NoResponders { .. }) => break,
                 Err(BusError::Deadline { .. }) => {}
                 other => panic!("unexpected response: {other:?}"),
@@ -155,7 +155,7 @@ pub async fn ends_when_closed(harness: &dyn Harness) {
     assert_eq!(bus.state(), BusState::Closed);
     let ended = within(harness, PATIENCE, subscription.receive()).await;
     assert_eq!(ended.expect("closing ends subscriptions"), None);
-    let told = within(
+    let observed = within(
         harness,
         PATIENCE,
         states
@@ -168,16 +168,16 @@ pub async fn ends_when_closed(harness: &dyn Harness) {
     )
     .await;
     assert_eq!(
-        told.expect("watchers see the close"),
+        observed.expect("watchers see the close"),
         Some(BusState::Closed)
     );
     let to = subject("suite.close");
     let sent = bus.publish(to.clone(), Headers::new(), Bytes::new()).await;
     assert_eq!(sent, Err(BusError::Closed));
-    let asked = bus
+    let response = bus
         .request(to, Headers::new(), Bytes::new(), PATIENCE)
         .await;
-    assert_eq!(asked, Err(BusError::Closed));
+    assert_eq!(response, Err(BusError::Closed));
     let subscribed = bus
         .subscribe(pattern("suite.close"), SubscribeOptions::default())
         .await;

@@ -91,7 +91,7 @@ proptest! {
 }
 
 #[test]
-fn too_large_a_body_is_refused_on_both_sides() {
+fn an_oversized_body_is_rejected_on_both_sides() {
     let stamp = Stamp::root(MessageId([1; 16]), HybridTime::new(1, 0), None);
     let to = Address::bare(Namespace::default(), "A").unwrap();
     let body = Bytes::from(vec![0; ENVELOPE_BYTES_MAX]);

@@ -4,11 +4,11 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::ids::{ClusterId, Incarnation, NodeId, ShardId};
-use crate::origin::{DoorOrigin, RunOrigin};
+use crate::origin::{GatewayOrigin, RunOrigin};
 use crate::trace::TraceState;
 
 fn story() -> (Stamp, Stamp) {
-    let door = DoorOrigin {
+    let gateway = GatewayOrigin {
         cluster: ClusterId([1; 16]),
         node: NodeId(1),
         node_incarnation: Incarnation(1),
@@ -18,11 +18,11 @@ fn story() -> (Stamp, Stamp) {
         cluster: ClusterId([1; 16]),
         shard: ShardId(3),
         incarnation: Incarnation(1),
-        run_began_at: 77,
+        run_number: 77,
         run_ordinal: 0,
     };
     let root = Stamp::root(
-        MessageId::root(&door),
+        MessageId::root(&gateway),
         HybridTime::new(1_700_000_000_000, 1),
         None,
     );
@@ -34,7 +34,7 @@ fn story() -> (Stamp, Stamp) {
 }
 
 #[test]
-fn a_stamp_is_read_back_at_the_span_of_what_was_made_of_it() {
+fn a_stamp_round_trips_with_its_turn_span() {
     let (root, caused) = story();
     for stamp in [&root, &caused] {
         let expected = Stamp {
@@ -54,7 +54,7 @@ fn a_stamp_is_read_back_at_the_span_of_what_was_made_of_it() {
 }
 
 #[test]
-fn what_is_missing_or_wrong_is_named() {
+fn errors_name_the_missing_or_invalid_header() {
     let (_, caused) = story();
     for name in [MESSAGE_ID, CORRELATION_ID, TIMESTAMP, TRACEPARENT] {
         let mut headers = Headers::new();
@@ -98,7 +98,7 @@ fn names_compare_without_case_and_a_second_value_replaces_the_first() {
 }
 
 #[test]
-fn what_would_break_a_line_is_refused() {
+fn invalid_names_and_values_are_rejected() {
     let mut headers = Headers::new();
     for name in [
         "",
@@ -133,7 +133,7 @@ fn what_would_break_a_line_is_refused() {
 }
 
 #[test]
-fn their_size_is_that_of_the_lines() {
+fn wire_bytes_matches_the_nats_encoding() {
     let mut headers = Headers::new();
     assert_eq!(headers.wire_bytes(), 0);
     headers.set("A", "bc").unwrap();

@@ -11,7 +11,7 @@ fn byte_ids_print_all_digits_and_parse_back() {
 }
 
 #[test]
-fn numbers_print_as_people_count_and_nodes_as_digits() {
+fn shard_ids_are_decimal_and_node_ids_hexadecimal() {
     assert_eq!(ShardId(12).to_string(), "12");
     assert_eq!("12".parse(), Ok(ShardId(12)));
     assert_eq!(
@@ -23,7 +23,7 @@ fn numbers_print_as_people_count_and_nodes_as_digits() {
 }
 
 #[test]
-fn other_texts_are_refused_with_the_reason() {
+fn invalid_strings_are_rejected_with_the_reason() {
     let digits = "0".repeat(32);
     let cases = [
         ("", "has 0 characters"),
@@ -43,7 +43,7 @@ fn other_texts_are_refused_with_the_reason() {
 }
 
 #[test]
-fn json_has_the_printed_form_and_bytes_have_no_more_than_they_need() {
+fn json_uses_the_string_form_and_postcard_raw_bytes() {
     let (run, node, shard) = (RunId([7; 16]), NodeId(u64::MAX), ShardId(3));
     let json = serde_json::to_string(&(run, node, shard)).unwrap();
     assert_eq!(json, format!("[\"{run}\",\"ffffffffffffffff\",3]"));

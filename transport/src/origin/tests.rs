@@ -7,8 +7,8 @@ use super::*;
 const CLUSTER: ClusterId = ClusterId([9; 16]);
 const TIME: HybridTime = HybridTime::new(1_700_000_000_000, 77);
 
-fn door(node: u64, incarnation: u32, sequence: u64) -> DoorOrigin {
-    DoorOrigin {
+fn gateway(node: u64, incarnation: u32, sequence: u64) -> GatewayOrigin {
+    GatewayOrigin {
         cluster: CLUSTER,
         node: NodeId(node),
         node_incarnation: Incarnation(incarnation),
@@ -16,12 +16,12 @@ fn door(node: u64, incarnation: u32, sequence: u64) -> DoorOrigin {
     }
 }
 
-fn run(shard: u32, incarnation: u32, run_began_at: u64, run_ordinal: u32) -> RunOrigin {
+fn run(shard: u32, incarnation: u32, run_number: u64, run_ordinal: u32) -> RunOrigin {
     RunOrigin {
         cluster: CLUSTER,
         shard: ShardId(shard),
         incarnation: Incarnation(incarnation),
-        run_began_at,
+        run_number,
         run_ordinal,
     }
 }
@@ -29,8 +29,8 @@ fn run(shard: u32, incarnation: u32, run_began_at: u64, run_ordinal: u32) -> Run
 /// Stored data depends on these values, so they must never change. They were computed with another XXH3 implementation
 /// from the layouts in `docs/decisions/0001-message-ids.md`.
 #[test]
-fn layouts_stay_as_they_are() {
-    let root = MessageId::root(&door(1, 2, 3));
+fn layouts_are_stable() {
+    let root = MessageId::root(&gateway(1, 2, 3));
     assert_eq!(root.to_string(), "32d900000003ed0d3667110441ba14e9");
     let origin = run(4, 5, 6, 7).message(8, 9);
     let derived = MessageId::derived(root, &origin, TIME);
@@ -45,8 +45,8 @@ fn layouts_stay_as_they_are() {
 
 #[test]
 fn a_story_shares_the_tag_of_its_root_and_nothing_else() {
-    let root = MessageId::root(&door(1, 1, 1));
-    let other = MessageId::root(&door(1, 1, 2));
+    let root = MessageId::root(&gateway(1, 1, 1));
+    let other = MessageId::root(&gateway(1, 1, 2));
     let origin = run(1, 1, 100, 0).message(3, 0);
     let (a, b) = (
         MessageId::derived(root, &origin, TIME),
@@ -60,8 +60,8 @@ fn a_story_shares_the_tag_of_its_root_and_nothing_else() {
 }
 
 #[test]
-fn every_field_of_an_origin_counts() {
-    let root = MessageId::root(&door(1, 1, 1));
+fn every_field_of_an_origin_affects_the_id() {
+    let root = MessageId::root(&gateway(1, 1, 1));
     let mut ids = BTreeSet::new();
     let mut made = 0;
     for field in 0..6 {
@@ -75,7 +75,7 @@ fn every_field_of_an_origin_counts() {
     for field in 0..3 {
         for value in 2..50u32 {
             let at = |n: u32| if n == field { value } else { 1 };
-            ids.insert(MessageId::root(&door(at(0).into(), at(1), at(2).into())));
+            ids.insert(MessageId::root(&gateway(at(0).into(), at(1), at(2).into())));
             made += 1;
         }
     }
@@ -102,8 +102,10 @@ fn runs_of_one_entry_have_ids_of_their_own() {
 }
 
 #[test]
-fn ids_grow_with_the_stories_of_a_door_or_shard_and_within_a_story_with_time() {
-    let roots: Vec<MessageId> = (1..1000).map(|n| MessageId::root(&door(1, 1, n))).collect();
+fn ids_grow_with_the_stories_of_a_gateway_or_shard_and_within_a_story_with_time() {
+    let roots: Vec<MessageId> = (1..1000)
+        .map(|n| MessageId::root(&gateway(1, 1, n)))
+        .collect();
     assert!(roots.is_sorted());
     let own = |n| MessageId::own(&run(1, 1, 0, 0).message(n, 0));
     assert!((1..1000).map(own).is_sorted());

@@ -41,7 +41,12 @@ const HOP_SHIFT: u32 = 5;
 const BYTES_MAX: usize = 1 + 16 + 8 + 16 + 16 + 16 + 8 + 1;
 
 /// The hops whose spans a stamp can refer to, most common first.
-const HOPS: [HopKind; 4] = [HopKind::Send, HopKind::Door, HopKind::Turn, HopKind::Timer];
+const HOPS: [HopKind; 4] = [
+    HopKind::Send,
+    HopKind::Gateway,
+    HopKind::Turn,
+    HopKind::Timer,
+];
 
 /// A fixed-size output buffer.
 struct Parts {
@@ -244,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn stamps_are_read_back_as_they_were() {
+    fn stamps_round_trip() {
         for stamp in stamps() {
             let bytes = codec::encode(&stamp, usize::MAX).unwrap();
             assert_eq!(codec::decode::<Stamp>(&bytes, usize::MAX), Ok(stamp));
@@ -252,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_from_the_rest_takes_no_bytes() {
+    fn derivable_parts_take_no_bytes() {
         let bytes = |stamp: &Stamp| postcard::to_stdvec(stamp).unwrap().len();
         let stamps = stamps();
         assert_eq!((bytes(&stamps[0]), bytes(&stamps[1])), (26, 46));
@@ -261,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn other_bytes_are_refused() {
+    fn invalid_bytes_are_rejected() {
         for stamp in stamps() {
             let bytes = postcard::to_stdvec(&stamp).unwrap();
             let packed = &bytes[1..];

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 
 #[test]
-fn what_no_bus_takes_is_refused() {
+fn invalid_subjects_are_rejected() {
     for text in [
         "", ".", "a.", ".a", "a..b", "a b", "a\tb", "a\u{a0}b", "a\u{7f}",
     ] {
@@ -26,7 +26,7 @@ fn what_no_bus_takes_is_refused() {
 }
 
 #[test]
-fn wildcards_stand_alone_and_only_in_patterns() {
+fn wildcards_are_whole_tokens_and_only_in_patterns() {
     for text in ["*", "a.*.b", ">", "a.>"] {
         assert!(
             Pattern::new(text).is_ok_and(|pattern| !pattern.is_plain()),

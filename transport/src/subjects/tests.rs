@@ -84,7 +84,7 @@ fn private_subjects_parse_back() {
 }
 
 #[test]
-fn what_is_none_of_ours_is_refused() {
+fn foreign_and_malformed_subjects_are_rejected() {
     let subjects = subjects();
     for foreign in [
         "",

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 
 #[test]
-fn only_plain_bytes_stand_for_themselves() {
+fn only_plain_bytes_are_unescaped() {
     assert_eq!(encode("Fraud_Monitor-1"), "Fraud_Monitor-1");
     assert_eq!(encode("user 42.x"), "user=2042=2Ex");
     assert_eq!(encode("a=b/*>"), "a=3Db=2F=2A=3E");
@@ -14,7 +14,7 @@ fn only_plain_bytes_stand_for_themselves() {
 }
 
 #[test]
-fn what_encode_does_not_write_is_refused() {
+fn non_canonical_tokens_are_rejected() {
     // Lower case, an unnecessary escape, truncated escapes, invalid digits and unescaped bytes.
     for (token, at) in [
         ("a=2f", 1),

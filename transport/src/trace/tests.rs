@@ -17,7 +17,7 @@ fn the_example_of_the_standard_parses_and_prints() {
 }
 
 #[test]
-fn malformed_parents_are_refused() {
+fn malformed_parents_are_rejected() {
     let zero_trace = "00-00000000000000000000000000000000-00f067aa0ba902b7-01";
     let zero_span = "00-4bf92f3577b34da6a3ce929d0e0e4736-0000000000000000-01";
     assert_eq!(zero_trace.parse::<TraceContext>(), Err(TraceError::Zero));
@@ -40,7 +40,7 @@ fn malformed_parents_are_refused() {
 }
 
 #[test]
-fn a_later_version_may_say_more() {
+fn a_later_version_may_have_more_parts() {
     let later = format!("{}-more-of-it", EXAMPLE.replace("00-4", "01-4"));
     assert_eq!(
         later.parse::<TraceContext>().unwrap().traceparent(),
@@ -49,7 +49,7 @@ fn a_later_version_may_say_more() {
 }
 
 #[test]
-fn a_bad_state_is_left_out() {
+fn an_invalid_state_is_ignored() {
     for state in [
         "",
         "  ",
@@ -79,7 +79,7 @@ fn ids_come_from_the_message_and_the_hop() {
     assert_eq!((root.trace_id, root.is_sampled()), (id.0, true));
     assert_eq!(root.child(id, HopKind::Turn), root.child(id, HopKind::Turn));
     let hops = [
-        HopKind::Door,
+        HopKind::Gateway,
         HopKind::Commit,
         HopKind::Turn,
         HopKind::Send,

@@ -9,10 +9,10 @@
 
 #[path = "../tests/test262/intended.rs"]
 mod intended;
-#[path = "../tests/test262/judge.rs"]
-mod judge;
 #[path = "../tests/test262/list.rs"]
 mod list;
+#[path = "../tests/test262/runner.rs"]
+mod runner;
 #[path = "../tests/test262/suite.rs"]
 mod suite;
 
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitCode;
 
-use judge::Verdict;
+use runner::Verdict;
 
 fn main() -> ExitCode {
     let Some(checkout) = std::env::var_os("TROUPE_TEST262") else {
@@ -36,7 +36,7 @@ fn main() -> ExitCode {
     let count =
         |wanted: fn(&Verdict) -> bool| verdicts.values().filter(|verdict| wanted(verdict)).count();
     let passed = count(|verdict| matches!(verdict, Verdict::Passed));
-    let refused = count(|verdict| matches!(verdict, Verdict::Refused(_)));
+    let refused = count(|verdict| matches!(verdict, Verdict::Unsupported(_)));
     println!(
         "test262: {} tests, {passed} pass, {refused} use unsupported features, {} fail",
         verdicts.len(),
@@ -46,13 +46,13 @@ fn main() -> ExitCode {
         for (name, verdict) in &verdicts {
             match verdict {
                 Verdict::Failed(why) => println!("{name}: {why}"),
-                Verdict::Refused(what) => println!("rejected {name}: {what}"),
+                Verdict::Unsupported(feature) => println!("rejected {name}: {feature}"),
                 Verdict::Passed => {}
             }
         }
     }
-    let unmeant = count_reasons(&verdicts);
-    let path = list::here().join("passed.txt");
+    let unexplained = count_reasons(&verdicts);
+    let path = list::list_directory().join("passed.txt");
     let listed = list::parse_list(&std::fs::read_to_string(&path).unwrap_or_default());
     if std::env::var_os("TROUPE_UPDATE_CASES").is_some() {
         let others = listed.into_iter().filter(|name| !name.starts_with(&only));
@@ -64,23 +64,27 @@ fn main() -> ExitCode {
         std::fs::write(path, list::format_list(&now)).unwrap();
         return ExitCode::SUCCESS;
     }
-    let lost = verdicts
+    let regressions = verdicts
         .iter()
         .filter(|(name, verdict)| **verdict != Verdict::Passed && listed.contains(*name));
-    let lost: Vec<String> = lost
+    let regressions: Vec<String> = regressions
         .map(|(name, verdict)| format!("{name}: {verdict:?}"))
         .collect();
-    if !lost.is_empty() {
-        eprintln!("{} tests no longer pass:\n{}", lost.len(), lost.join("\n"));
-    }
-    if !unmeant.is_empty() {
+    if !regressions.is_empty() {
         eprintln!(
-            "{} tests fail for no known reason:\n{}",
-            unmeant.len(),
-            unmeant.join("\n")
+            "{} tests no longer pass:\n{}",
+            regressions.len(),
+            regressions.join("\n")
         );
     }
-    if lost.is_empty() && unmeant.is_empty() {
+    if !unexplained.is_empty() {
+        eprintln!(
+            "{} tests fail for no known reason:\n{}",
+            unexplained.len(),
+            unexplained.join("\n")
+        );
+    }
+    if regressions.is_empty() && unexplained.is_empty() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -90,18 +94,18 @@ fn main() -> ExitCode {
 /// Prints the number of failures for each known reason and returns the unexplained failures.
 fn count_reasons(verdicts: &BTreeMap<String, Verdict>) -> Vec<String> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut unmeant = Vec::new();
+    let mut unexplained = Vec::new();
     for (name, verdict) in verdicts {
         let Verdict::Failed(why) = verdict else {
             continue;
         };
         match intended::reason(name, why) {
             Some(reason) => *counts.entry(reason).or_default() += 1,
-            None => unmeant.push(format!("{name}: {why}")),
+            None => unexplained.push(format!("{name}: {why}")),
         }
     }
     for (reason, count) in counts {
         println!("{count:5} fail because {reason}");
     }
-    unmeant
+    unexplained
 }

@@ -28,6 +28,6 @@ pub const TYPES: &str = include_str!("../types/troupe.d.ts");
 /// The contents of `troupe-testing.d.ts`: TypeScript declarations for the test API.
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
-pub use fixes::{Applied, Changed, apply_fixes};
+pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use modules::{FileError, Files, Rejected};
 pub use stage::{Compiled, compile, compile_files};

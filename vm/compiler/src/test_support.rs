@@ -88,7 +88,7 @@ pub(crate) fn evaluate(text: &str) -> String {
 
 /// Asserts that each expression or module evaluates to the expected string.
 pub(crate) fn check(cases: &[(&str, &str)]) {
-    let wrong: Vec<String> = cases
+    let mismatches: Vec<String> = cases
         .iter()
         .filter_map(|(text, expected)| {
             let found = evaluate(text);
@@ -96,7 +96,7 @@ pub(crate) fn check(cases: &[(&str, &str)]) {
                 .then(|| format!("{text}\n  expected {expected}\n  found    {found}"))
         })
         .collect();
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "\n{}", mismatches.join("\n"));
 }
 
 /// Formats a value in JavaScript notation.
@@ -179,8 +179,8 @@ pub(crate) fn scripts() -> Vec<(&'static str, String)> {
     reason = "tests read the cases in `tests/lang`"
 )]
 fn pages() -> Vec<String> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/lang");
-    let entries = std::fs::read_dir(folder).unwrap();
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/lang");
+    let entries = std::fs::read_dir(directory).unwrap();
     let mut paths: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     paths

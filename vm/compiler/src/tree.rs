@@ -88,9 +88,9 @@ pub(crate) enum CommandKind {
         body: Box<Command>,
     },
     /// Runs a command for each item of an array, with concurrency or results.
-    AtOnce(AtOnce),
+    ConcurrentEach(ConcurrentEach),
     /// Finishes the labelled item with a result.
-    Give { label: Label, result: Operand },
+    ItemDone { label: Label, result: Operand },
     /// Runs the body and, if it fails, the recorded undos.
     Saga { handle: Handle, body: Box<Command> },
     /// Runs the body and then records its undo.
@@ -127,18 +127,18 @@ pub(crate) struct Continuation {
 pub(crate) struct WaitFor {
     pub(crate) predicate: Operand,
     /// The debounce loop, which runs before the continuation.
-    pub(crate) settle: Option<Box<Command>>,
+    pub(crate) debounce: Option<Box<Command>>,
     pub(crate) then: Continuation,
     pub(crate) timeout: Option<Timeout>,
-    pub(crate) others: Others,
+    pub(crate) others: UnmatchedPolicy,
 }
 
 /// A wait's policy for messages that do not match.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Others {
+pub(crate) enum UnmatchedPolicy {
     /// Not specified; the messages are dropped.
     #[default]
-    Unsaid,
+    Unspecified,
     /// Drops the messages.
     Drop,
     /// Leaves the messages in the mailbox for a later wait.
@@ -152,14 +152,14 @@ pub(crate) struct Call {
     pub(crate) message: Operand,
     pub(crate) then: Continuation,
     pub(crate) timeout: Option<Timeout>,
-    pub(crate) retry: Option<Tries>,
+    pub(crate) retry: Option<RetryPolicy>,
     /// The handler for the service's progress reports.
     pub(crate) progress: Option<Continuation>,
 }
 
 /// Worker options that are compiled to instructions before the root command.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Beginning {
+pub(crate) struct Prologue {
     /// A predicate for errors after which the worker is not restarted.
     pub(crate) unless: Option<FunctionId>,
     /// Named functions that read the state.
@@ -174,7 +174,7 @@ pub(crate) struct Beginning {
 
 /// The retry policy of a command.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Tries {
+pub(crate) struct RetryPolicy {
     pub(crate) retry: Retry,
     /// A predicate for non-retryable errors.
     pub(crate) unless: Option<FunctionId>,
@@ -202,7 +202,7 @@ pub(crate) struct When {
 pub(crate) struct Attempt {
     pub(crate) handle: Handle,
     pub(crate) body: Box<Command>,
-    pub(crate) retry: Option<Tries>,
+    pub(crate) retry: Option<RetryPolicy>,
     /// The error handler.
     pub(crate) otherwise: Option<Continuation>,
 }
@@ -231,7 +231,7 @@ pub(crate) struct ChildEnd {
 
 /// A `forEach` with concurrency or results.
 #[derive(Clone, Debug)]
-pub(crate) struct AtOnce {
+pub(crate) struct ConcurrentEach {
     pub(crate) items: Operand,
     /// The handle of the block that encloses all items.
     pub(crate) all: Handle,
@@ -265,7 +265,7 @@ pub(crate) enum Operand {
     /// The address that receives the worker's output.
     Outbox,
     /// The limiter that admits the worker's runs.
-    Gate,
+    Limiter,
     /// A spawned child.
     Child(Handle),
     /// The sender of a message.

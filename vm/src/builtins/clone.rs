@@ -56,8 +56,8 @@ impl<'p> Cloner<'p> {
             Value::Object(_) | Value::Array(_) => {}
             value if value.is_primitive() => return Ok(*value),
             other => {
-                let what = machine.describe(other);
-                return Err(machine.type_error(format!("{what} cannot be cloned")));
+                let found = machine.describe(other);
+                return Err(machine.type_error(format!("{found} cannot be cloned")));
             }
         }
         let key = MapKey::of(value);
@@ -124,7 +124,7 @@ impl<'p> Cloner<'p> {
         for (key, value) in pairs {
             copies.insert(key, self.copy(machine, &value)?);
         }
-        machine.heap.name_parts(target, copies);
+        machine.heap.set_named_properties(target, copies);
         Ok(())
     }
 
@@ -134,7 +134,7 @@ impl<'p> Cloner<'p> {
         source: ObjectId,
         target: ObjectId,
     ) -> Result<(), Trap> {
-        machine.settle_properties(source)?;
+        machine.flatten_properties(source)?;
         let object = machine.heap.object(source);
         let count = object.properties.len();
         let keep: fn(&Text) -> bool = match object.kind {
@@ -170,7 +170,7 @@ impl<'p> Cloner<'p> {
         else {
             return Ok(());
         };
-        let count = entries.places();
+        let count = entries.position_count();
         machine.charge(count * 32)?;
         let (ObjectKind::Map(entries) | ObjectKind::Set(entries)) =
             &machine.heap.object(source).kind

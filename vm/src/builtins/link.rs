@@ -1,10 +1,10 @@
 //! Links verified code against this binary's built-ins, so that a missing built-in is an error at load time.
 
-use super::{NATIVES, TAKES_PROTOTYPE, math};
+use super::{NATIVES, REMOVE_PROTOTYPE, math};
 use crate::bytecode::Code;
 use crate::bytecode::steps;
 use crate::bytecode::verify;
-use crate::data::{FunctionIndex, Guess};
+use crate::data::{FunctionIndex, PositionCache};
 
 impl Code {
     /// Returns whether keys are distinct and not array indices, so that an object keeps them in this order.
@@ -24,15 +24,15 @@ impl Code {
             .map(|name| NATIVES.find(name).ok_or_else(|| name.clone()));
         self.links.natives = natives.collect::<Result<_, _>>()?;
         let mut names = self.natives.iter();
-        self.links.has_bare_objects = names.any(|name| name == TAKES_PROTOTYPE);
-        let of_one_number = self.natives.iter();
-        let of_one_number = of_one_number.map(|name| math::of_one_number(name));
-        self.links.of_one_number = of_one_number.collect();
+        self.links.has_bare_objects = names.any(|name| name == REMOVE_PROTOTYPE);
+        let numeric = self.natives.iter();
+        let numeric = numeric.map(|name| math::of_one_number(name));
+        self.links.numeric = numeric.collect();
         let plain = self.templates.iter().map(|keys| self.is_plain(keys));
         self.links.plain_templates = plain.collect();
         self.links.methods = self.keys.iter().map(|name| NATIVES.methods(name)).collect();
         let names = self.keys.iter().cloned();
-        self.links.names = names.map(|name| (name, Guess::default())).collect();
+        self.links.names = names.map(|name| (name, PositionCache::default())).collect();
         let length = self.keys.iter().position(|key| *key == *"length");
         self.links.length = length.map(|at| at as u32);
         let steps = (0..self.functions.len() as u32).map(|index| {

@@ -4,7 +4,7 @@
 //! operations that IEEE 754 defines exactly.
 
 use super::support::{argument, natives};
-use crate::bytecode::OfOneNumber;
+use crate::bytecode::NumericFunction;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::natives::{Constant, Family};
@@ -26,7 +26,7 @@ macro_rules! of_one_number {
         };
 
         /// Returns the fast path of a built-in, if it has one.
-        pub(crate) fn of_one_number(name: &str) -> Option<OfOneNumber> {
+        pub(crate) fn of_one_number(name: &str) -> Option<NumericFunction> {
             Some(match name {
                 $($name => $function,)*
                 _ => return None,

@@ -22,7 +22,7 @@ mod string;
 mod support;
 mod uri;
 
-pub use object::{MAKERS, TAKES_PROTOTYPE};
+pub use object::{BARE_OBJECT_SOURCES, REMOVE_PROTOTYPE};
 
 use std::sync::LazyLock;
 

@@ -39,18 +39,18 @@ pub(super) fn clamp_relative(index: f64, length: usize) -> usize {
 }
 
 /// Converts the argument of `at(index)`. Returns `None` if it is out of range.
-pub(super) fn place_at<'p>(
+pub(super) fn position_at<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
     length: usize,
 ) -> Result<Option<usize>, Trap> {
     let index = machine.to_integer(value)?;
-    let place = if index < 0.0 {
+    let position = if index < 0.0 {
         length as f64 + index
     } else {
         index
     };
-    Ok((place >= 0.0 && place < length as f64).then_some(place as usize))
+    Ok((position >= 0.0 && position < length as f64).then_some(position as usize))
 }
 
 /// Implements the default `toString`.
@@ -72,8 +72,8 @@ pub(super) fn array_length<'p>(
     match machine.array_length(receiver) {
         Some(length) => Ok(length),
         None => {
-            let what = machine.describe(receiver);
-            Err(machine.type_error(format!("`{method}` needs an array, not {what}")))
+            let found = machine.describe(receiver);
+            Err(machine.type_error(format!("`{method}` needs an array, not {found}")))
         }
     }
 }
@@ -90,8 +90,8 @@ pub(super) fn mutable_array<'p>(
         Value::Array(id) => Ok(*id),
         Value::Frozen(Data::Array(_)) => Err(machine.frozen_error(method, hint)),
         other => {
-            let what = machine.describe(other);
-            Err(machine.type_error(format!("`{method}` needs an array, not {what}")))
+            let found = machine.describe(other);
+            Err(machine.type_error(format!("`{method}` needs an array, not {found}")))
         }
     }
 }
@@ -124,10 +124,10 @@ impl<'p> Items<'p> {
         &mut self,
         machine: &mut Machine<'p>,
         array: &Value<'p>,
-        places: std::ops::Range<usize>,
+        range: std::ops::Range<usize>,
     ) -> Result<(), Trap> {
-        machine.charge(places.len() * 16)?;
-        let items = places.map(|at| machine.array_item(array, at).unwrap_or(Value::Undefined));
+        machine.charge(range.len() * 16)?;
+        let items = range.map(|at| machine.array_item(array, at).unwrap_or(Value::Undefined));
         self.0.extend(items);
         Ok(())
     }

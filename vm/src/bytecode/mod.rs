@@ -10,7 +10,7 @@ pub mod verify;
 use serde::{Deserialize, Serialize};
 
 use crate::data::value::{NativeIndex, Value};
-use crate::data::{Data, FunctionIndex, Guess, PropertyTable};
+use crate::data::{Data, FunctionIndex, PositionCache, PropertyTable};
 use crate::source::{Sources, Span};
 use crate::text::Text;
 use prototypes::Methods;
@@ -41,7 +41,7 @@ pub struct Code {
 }
 
 /// A built-in that maps one number to another, such as `Math.floor`.
-pub(crate) type OfOneNumber = fn(f64) -> f64;
+pub(crate) type NumericFunction = fn(f64) -> f64;
 
 /// The tables of a [`Code`], resolved for this binary.
 #[derive(Clone, Debug, Default)]
@@ -49,13 +49,13 @@ pub struct Links {
     /// The built-in of each entry of `natives`.
     pub(crate) natives: Vec<NativeIndex>,
     /// The fast implementation of each built-in that maps one number to another.
-    pub(crate) of_one_number: Vec<Option<OfOneNumber>>,
+    pub(crate) numeric: Vec<Option<NumericFunction>>,
     /// Whether each template has distinct keys that are not array indices.
     pub(crate) plain_templates: Vec<bool>,
     /// For each key, the method of that name of each built-in prototype.
     pub(crate) methods: Vec<Methods>,
     /// The keys with their inline caches.
-    pub(crate) names: Vec<(Text, Guess)>,
+    pub(crate) names: Vec<(Text, PositionCache)>,
     /// The index of the key `length`.
     pub(crate) length: Option<u32>,
     /// The executable form of each function.
@@ -90,7 +90,7 @@ pub struct Function {
     /// Its code.
     pub instructions: Vec<Instruction>,
     /// Source ranges, each with the first instruction that it applies to, sorted.
-    pub places: Vec<(u32, Span)>,
+    pub spans: Vec<(u32, Span)>,
 }
 
 /// The source of a captured variable when a closure is created.
@@ -386,8 +386,8 @@ pub enum Instruction {
 
 impl Code {
     /// Returns whether a call can use the fast path for built-ins that map one number to another.
-    pub(crate) fn is_of_one_number(&self, native: u32, arguments: u16) -> bool {
-        let known = self.links.of_one_number.get(native as usize);
+    pub(crate) fn is_numeric_call(&self, native: u32, arguments: u16) -> bool {
+        let known = self.links.numeric.get(native as usize);
         arguments == 1 && matches!(known, Some(Some(_)))
     }
 
@@ -404,8 +404,8 @@ impl Code {
         table: &'t PropertyTable<V>,
         key: u32,
     ) -> Option<&'t V> {
-        let (name, guess) = &self.links.names[key as usize];
-        table.get_near(name, guess)
+        let (name, cache) = &self.links.names[key as usize];
+        table.get_cached(name, cache)
     }
 
     /// Returns the function at an index, which must come from this code.
@@ -487,13 +487,11 @@ impl Instruction {
 
 impl Function {
     /// Returns the source range of an instruction.
-    pub fn place(&self, instruction: u32) -> Span {
-        let behind = self
-            .places
-            .partition_point(|(from, _)| *from <= instruction);
-        behind
+    pub fn span_of(&self, instruction: u32) -> Span {
+        let after = self.spans.partition_point(|(from, _)| *from <= instruction);
+        after
             .checked_sub(1)
-            .map_or(self.span, |at| self.places[at].1)
+            .map_or(self.span, |at| self.spans[at].1)
     }
 }
 

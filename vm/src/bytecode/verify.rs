@@ -142,9 +142,8 @@ pub fn verify_data(code: &Code, data: &Data) -> Result<(), VerifyError> {
 fn verify_function(code: &Code, index: u32) -> Result<(u16, Vec<Option<Heights>>), VerifyError> {
     let function = &code.functions[index as usize];
     let parameters = u32::from(function.parameters) + u32::from(function.has_rest);
-    let places_ascend = function.places.windows(2).all(|pair| pair[0].0 < pair[1].0);
-    if parameters > u32::from(function.slots) || !places_ascend || function.instructions.is_empty()
-    {
+    let spans_ascend = function.spans.windows(2).all(|pair| pair[0].0 < pair[1].0);
+    if parameters > u32::from(function.slots) || !spans_ascend || function.instructions.is_empty() {
         return Err(VerifyError::Function { function: index });
     }
     let mut heights: Vec<Option<Heights>> = vec![None; function.instructions.len()];

@@ -369,7 +369,7 @@ pub enum Operand {
         key: OperandIndex,
     },
     /// The address of the limiter at which the worker's runs wait for permission to start.
-    Gate,
+    Limiter,
     /// A message with the `as` name of its command, for migrations.
     Named { message: OperandIndex, name: String },
 }

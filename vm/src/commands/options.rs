@@ -161,23 +161,23 @@ pub const DEFAULT_ATTEMPTS: u32 = 10;
 
 impl Backoff {
     /// Returns the delay in milliseconds before retry number `attempt`, counting from 1.
-    pub fn rest_ms(&self, attempt: u32) -> u64 {
-        let mut rest = self.first_ms;
+    pub fn delay_ms(&self, attempt: u32) -> u64 {
+        let mut delay = self.first_ms;
         for _ in 1..attempt.min(64) {
-            rest = rest.saturating_mul(u64::from(self.factor));
-            if rest >= self.max_ms {
+            delay = delay.saturating_mul(u64::from(self.factor));
+            if delay >= self.max_ms {
                 return self.max_ms;
             }
         }
-        rest.min(self.max_ms)
+        delay.min(self.max_ms)
     }
 }
 
 impl Restart {
     /// Returns the delay before a restart after `failures` consecutive failures, or `None` if the run stays failed.
-    pub fn rest_after_ms(&self, failures: u32) -> Option<u64> {
+    pub fn backoff_after_ms(&self, failures: u32) -> Option<u64> {
         (self.policy == RestartPolicy::OnFailure && failures < self.attempts)
-            .then(|| self.backoff.rest_ms(failures))
+            .then(|| self.backoff.delay_ms(failures))
     }
 }
 
@@ -292,28 +292,28 @@ mod tests {
 
     #[test]
     fn backoff_doubles_up_to_its_maximum() {
-        let rests: Vec<u64> = (1..=5)
+        let delays: Vec<u64> = (1..=5)
             .map(|n| {
                 Backoff {
                     first_ms: 10,
                     factor: 2,
                     max_ms: 50,
                 }
-                .rest_ms(n)
+                .delay_ms(n)
             })
             .collect();
-        assert_eq!(rests, [10, 20, 40, 50, 50]);
+        assert_eq!(delays, [10, 20, 40, 50, 50]);
     }
 
     #[test]
-    fn attempts_in_a_row_end_the_restarts() {
+    fn consecutive_failures_end_the_restarts() {
         let restart = WorkerOptions::defaults(true, false).restart;
-        assert_eq!(restart.rest_after_ms(9), Some(25_600));
-        assert_eq!(restart.rest_after_ms(10), None);
+        assert_eq!(restart.backoff_after_ms(9), Some(25_600));
+        assert_eq!(restart.backoff_after_ms(10), None);
         assert_eq!(
             WorkerOptions::defaults(false, false)
                 .restart
-                .rest_after_ms(1),
+                .backoff_after_ms(1),
             None
         );
     }

@@ -23,8 +23,8 @@ impl ControlCode {
         let inside = spans.take_while(|span| {
             *span != outer && outer.start <= span.start && span.end <= outer.end
         });
-        let written_in_place = record - inside.count() as u32;
-        written_in_place.min(self.start_of_previous(record))..record
+        let inline_start = record - inside.count() as u32;
+        inline_start.min(self.start_of_previous(record))..record
     }
 
     /// Returns the start of the command before the undo at `record`, or `record` if there is none in the same block.

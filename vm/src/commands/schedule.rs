@@ -4,8 +4,8 @@
 //! `@daily`, names, steps, `L`, `W` and `#`. It is in UTC unless it starts with `TZ=Zone/Name`. The time zone database
 //! is compiled in, so every replica computes the same times.
 
-mod causes;
-mod clocks;
+mod daylight_saving;
+mod explain;
 mod stored;
 mod text;
 mod zones;
@@ -60,7 +60,7 @@ impl Schedule {
     ///
     /// Fails if the expression is invalid, or matches no time after the start of 2000.
     pub fn parse(text: &str, missed: Missed) -> Result<Schedule, ScheduleError> {
-        let text = text::of_script(text)?;
+        let text = text::to_stored(text)?;
         let schedule = Schedule {
             text,
             missed,
@@ -87,7 +87,7 @@ impl Schedule {
     /// Returns the expression as the script wrote it.
     #[must_use]
     pub fn cron(&self) -> String {
-        text::shown(&self.text)
+        text::to_script(&self.text)
     }
 
     /// Returns the first scheduled time after `after_ms`, in milliseconds since 1970.
@@ -115,7 +115,7 @@ impl Schedule {
 
     /// Returns whether it restricts both the day of month and the day of week, in which case cron matches either.
     #[must_use]
-    pub fn takes_either_day(&self) -> bool {
+    pub fn matches_either_day(&self) -> bool {
         let times = text::read(&self.text);
         times.is_ok_and(|times| {
             let pattern = &times.cron.pattern;
@@ -128,8 +128,8 @@ impl Schedule {
 impl Times {
     fn next_after(&self, after_ms: u64) -> Option<u64> {
         let after = instant(after_ms)?;
-        let time = if self.by_the_clock {
-            clocks::next(&self.cron, self.zone, after)?
+        let time = if self.uses_wall_clock {
+            daylight_saving::next(&self.cron, self.zone, after)?
         } else {
             let after = after.with_timezone(&self.zone);
             let time = self.cron.find_next_occurrence(&after, false).ok()?;
@@ -140,8 +140,8 @@ impl Times {
 
     fn last_until(&self, until_ms: u64) -> Option<u64> {
         let until = instant(until_ms)?;
-        let time = if self.by_the_clock {
-            clocks::last(&self.cron, self.zone, until)?
+        let time = if self.uses_wall_clock {
+            daylight_saving::last(&self.cron, self.zone, until)?
         } else {
             let until = until.with_timezone(&self.zone);
             let time = self.cron.find_previous_occurrence(&until, true).ok()?;

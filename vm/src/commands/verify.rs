@@ -12,12 +12,12 @@ use checker::Checker;
 
 /// Invalid control code. This indicates a compiler bug or corruption, never an error in a script.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("control code at instruction {instruction}: {what}")]
+#[error("control code at instruction {instruction}: {problem}")]
 pub struct ControlError {
     /// The index of the invalid instruction.
     pub instruction: u32,
     /// The problem.
-    pub what: &'static str,
+    pub problem: &'static str,
 }
 
 /// The maximum nesting depth of operands. The compiler stays below it.
@@ -64,8 +64,11 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
     Ok(layout)
 }
 
-fn error(instruction: u32, what: &'static str) -> ControlError {
-    ControlError { instruction, what }
+fn error(instruction: u32, problem: &'static str) -> ControlError {
+    ControlError {
+        instruction,
+        problem,
+    }
 }
 
 fn end_of(code: &ControlCode, block: BlockIndex) -> u32 {

@@ -30,7 +30,7 @@ pub enum DecodeError {
 }
 
 /// The initial buffer size, which fits most messages.
-const USUAL_BYTES: usize = 64;
+const INITIAL_BYTES: usize = 64;
 
 /// The output of the encoder.
 struct Out {
@@ -66,7 +66,7 @@ impl Data {
     }
 
     fn encode_as(&self, is_compact: bool) -> Vec<u8> {
-        let bytes = Vec::with_capacity(USUAL_BYTES);
+        let bytes = Vec::with_capacity(INITIAL_BYTES);
         let mut out = Out { bytes, is_compact };
         write(self, &mut out);
         out.bytes

@@ -29,19 +29,19 @@ pub(crate) struct FrozenIndex(OnceLock<Arc<Buckets>>);
 
 impl Buckets {
     /// Builds a table with the given capacity from positions and their hashes.
-    pub(crate) fn of(places: impl Iterator<Item = (usize, u32)>, room: usize) -> Buckets {
+    pub(crate) fn of(positions: impl Iterator<Item = (usize, u32)>, capacity: usize) -> Buckets {
         let mut buckets = Buckets {
-            words: vec![0; (room * 2).next_power_of_two()],
+            words: vec![0; (capacity * 2).next_power_of_two()],
             used: 0,
         };
-        for (place, hash) in places {
-            buckets.add(hash, place);
+        for (position, hash) in positions {
+            buckets.add(hash, position);
         }
         buckets
     }
 
     /// Adds a position. Returns false if the table is full.
-    pub(crate) fn add(&mut self, hash: u32, place: usize) -> bool {
+    pub(crate) fn add(&mut self, hash: u32, position: usize) -> bool {
         if self.used >= self.words.len() / 2 {
             return false;
         }
@@ -50,20 +50,20 @@ impl Buckets {
         while self.words[at] != 0 {
             at = (at + 1) & mask;
         }
-        self.words[at] = u64::from(hash) << 32 | (place as u64 + 1);
+        self.words[at] = u64::from(hash) << 32 | (position as u64 + 1);
         self.used += 1;
         true
     }
 
     /// Returns the first position that has this hash and satisfies the predicate.
-    pub(crate) fn find(&self, hash: u32, is_it: impl Fn(usize) -> bool) -> Option<usize> {
+    pub(crate) fn find(&self, hash: u32, is_match: impl Fn(usize) -> bool) -> Option<usize> {
         let mask = self.words.len() - 1;
         let mut at = hash as usize & mask;
         loop {
             let word = self.words[at];
-            let place = (word as u32 as usize).checked_sub(1)?;
-            if (word >> 32) as u32 == hash && is_it(place) {
-                return Some(place);
+            let position = (word as u32 as usize).checked_sub(1)?;
+            if (word >> 32) as u32 == hash && is_match(position) {
+                return Some(position);
             }
             at = (at + 1) & mask;
         }

@@ -20,7 +20,7 @@ pub enum NotText {
     },
     /// Invalid UTF-16 after a UTF-16 byte order mark.
     #[error("the text has a UTF-16 byte order mark but is not valid UTF-16; save it as UTF-8")]
-    Pairs,
+    Utf16,
 }
 
 /// Decodes bytes as text.
@@ -30,14 +30,14 @@ pub enum NotText {
 /// Fails unless they are UTF-8, or UTF-16 with a byte order mark.
 pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     match bytes {
-        [0xff, 0xfe, pairs @ ..] => of_pairs(pairs, u16::from_le_bytes),
-        [0xfe, 0xff, pairs @ ..] => of_pairs(pairs, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, text @ ..] => of_utf8(text, 3),
-        text => of_utf8(text, 0),
+        [0xff, 0xfe, pairs @ ..] => from_utf16(pairs, u16::from_le_bytes),
+        [0xfe, 0xff, pairs @ ..] => from_utf16(pairs, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, text @ ..] => from_utf8(text, 3),
+        text => from_utf8(text, 0),
     }
 }
 
-fn of_utf8(text: &[u8], before: usize) -> Result<Cow<'_, str>, NotText> {
+fn from_utf8(text: &[u8], before: usize) -> Result<Cow<'_, str>, NotText> {
     let text = std::str::from_utf8(text).map_err(|error| NotText::Byte {
         offset: before + error.valid_up_to(),
         byte: text[error.valid_up_to()],
@@ -45,12 +45,12 @@ fn of_utf8(text: &[u8], before: usize) -> Result<Cow<'_, str>, NotText> {
     text.map(Cow::Borrowed)
 }
 
-fn of_pairs(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Cow<'static, str>, NotText> {
+fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Cow<'static, str>, NotText> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
     match String::from_utf16(&units) {
         Ok(text) if rest.is_empty() => Ok(Cow::Owned(text)),
-        _ => Err(NotText::Pairs),
+        _ => Err(NotText::Utf16),
     }
 }
 
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_is_no_part_of_the_text() {
+    fn the_byte_order_mark_is_removed() {
         let text = "{\"name\":\"Jürgen 🎉\"}";
         let marked = |mark: &[u8], rest: Vec<u8>| [mark, &rest].concat();
         let units = || text.encode_utf16();
@@ -75,13 +75,13 @@ mod tests {
     }
 
     #[test]
-    fn other_encodings_are_refused_with_their_place() {
-        let refused = NotText::Byte {
+    fn other_encodings_are_rejected_with_an_offset() {
+        let expected = NotText::Byte {
             offset: 5,
             byte: 0xfc,
         };
-        assert_eq!(decode_text(b"\xef\xbb\xbf J\xfcrgen"), Err(refused));
-        assert_eq!(decode_text(b"\xff\xfe\x00\xd8"), Err(NotText::Pairs));
-        assert_eq!(decode_text(b"\xff\xfe1"), Err(NotText::Pairs));
+        assert_eq!(decode_text(b"\xef\xbb\xbf J\xfcrgen"), Err(expected));
+        assert_eq!(decode_text(b"\xff\xfe\x00\xd8"), Err(NotText::Utf16));
+        assert_eq!(decode_text(b"\xff\xfe1"), Err(NotText::Utf16));
     }
 }

@@ -14,7 +14,7 @@ use crate::text::number::number_to_text;
 use crate::text::{Text, Units};
 
 pub(crate) use exact::first_exact_json;
-pub(crate) use read::{Make, read_json};
+pub(crate) use read::{Build, read_json};
 pub use read::{parse_foreign_json, parse_json};
 
 /// 2^53. Every integer below it is exactly representable as a double.

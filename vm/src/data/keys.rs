@@ -24,21 +24,21 @@ pub(crate) enum MapKey {
 }
 
 /// Returns the position of a key among frozen entries.
-pub(crate) fn place_of<T>(
+pub(crate) fn position_of<T>(
     entries: &[T],
     key_of: impl Fn(&T) -> &Data,
     index: &FrozenIndex,
     wanted: &Value<'_>,
 ) -> Option<usize> {
-    let is_it = |entry: &T| is_same(&Value::of(key_of(entry)), wanted);
+    let has_key = |entry: &T| is_same(&Value::of(key_of(entry)), wanted);
     if entries.len() <= LINEAR_MAX {
-        return entries.iter().position(is_it);
+        return entries.iter().position(has_key);
     }
     let buckets = index.get_or_make(|| {
         let hashes = entries.iter().map(|entry| hash(&Value::of(key_of(entry))));
         Buckets::of(hashes.enumerate(), entries.len())
     });
-    buckets.find(hash(wanted), |place| is_it(&entries[place]))
+    buckets.find(hash(wanted), |position| has_key(&entries[position]))
 }
 
 /// Returns whether two keys are equal.

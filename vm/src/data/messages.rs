@@ -17,10 +17,10 @@ pub struct TimedMessage {
 
 /// An error in a list of messages.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {message}")]
+#[error("{location}: {message}")]
 pub struct MessagesError {
     /// The line and column, or the number of an array item.
-    pub place: String,
+    pub location: String,
     /// The problem.
     pub message: String,
 }
@@ -62,12 +62,12 @@ fn values(text: &str, limits: &Limits) -> Result<Vec<(usize, Data)>, MessagesErr
         if rest.is_empty() {
             return Ok(values);
         }
-        let refused = |error: JsonError| of_json(rest, line, &error);
-        let (value, end) = first_exact_json(rest, limits).map_err(refused)?;
-        let behind = rest[end..].trim_start_matches([' ', '\t', '\r']);
-        if !behind.is_empty() && !behind.starts_with('\n') {
-            return Err(refused(JsonError {
-                offset: rest.len() - behind.len(),
+        let invalid = |error: JsonError| of_json(rest, line, &error);
+        let (value, end) = first_exact_json(rest, limits).map_err(invalid)?;
+        let following = rest[end..].trim_start_matches([' ', '\t', '\r']);
+        if !following.is_empty() && !following.starts_with('\n') {
+            return Err(invalid(JsonError {
+                offset: rest.len() - following.len(),
                 message: "unexpected text after the value; start each message on a new line"
                     .to_owned(),
                 too_large: false,
@@ -93,20 +93,20 @@ fn of_json(text: &str, begins: usize, error: &JsonError) -> MessagesError {
         message.push_str(&format!(", in the value that starts on line {begins}"));
     }
     MessagesError {
-        place: format!("line {line}, column {}", last.chars().count() + 1),
+        location: format!("line {line}, column {}", last.chars().count() + 1),
         message,
     }
 }
 
-fn message(value: Data, place: &str) -> Result<TimedMessage, MessagesError> {
-    let refused = |message: String| MessagesError {
-        place: place.to_owned(),
+fn message(value: Data, location: &str) -> Result<TimedMessage, MessagesError> {
+    let invalid = |message: String| MessagesError {
+        location: location.to_owned(),
         message,
     };
     let (at, body) = (value.property("$at"), value.property("$message"));
     if at.is_none() && body.is_none() {
         let body = value.without_reserved_keys();
-        let body = body.map_err(|error| refused(error.message))?;
+        let body = body.map_err(|error| invalid(error.message))?;
         return Ok(TimedMessage { at_ms: None, body });
     }
     let is_pair = matches!(&value, Data::Object(object) if object.properties().len() == 2);
@@ -119,7 +119,7 @@ fn message(value: Data, place: &str) -> Result<TimedMessage, MessagesError> {
                 body: body.clone(),
             })
         }
-        _ => Err(refused(
+        _ => Err(invalid(
             "a message with `$at` must have the form {\"$at\": MILLISECONDS, \"$message\": …}"
                 .to_owned(),
         )),
@@ -157,9 +157,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_refused_with_its_place() {
+    fn invalid_messages_are_rejected_with_their_location() {
         let form = "line 1: a message with `$at` must have the form";
-        for (text, said) in [
+        for (text, expected) in [
             ("1\n{\"é\": x}", "line 2, column 7: unexpected character"),
             (
                 "{\n  \"a\": 1\n  \"b\": 2\n}",
@@ -179,7 +179,7 @@ mod tests {
             ("{\"$at\": 1, \"$message\": 1, \"x\": 1}", form),
         ] {
             let error = parse_messages(text, &Limits::default()).unwrap_err();
-            assert!(error.to_string().starts_with(said), "{text}: {error}");
+            assert!(error.to_string().starts_with(expected), "{text}: {error}");
         }
         let list = parse_messages("[1, {\"$x\": 1}]", &Limits::default()).unwrap();
         let error = listed(&list).unwrap_err().to_string();

@@ -27,15 +27,15 @@ use thiserror::Error;
 use crate::regex::{Flags, RegExpData};
 use crate::text::Text;
 use index::FrozenIndex;
-use keys::place_of;
+use keys::position_of;
 use value::Value;
 
 pub use codec::DecodeError;
 pub use describe::describe;
 pub use input::{NotText, decode_text};
+pub(crate) use json::{Build, first_exact_json, read_json, write_quoted};
 pub use json::{JsonError, is_exact, parse_foreign_json, parse_json, quote_json};
-pub(crate) use json::{Make, first_exact_json, read_json, write_quoted};
-pub(crate) use properties::Guess;
+pub(crate) use properties::PositionCache;
 pub use properties::PropertyTable;
 pub use spelling::spellings;
 
@@ -558,8 +558,8 @@ impl MapData {
 
     /// Returns the value of a key.
     pub(crate) fn get(&self, key: &Value<'_>) -> Option<&Data> {
-        let place = place_of(&self.entries, |(key, _)| key, &self.index, key)?;
-        Some(&self.entries[place].1)
+        let position = position_of(&self.entries, |(key, _)| key, &self.index, key)?;
+        Some(&self.entries[position].1)
     }
 }
 
@@ -571,8 +571,8 @@ impl SetData {
 
     /// Returns the stored value that equals `value`.
     pub(crate) fn get(&self, value: &Value<'_>) -> Option<&Data> {
-        let place = place_of(&self.values, |value| value, &self.index, value)?;
-        Some(&self.values[place])
+        let position = position_of(&self.values, |value| value, &self.index, value)?;
+        Some(&self.values[position])
     }
 }
 

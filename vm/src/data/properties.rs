@@ -30,29 +30,29 @@ pub(super) type Entry<V> = Option<(Text, V)>;
 /// affects only speed. Updates are limited, so that threads reading different kinds of object do not contend for it
 /// forever.
 #[derive(Debug, Default)]
-pub(crate) struct Guess(AtomicU32);
+pub(crate) struct PositionCache(AtomicU32);
 
 /// The maximum number of updates to a cache.
-const NOTED_MAX: u32 = 256;
+const UPDATES_MAX: u32 = 256;
 
-impl Guess {
+impl PositionCache {
     #[inline(always)]
-    fn place(&self) -> usize {
+    fn position(&self) -> usize {
         (self.0.load(Ordering::Relaxed) & 0xffff) as usize
     }
 
-    fn note(&self, place: usize) {
-        let noted = (self.0.load(Ordering::Relaxed) >> 16) + 1;
-        if let (Ok(place), true) = (u16::try_from(place), noted <= NOTED_MAX) {
-            let guess = noted << 16 | u32::from(place);
-            self.0.store(guess, Ordering::Relaxed);
+    fn update(&self, position: usize) {
+        let updates = (self.0.load(Ordering::Relaxed) >> 16) + 1;
+        if let (Ok(position), true) = (u16::try_from(position), updates <= UPDATES_MAX) {
+            let cache = updates << 16 | u32::from(position);
+            self.0.store(cache, Ordering::Relaxed);
         }
     }
 }
 
-impl Clone for Guess {
-    fn clone(&self) -> Guess {
-        Guess::default()
+impl Clone for PositionCache {
+    fn clone(&self) -> PositionCache {
+        PositionCache::default()
     }
 }
 
@@ -132,18 +132,18 @@ impl<V: Clone> PropertyTable<V> {
     #[inline(never)]
     fn find_hashed(&self, buckets: &Sequence<u32>, key: &Text) -> Option<usize> {
         let hash = key.hash32() as usize;
-        let places = hash..hash + buckets.len();
+        let probes = hash..hash + buckets.len();
         let mask = buckets.len() - 1;
         match (&self.entries, buckets) {
             (Sequence::Flat(entries), Sequence::Flat(buckets)) => probe(
-                places,
+                probes,
                 mask,
                 key,
                 |at| buckets.get(at),
                 |at| entries.get(at),
             ),
             (entries, buckets) => probe(
-                places,
+                probes,
                 mask,
                 key,
                 |at| buckets.get(at),
@@ -167,20 +167,20 @@ impl<V: Clone> PropertyTable<V> {
 
     /// Returns the value of a key, trying the cached position first.
     #[inline(always)]
-    pub(crate) fn get_near(&self, key: &Text, guess: &Guess) -> Option<&V> {
+    pub(crate) fn get_cached(&self, key: &Text, cache: &PositionCache) -> Option<&V> {
         if let Sequence::Flat(entries) = &self.entries
-            && let Some(Some((name, value))) = entries.get(guess.place())
+            && let Some(Some((name, value))) = entries.get(cache.position())
             && name == key
         {
             return Some(value);
         }
-        self.get_and_note(key, guess)
+        self.get_and_cache(key, cache)
     }
 
     #[inline(never)]
-    fn get_and_note(&self, key: &Text, guess: &Guess) -> Option<&V> {
+    fn get_and_cache(&self, key: &Text, cache: &PositionCache) -> Option<&V> {
         let at = self.find(key)?;
-        guess.note(at);
+        cache.update(at);
         self.entries.get(at)?.as_ref().map(|(_, value)| value)
     }
 
@@ -332,8 +332,8 @@ impl<V: Clone> PropertyTable<V> {
         mut value_of: impl FnMut(&V) -> Result<W, E>,
     ) -> Result<PropertyTable<W>, E> {
         let mut entries = Vec::with_capacity(self.entries.len());
-        for entries_in_a_row in self.entries.slices() {
-            for entry in entries_in_a_row {
+        for slice in self.entries.slices() {
+            for entry in slice {
                 entries.push(match entry {
                     Some((key, value)) => Some((key.clone(), value_of(value)?)),
                     None => None,
@@ -349,8 +349,8 @@ impl<V: Clone> PropertyTable<V> {
         mut value_of: impl FnMut(&'t V) -> W,
     ) -> PropertyTable<W> {
         let mut entries = Vec::with_capacity(self.entries.len());
-        for entries_in_a_row in self.entries.slices() {
-            entries.extend(entries_in_a_row.iter().map(|entry| {
+        for slice in self.entries.slices() {
+            entries.extend(slice.iter().map(|entry| {
                 let (key, value) = entry.as_ref()?;
                 Some((key.clone(), value_of(value)))
             }));
@@ -376,21 +376,21 @@ impl<V: Clone> PropertyTable<V> {
             let mut sorted: Vec<&Entry<V>> = self.entries.iter().collect();
             sorted.sort_by_key(|entry| order(entry));
             return Properties {
-                row: [].iter(),
-                rows: Rows::Sorted(sorted.into_iter()),
-                left: self.live,
+                slice: [].iter(),
+                slices: Slices::Sorted(sorted.into_iter()),
+                remaining: self.live,
             };
         }
         match &self.entries {
             Sequence::Flat(entries) => Properties {
-                row: entries.iter(),
-                rows: Rows::None,
-                left: self.live,
+                slice: entries.iter(),
+                slices: Slices::None,
+                remaining: self.live,
             },
             Sequence::Shared(chunks) => Properties {
-                row: [].iter(),
-                rows: Rows::Chunks(chunks.iter()),
-                left: self.live,
+                slice: [].iter(),
+                slices: Slices::Chunks(chunks.iter()),
+                remaining: self.live,
             },
         }
     }
@@ -403,13 +403,13 @@ impl<V: Clone> PropertyTable<V> {
 
 /// An iterator over the properties of a table.
 pub struct Properties<'t, V> {
-    row: std::slice::Iter<'t, Entry<V>>,
-    rows: Rows<'t, V>,
-    left: u32,
+    slice: std::slice::Iter<'t, Entry<V>>,
+    slices: Slices<'t, V>,
+    remaining: u32,
 }
 
 /// The slices of entries that follow the current one.
-enum Rows<'t, V> {
+enum Slices<'t, V> {
     None,
     Chunks(std::slice::Iter<'t, std::sync::Arc<Vec<Entry<V>>>>),
     /// Single entries, in sorted order.
@@ -422,28 +422,28 @@ impl<'t, V> Iterator for Properties<'t, V> {
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            match self.row.next() {
+            match self.slice.next() {
                 Some(Some((key, value))) => {
-                    self.left -= 1;
+                    self.remaining -= 1;
                     return Some((key, value));
                 }
                 Some(None) => {}
-                None => self.row = self.rows.next()?,
+                None => self.slice = self.slices.next()?,
             }
         }
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.left as usize, Some(self.left as usize))
+        (self.remaining as usize, Some(self.remaining as usize))
     }
 }
 
-impl<'t, V> Rows<'t, V> {
+impl<'t, V> Slices<'t, V> {
     fn next(&mut self) -> Option<std::slice::Iter<'t, Entry<V>>> {
         match self {
-            Rows::None => None,
-            Rows::Chunks(chunks) => chunks.next().map(|chunk| chunk.iter()),
-            Rows::Sorted(entries) => entries
+            Slices::None => None,
+            Slices::Chunks(chunks) => chunks.next().map(|chunk| chunk.iter()),
+            Slices::Sorted(entries) => entries
                 .next()
                 .map(|entry| std::slice::from_ref(entry).iter()),
         }
@@ -453,13 +453,13 @@ impl<'t, V> Rows<'t, V> {
 /// Returns the position of a key by linear probing. A bucket holds a position + 1, or 0 to end the search.
 #[inline(always)]
 fn probe<'t, V: 't>(
-    places: std::ops::Range<usize>,
+    probes: std::ops::Range<usize>,
     mask: usize,
     key: &Text,
     bucket: impl Fn(usize) -> Option<&'t u32>,
     entry: impl Fn(usize) -> Option<&'t Entry<V>>,
 ) -> Option<usize> {
-    for at in places {
+    for at in probes {
         let position = (*bucket(at & mask)? as usize).checked_sub(1)?;
         if matches!(entry(position)?, Some((name, _)) if name == key) {
             return Some(position);
@@ -513,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn large_tables_find_and_forget() {
+    fn large_tables_find_and_remove() {
         let mut table = PropertyTable::default();
         for at in 0..1000usize {
             assert!(table.insert(Text::from(format!("k{at}")), at));
@@ -530,7 +530,7 @@ mod tests {
     }
 
     #[test]
-    fn a_guess_changes_nothing_that_is_read() {
+    fn the_cache_does_not_affect_results() {
         let names = ["a", "b", "c", "a name of many units"].map(Text::from);
         let table = |order: &[usize]| -> PropertyTable<usize> {
             order.iter().map(|at| (names[*at].clone(), *at)).collect()
@@ -550,10 +550,10 @@ mod tests {
             shared,
         ];
         for name in &names {
-            let guess = Guess::default();
-            for round in 0..NOTED_MAX as usize * 2 {
+            let cache = PositionCache::default();
+            for round in 0..UPDATES_MAX as usize * 2 {
                 let table = &tables[round % tables.len()];
-                assert_eq!(table.get_near(name, &guess), table.get(name));
+                assert_eq!(table.get_cached(name, &cache), table.get(name));
             }
         }
     }

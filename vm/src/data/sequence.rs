@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_shares_all_but_what_changes() {
+    fn a_copy_shares_unchanged_chunks() {
         let mut first = Sequence::Flat((0..200).collect::<Vec<u32>>());
         first.share();
         let mut second = first.clone();

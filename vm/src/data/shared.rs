@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_made_from_another_is_as_if_made_at_once() {
+    fn a_modified_copy_equals_a_fresh_object() {
         let nested = Data::array(vec![Data::array(vec![Data::Undefined]).unwrap()]).unwrap();
         for count in [3, SHARED_MIN, 1_000] {
             let first = large(count);

@@ -20,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_has_the_other_ways_to_write_it() {
+    fn equivalent_forms_are_listed() {
         assert_eq!(spellings("J\u{f6}rg"), ["Jo\u{308}rg"]);
         assert_eq!(spellings("Jo\u{308}rg"), ["J\u{f6}rg"]);
         assert_eq!(

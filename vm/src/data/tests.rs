@@ -34,7 +34,7 @@ fn json_is_written_as_javascript_writes_it() {
 }
 
 #[test]
-fn malformed_json_is_refused_with_its_place() {
+fn malformed_json_is_rejected_with_its_offset() {
     for (text, offset) in [
         ("{", 1),
         ("[1,]", 3),
@@ -82,7 +82,7 @@ fn shared_parts_count_each_time() {
 }
 
 #[test]
-fn malformed_bytes_are_refused() {
+fn malformed_bytes_are_rejected() {
     let good = Data::from_json(
         "{\"a\":[1.5,\"é\",{\"$address\":\"A/b\"}]}",
         &Limits::default(),

@@ -62,18 +62,18 @@ impl<'p> KeyedEntries<'p> {
     }
 
     /// Returns the number of positions, including those of removed entries.
-    pub fn places(&self) -> usize {
+    pub fn position_count(&self) -> usize {
         self.entries.len()
     }
 
     /// Returns the entry at a position: `None` past the end, `Some(None)` if it was removed.
-    pub fn at(&self, place: usize) -> Option<&Option<(Value<'p>, Value<'p>)>> {
-        self.entries.get(place)
+    pub fn at(&self, position: usize) -> Option<&Option<(Value<'p>, Value<'p>)>> {
+        self.entries.get(position)
     }
 
     /// Returns the first entry at or after a position, with its position.
-    pub fn next(&self, place: usize) -> Option<(usize, &(Value<'p>, Value<'p>))> {
-        let entries = self.entries.iter().enumerate().skip(place);
+    pub fn next(&self, position: usize) -> Option<(usize, &(Value<'p>, Value<'p>))> {
+        let entries = self.entries.iter().enumerate().skip(position);
         entries
             .filter_map(|(at, entry)| entry.as_ref().map(|entry| (at, entry)))
             .next()
@@ -86,14 +86,14 @@ impl<'p> KeyedEntries<'p> {
 
     /// Returns the value of a key.
     pub fn get(&self, key: &Value<'p>) -> Option<&Value<'p>> {
-        let place = self.find(key)?;
-        self.entries[place].as_ref().map(|(_, value)| value)
+        let position = self.find(key)?;
+        self.entries[position].as_ref().map(|(_, value)| value)
     }
 
     /// Replaces the value of an existing key. Returns the value as an error if the key is absent.
     pub fn replace(&mut self, key: &Value<'p>, value: Value<'p>) -> Result<(), Value<'p>> {
-        let place = self.find(key);
-        match place.and_then(|place| self.entries[place].as_mut()) {
+        let position = self.find(key);
+        match position.and_then(|position| self.entries[position].as_mut()) {
             Some((_, old)) => {
                 *old = value;
                 Ok(())
@@ -128,10 +128,10 @@ impl<'p> KeyedEntries<'p> {
 
     /// Removes a key and returns whether it was present. Its position stays reserved for iterations in progress.
     pub fn remove(&mut self, key: &Value<'p>) -> bool {
-        let Some(place) = self.find(key) else {
+        let Some(position) = self.find(key) else {
             return false;
         };
-        self.entries[place] = None;
+        self.entries[position] = None;
         self.live -= 1;
         true
     }
@@ -143,11 +143,10 @@ impl<'p> KeyedEntries<'p> {
     }
 
     fn find(&self, key: &Value<'p>) -> Option<usize> {
-        let is_it =
-            |place: usize| matches!(&self.entries[place], Some((name, _)) if is_same(name, key));
+        let has_key = |position: usize| matches!(&self.entries[position], Some((name, _)) if is_same(name, key));
         match self.index.buckets() {
-            Some(buckets) => buckets.find(hash(key), is_it),
-            None => (0..self.entries.len()).find(|place| is_it(*place)),
+            Some(buckets) => buckets.find(hash(key), has_key),
+            None => (0..self.entries.len()).find(|position| has_key(*position)),
         }
     }
 }
@@ -179,7 +178,7 @@ mod tests {
             assert_eq!(entries.get(&key(at)).and_then(Value::as_number), expected);
         }
         entries.push(key(0), Value::Null);
-        assert_eq!((entries.len(), entries.places()), (251, 501));
+        assert_eq!((entries.len(), entries.position_count()), (251, 501));
         let first = entries.next(0).map(|(at, _)| at);
         assert_eq!((first, entries.iter().count()), (Some(1), 251));
     }

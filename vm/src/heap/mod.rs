@@ -97,11 +97,11 @@ pub enum IteratorKind {
     /// Key-value pairs.
     Entries,
     /// Property names for `for…in`. The source is the array of names.
-    PropertyNames(ObjectOrNothing),
+    PropertyNames(IteratedObject),
 }
 
 /// The object of a `for…in` loop, if its keys can be deleted during the loop.
-pub type ObjectOrNothing = Option<ObjectId>;
+pub type IteratedObject = Option<ObjectId>;
 
 impl<'p> HeapObject<'p> {
     /// Creates a plain object.
@@ -139,7 +139,7 @@ impl<'p> HeapObject<'p> {
     }
 
     /// Copies the properties of its base into the object and drops the base.
-    pub fn settle(&mut self) {
+    pub fn flatten(&mut self) {
         if self.base.is_some() {
             self.properties = self.all_properties();
             self.base = None;
@@ -199,7 +199,7 @@ impl<'p> Heap<'p> {
     }
 
     /// Sets the named properties of a regular expression match array.
-    pub fn name_parts(&mut self, id: ArrayId, named: PropertyTable<Value<'p>>) {
+    pub fn set_named_properties(&mut self, id: ArrayId, named: PropertyTable<Value<'p>>) {
         match self.named.binary_search_by_key(&id, |(id, _)| *id) {
             Ok(at) => self.named[at].1 = named,
             Err(at) => self.named.insert(at, (id, named)),
@@ -242,7 +242,7 @@ impl<'p> Heap<'p> {
     }
 
     /// Returns whether it has no allocations that another turn could reuse.
-    pub(crate) fn has_no_room(&self) -> bool {
+    pub(crate) fn is_unallocated(&self) -> bool {
         self.objects.capacity() == 0
             && self.arrays.capacity() == 0
             && self.closures.capacity() == 0
@@ -256,7 +256,7 @@ impl<'p> Heap<'p> {
     }
 
     /// Drops the objects and arrays created since a `mark`. They must be unreachable.
-    pub(crate) fn forget_since(&mut self, (objects, arrays): (usize, usize)) {
+    pub(crate) fn truncate(&mut self, (objects, arrays): (usize, usize)) {
         self.objects.truncate(objects);
         self.arrays.truncate(arrays);
     }
@@ -287,7 +287,7 @@ impl<'p> Heap<'p> {
     }
 
     /// Removes the prototype of an object.
-    pub fn take_prototype(&mut self, value: &Value<'p>) {
+    pub fn remove_prototype(&mut self, value: &Value<'p>) {
         if let Value::Object(id) = value {
             self.bare.get_or_insert_default().insert(id.0);
         }
@@ -321,12 +321,12 @@ impl<'p> Heap<'p> {
 const KEPT_MAX: usize = 4_096;
 
 /// Reuses the allocation of a vector for an element type that differs only in its lifetime.
-pub(crate) fn emptied<A, B>(mut things: Vec<A>) -> Vec<B> {
-    if things.capacity() == 0 || things.capacity() > KEPT_MAX {
+pub(crate) fn emptied<A, B>(mut items: Vec<A>) -> Vec<B> {
+    if items.capacity() == 0 || items.capacity() > KEPT_MAX {
         return Vec::new();
     }
-    things.clear();
-    things.into_iter().map_while(|_| None).collect()
+    items.clear();
+    items.into_iter().map_while(|_| None).collect()
 }
 
 fn lock_key<'p>(value: &Value<'p>) -> Option<(bool, u64)> {

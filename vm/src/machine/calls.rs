@@ -37,7 +37,7 @@ pub(crate) struct Callback<'p> {
 
 /// Returns how many of the arguments the function has parameters for.
 #[inline(always)]
-fn wanted_of(steps: &Steps, arguments: usize) -> usize {
+fn used_arguments(steps: &Steps, arguments: usize) -> usize {
     match steps.has_rest {
         true => arguments,
         false => usize::from(steps.parameters).min(arguments),
@@ -97,11 +97,11 @@ impl<'p> Machine<'p> {
         };
         self.enter_native()?;
         let at = self.stack.len();
-        let wanted = wanted_of(called.0, arguments.len());
+        let wanted = used_arguments(called.0, arguments.len());
         self.stack.set_top(at + 1 + wanted);
         self.stack[at] = function;
-        for (place, argument) in arguments[..wanted].iter().enumerate() {
-            self.stack[at + 1 + place] = argument.by_words();
+        for (index, argument) in arguments[..wanted].iter().enumerate() {
+            self.stack[at + 1 + index] = argument.by_words();
         }
         let counted = self.frame.counted();
         self.run_call(called, (at, wanted), counted)
@@ -131,10 +131,10 @@ impl<'p> Machine<'p> {
         let at = self.stack.len();
         self.stack.set_top(at + 1 + COUNT);
         self.stack[at] = callback.function;
-        for (place, argument) in arguments.into_iter().enumerate() {
-            self.stack[at + 1 + place] = argument;
+        for (index, argument) in arguments.into_iter().enumerate() {
+            self.stack[at + 1 + index] = argument;
         }
-        let wanted = wanted_of(called.0, COUNT);
+        let wanted = used_arguments(called.0, COUNT);
         self.run_call(called, (at, wanted), callback.counted)
     }
 
@@ -181,18 +181,18 @@ impl<'p> Machine<'p> {
         let function = self.stack[at].by_words();
         match self.script_function(function) {
             Some(called) => {
-                let waiting = self.waiting(self.frame.counted());
+                let waiting = self.suspended(self.frame.counted());
                 let call = self.open(called, at, arguments, waiting)?;
-                self.settle(&call);
+                self.set_current(&call);
                 Ok(Flow::Call)
             }
-            None => self.call_at_once(function, (at, arguments), receiver),
+            None => self.call_non_script(function, (at, arguments), receiver),
         }
     }
 
     /// Calls a value that is not a script function, with arguments from the stack.
     #[inline(never)]
-    pub(super) fn call_at_once(
+    pub(super) fn call_non_script(
         &mut self,
         function: Value<'p>,
         (at, arguments): (usize, usize),
@@ -201,7 +201,7 @@ impl<'p> Machine<'p> {
         let result = self.with_arguments(at + 1, arguments, |machine, arguments| {
             machine.call_other(function, arguments, receiver)
         })?;
-        self.stack.set_made(at, &result);
+        self.stack.set_result(at, &result);
         Ok(Flow::Next)
     }
 
@@ -257,7 +257,7 @@ impl<'p> Machine<'p> {
         let result = self.with_arguments(at, arguments, |machine, arguments| {
             machine.call_native(native, &Value::Undefined, arguments)
         })?;
-        self.stack.set_made(at, &result);
+        self.stack.set_result(at, &result);
         Ok(())
     }
 
@@ -291,7 +291,7 @@ impl<'p> Machine<'p> {
             let result = self.with_arguments(at + 1, arguments, |machine, arguments| {
                 machine.call_native(native, &receiver, arguments)
             })?;
-            self.stack.set_made(at, &result);
+            self.stack.set_result(at, &result);
             return Ok(Flow::Next);
         }
         let function = self.property_by_key(&receiver, key)?;
@@ -317,7 +317,7 @@ impl<'p> Machine<'p> {
         let result = self.with_arguments(at + 2, arguments, |machine, arguments| {
             machine.call_native(native, &receiver, arguments)
         })?;
-        self.stack.set_made(at, &result);
+        self.stack.set_result(at, &result);
         Ok(Flow::Next)
     }
 

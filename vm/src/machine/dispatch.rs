@@ -223,7 +223,7 @@ impl<'p> Machine<'p> {
     fn jump(&mut self, target: Target) -> Result<Flow, Trap> {
         if !self.meter.jump(target) {
             self.meter.undo(target);
-            return Err(self.too_far());
+            return Err(self.limit_at_branch());
         }
         self.frame.next = target.step;
         Ok(Flow::Jump)

@@ -7,7 +7,7 @@ use crate::bytecode::Code;
 use crate::codes::{self, ErrorCode};
 use crate::data::value::Value;
 use crate::data::{Data, ErrorKind, PropertyTable};
-use crate::error::{Places, ScriptError, StackFrame, Trap, TrapKind};
+use crate::error::{CallSites, ScriptError, StackFrame, Trap, TrapKind};
 use crate::heap::{HeapObject, ObjectKind};
 use crate::legacy_messages::revised;
 use crate::limits::Limit;
@@ -39,8 +39,10 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns a trap for an attempt to modify a frozen value. `hint` shows how to make a modified copy.
-    pub fn frozen_error(&mut self, what: &str, hint: &str) -> Trap {
-        let mut trap = self.type_error(format!("cannot {what}: the value is frozen; write {hint}"));
+    pub fn frozen_error(&mut self, description: &str, hint: &str) -> Trap {
+        let mut trap = self.type_error(format!(
+            "cannot {description}: the value is frozen; write {hint}"
+        ));
         trap.0.code = Some(codes::FROZEN);
         trap
     }
@@ -51,7 +53,7 @@ impl<'p> Machine<'p> {
     }
 
     pub(super) fn not_a_function(&mut self, value: &Value<'p>, method: Option<&Text>) -> Trap {
-        let what = match method {
+        let description = match method {
             Some(name) if value.is_nullish() => {
                 let value = self.describe(value);
                 return self.type_error(format!(
@@ -66,7 +68,7 @@ impl<'p> Machine<'p> {
             Some(name) => format!("`.{name}` of {}", self.describe(value)),
             None => self.describe(value),
         };
-        self.type_error(format!("{what} is not a function"))
+        self.type_error(format!("{description} is not a function"))
     }
 
     /// Returns a short description of a value for error messages.
@@ -94,7 +96,7 @@ impl<'p> Machine<'p> {
     /// Converts a trap to an error with a code, a message and a script stack.
     pub fn script_error(&mut self, trap: Trap) -> ScriptError {
         let data = *trap.0;
-        let stack = script_stack(self.code, &data.places);
+        let stack = script_stack(self.code, &data.call_sites);
         match data.kind {
             TrapKind::Fatal { code, message } => ScriptError {
                 code: code.code.into(),
@@ -102,7 +104,7 @@ impl<'p> Machine<'p> {
                 stack,
                 value: None,
             },
-            TrapKind::Refused(diagnostic) => ScriptError {
+            TrapKind::Rejected(diagnostic) => ScriptError {
                 code: diagnostic.code.code.into(),
                 message: diagnostic.message,
                 stack,
@@ -154,10 +156,10 @@ impl<'p> Machine<'p> {
 }
 
 /// Resolves call sites to function names and source positions.
-pub(super) fn script_stack(code: &Code, places: &Places) -> Vec<StackFrame> {
-    let frames = places.iter().filter_map(|(index, instruction)| {
+pub(super) fn script_stack(code: &Code, sites: &CallSites) -> Vec<StackFrame> {
+    let frames = sites.iter().filter_map(|(index, instruction)| {
         let function = code.functions.get(index.0 as usize)?;
-        let (source, position) = code.sources.locate(function.place(*instruction).start)?;
+        let (source, position) = code.sources.locate(function.span_of(*instruction).start)?;
         let name = if index.0 == 0 {
             "(module)".to_owned()
         } else if function.name.is_empty() {

@@ -66,7 +66,7 @@ pub(super) struct Handler {
     /// The number of frames when it was entered.
     depth: u32,
     /// The stack position that receives the thrown value.
-    place: u32,
+    stack_position: u32,
     target: u32,
 }
 
@@ -90,8 +90,8 @@ impl Calls<'static> {
         }
     }
 
-    pub(super) fn has_no_room(&self) -> bool {
-        self.frames.capacity() == 0 && self.stack.has_no_room()
+    pub(super) fn is_unallocated(&self) -> bool {
+        self.frames.capacity() == 0 && self.stack.is_unallocated()
     }
 }
 
@@ -115,7 +115,7 @@ impl Position<'_> {
 impl<'p> Machine<'p> {
     /// Returns the current call as a frame that is suspended at instruction offset `counted`.
     #[inline(always)]
-    pub(super) fn waiting(&self, counted: u32) -> Frame<'p> {
+    pub(super) fn suspended(&self, counted: u32) -> Frame<'p> {
         Frame {
             code: self.frame.code,
             captured: self.frame.captured.by_words(),
@@ -127,7 +127,7 @@ impl<'p> Machine<'p> {
 
     /// Makes a frame the current call. The slow path requires this.
     #[inline(always)]
-    pub(super) fn settle(&mut self, call: &Frame<'p>) {
+    pub(super) fn set_current(&mut self, call: &Frame<'p>) {
         self.frame.code = call.code;
         self.frame.captured = call.captured;
         self.frame.base = call.base;
@@ -139,21 +139,21 @@ impl<'p> Machine<'p> {
     /// Returns the trap for exceeding the instruction limit at a jump, call or return.
     #[cold]
     #[inline(never)]
-    pub(super) fn too_far(&mut self) -> Trap {
+    pub(super) fn limit_at_branch(&mut self) -> Trap {
         let (code, step) = (self.frame.code, self.frame.next - 1);
-        if let Ok(at) = code.turns.binary_search_by_key(&step, |turn| turn.step) {
-            let (turn, origin) = (code.turns[at], code.origins[step as usize]);
-            self.frame.within = turn.place.wrapping_sub(origin.place);
-            self.meter.turn(turn.end, origin.end);
+        if let Ok(at) = code.transfers.binary_search_by_key(&step, |turn| turn.step) {
+            let (turn, origin) = (code.transfers[at], code.origins[step as usize]);
+            self.frame.within = turn.site.wrapping_sub(origin.site);
+            self.meter.switch(turn.end, origin.end);
         }
         self.out_of_instructions()
     }
 
     /// Suspends the current call at instruction offset `counted`.
     #[inline(never)]
-    pub(super) fn wait(&mut self, counted: u32) {
-        let waiting = self.waiting(counted);
-        self.frames.push(waiting);
+    pub(super) fn suspend(&mut self, counted: u32) {
+        let suspended = self.suspended(counted);
+        self.frames.push(suspended);
     }
 
     /// Suspends a frame and returns a new one for the function at stack position `at`, which its arguments follow.
@@ -163,10 +163,10 @@ impl<'p> Machine<'p> {
         called: (&'p Steps, Captured<'p>),
         at: usize,
         arguments: usize,
-        waiting: Frame<'p>,
+        suspended: Frame<'p>,
     ) -> Result<Frame<'p>, Trap> {
-        let call = self.prepare(called, at, arguments, waiting.counted)?;
-        self.frames.push(waiting);
+        let call = self.prepare(called, at, arguments, suspended.counted)?;
+        self.frames.push(suspended);
         Ok(call)
     }
 
@@ -198,7 +198,7 @@ impl<'p> Machine<'p> {
         if let Some(rest) = rest {
             self.stack[base + parameters] = rest;
         }
-        self.meter.turn(counted, 0);
+        self.meter.switch(counted, 0);
         Ok(Frame {
             code,
             captured,
@@ -230,7 +230,7 @@ impl<'p> Machine<'p> {
     /// Grows the stack beyond its previous peak and charges the difference.
     #[inline(never)]
     fn raise_stack(&mut self, top: usize) -> Result<(), Trap> {
-        self.stack.make_room(top);
+        self.stack.reserve_window(top);
         let grown = top - self.stack_peak;
         self.stack_peak = top;
         self.charge(grown * 16)
@@ -240,7 +240,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     pub(super) fn close(&mut self, ended: u32) -> Frame<'p> {
         let caller = self.frames.pop().expect("a call is in progress");
-        self.meter.turn(ended, caller.counted);
+        self.meter.switch(ended, caller.counted);
         let depth = self.frames.len();
         while self
             .handlers
@@ -254,7 +254,7 @@ impl<'p> Machine<'p> {
 
     fn leave(&mut self) {
         let caller = self.close(self.frame.counted());
-        self.settle(&caller);
+        self.set_current(&caller);
     }
 
     /// Moves the top of the stack above the registers of the current call.
@@ -268,7 +268,7 @@ impl<'p> Machine<'p> {
     pub(super) fn push_handler(&mut self, register: u16, target: u32) {
         let handler = Handler {
             depth: self.frames.len() as u32,
-            place: self.frame.base + u32::from(register),
+            stack_position: self.frame.base + u32::from(register),
             target,
         };
         self.handlers.push(handler);
@@ -286,8 +286,8 @@ impl<'p> Machine<'p> {
         floor: usize,
         handler_floor: usize,
     ) -> Result<(), Trap> {
-        if trap.0.places.is_empty() {
-            trap.0.places = self.places();
+        if trap.0.call_sites.is_empty() {
+            trap.0.call_sites = self.call_sites();
         }
         if let TrapKind::Throw = &trap.0.kind
             && self.handlers.len() > handler_floor
@@ -297,7 +297,7 @@ impl<'p> Machine<'p> {
                 self.leave();
             }
             self.set_frame_top();
-            self.stack[handler.place as usize] = self.thrown;
+            self.stack[handler.stack_position as usize] = self.thrown;
             self.go_to(handler.target);
             return Ok(());
         }
@@ -312,21 +312,21 @@ impl<'p> Machine<'p> {
     pub(super) fn go_to(&mut self, step: u32) {
         let origins = &self.frame.code.origins;
         let counted = origins[step as usize].start;
-        self.meter.turn(self.frame.counted(), counted);
+        self.meter.switch(self.frame.counted(), counted);
         self.frame.next = step;
         self.frame.within = 0;
     }
 
     /// Returns the function and instruction of each active call, innermost first.
-    pub fn places(&self) -> crate::error::Places {
+    pub fn call_sites(&self) -> crate::error::CallSites {
         let innermost = (self.frame.code, self.frame.next, self.frame.within);
         let callers = self.frames.iter().rev();
         let callers = callers.map(|frame| (frame.code, frame.next, 0));
-        let place = |(code, next, within): (&Steps, u32, u32)| {
+        let site = |(code, next, within): (&Steps, u32, u32)| {
             let origin = code.origins.get(next.saturating_sub(1) as usize)?;
-            Some((code.index, origin.place.wrapping_add(within)))
+            Some((code.index, origin.site.wrapping_add(within)))
         };
         let open = std::iter::once(innermost).chain(callers);
-        open.filter_map(place).take(STACK_FRAMES_MAX).collect()
+        open.filter_map(site).take(STACK_FRAMES_MAX).collect()
     }
 }

@@ -127,13 +127,13 @@ impl<'p> Machine<'p> {
     }
 
     fn not_iterable(&mut self, source: &Value<'p>) -> Trap {
-        let what = self.describe(source);
-        let hint = if what == "an object" {
+        let description = self.describe(source);
+        let hint = if description == "an object" {
             "; write `Object.values(object)` or `Object.entries(object)`"
         } else {
             ""
         };
-        self.type_error(format!("{what} is not iterable{hint}"))
+        self.type_error(format!("{description} is not iterable{hint}"))
     }
 
     /// Returns an iterator over the keys of an object, for `for…in`.
@@ -181,12 +181,12 @@ impl<'p> Machine<'p> {
                 else {
                     return Ok(None);
                 };
-                let Some((place, (key, value))) = entries.next(at) else {
+                let Some((position, (key, value))) = entries.next(at) else {
                     return Ok(None);
                 };
-                let (key, value, skip) = (*key, *value, place - at);
+                let (key, value, skip) = (*key, *value, position - at);
                 let is_set = matches!(self.heap.object(*object).kind, ObjectKind::Set(_));
-                self.heap.iterator_mut(id).next = place + 1;
+                self.heap.iterator_mut(id).next = position + 1;
                 self.spend(skip as u64)?;
                 self.keyed_step(kind, key, value, is_set).map(Some)
             }

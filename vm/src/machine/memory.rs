@@ -22,47 +22,47 @@ const FIRST: usize = 8;
 const KEPT_MAX: usize = 4_096;
 
 /// The number of further chunks. Their sizes double.
-const SHELVES: usize = 28;
+const CHUNKS: usize = 28;
 
 /// The frozen data and strings of one turn, and the interpreter's reusable buffers.
 #[derive(Default)]
 pub struct Memory {
-    data: Shelves<Data>,
-    texts: Shelves<Text>,
-    room: Cell<Option<Box<Room>>>,
+    data: Arena<Data>,
+    texts: Arena<Text>,
+    buffers: Cell<Option<Box<Buffers>>>,
 }
 
 /// A pool of arenas from finished turns. They are boxed to avoid moving several hundred bytes per turn.
 #[derive(Default)]
-pub(crate) struct Spare(Mutex<SmallVec<[Box<Memory>; SPARE_MAX]>>);
+pub(crate) struct MemoryPool(Mutex<SmallVec<[Box<Memory>; POOL_MAX]>>);
 
 /// The size of the pool. More concurrent turns are rare.
-const SPARE_MAX: usize = 8;
+const POOL_MAX: usize = 8;
 
-impl Spare {
+impl MemoryPool {
     /// Takes an empty arena.
     pub(crate) fn take(&self) -> Box<Memory> {
-        let mut spare = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        spare.pop().unwrap_or_default()
+        let mut pool = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        pool.pop().unwrap_or_default()
     }
 
     /// Returns an arena to the pool.
     pub(crate) fn give_back(&self, mut memory: Box<Memory>) {
         memory.clear();
-        let mut spare = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if spare.len() < SPARE_MAX {
-            spare.push(memory);
+        let mut pool = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if pool.len() < POOL_MAX {
+            pool.push(memory);
         }
     }
 }
 
-impl Clone for Spare {
-    fn clone(&self) -> Spare {
-        Spare::default()
+impl Clone for MemoryPool {
+    fn clone(&self) -> MemoryPool {
+        MemoryPool::default()
     }
 }
 
-impl fmt::Debug for Spare {
+impl fmt::Debug for MemoryPool {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("Spare")
     }
@@ -70,7 +70,7 @@ impl fmt::Debug for Spare {
 
 /// The empty, reusable buffers of an interpreter.
 #[derive(Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct Buffers {
     pub(crate) heap: Heap<'static>,
     pub(crate) scratch: Scratch,
     pub(crate) calls: Calls<'static>,
@@ -96,30 +96,30 @@ impl Memory {
     }
 
     /// Takes the buffers that the previous interpreter left.
-    pub(crate) fn take_room(&self) -> Option<Box<Room>> {
-        self.room.take()
+    pub(crate) fn take_buffers(&self) -> Option<Box<Buffers>> {
+        self.buffers.take()
     }
 
     /// Stores buffers for the next interpreter.
-    pub(crate) fn give_back(&self, room: Box<Room>) {
-        self.room.set(Some(room));
+    pub(crate) fn give_back(&self, buffers: Box<Buffers>) {
+        self.buffers.set(Some(buffers));
     }
 }
 
 /// A fixed-size chunk.
-type Shelf<T> = Box<[OnceCell<T>]>;
+type Chunk<T> = Box<[OnceCell<T>]>;
 
 /// An append-only collection whose elements never move.
 #[derive(Debug)]
-struct Shelves<T> {
+struct Arena<T> {
     count: Cell<usize>,
     first: [OnceCell<T>; FIRST],
-    others: OnceCell<Box<[OnceCell<Shelf<T>>; SHELVES]>>,
+    others: OnceCell<Box<[OnceCell<Chunk<T>>; CHUNKS]>>,
 }
 
-impl<T> Default for Shelves<T> {
+impl<T> Default for Arena<T> {
     fn default() -> Self {
-        Shelves {
+        Arena {
             count: Cell::new(0),
             first: [const { OnceCell::new() }; FIRST],
             others: OnceCell::new(),
@@ -127,50 +127,50 @@ impl<T> Default for Shelves<T> {
     }
 }
 
-impl<T> Shelves<T> {
+impl<T> Arena<T> {
     #[inline]
-    fn keep(&self, thing: T) -> &T {
+    fn keep(&self, item: T) -> &T {
         let at = self.count.get();
         self.count.set(at + 1);
         match self.first.get(at) {
-            Some(place) => put(place, thing),
-            None => self.keep_behind(at, thing),
+            Some(cell) => put(cell, item),
+            None => self.keep_in_chunk(at, item),
         }
     }
 
     /// Stores a value in a heap chunk. Chunk n starts at index `FIRST << n`.
-    fn keep_behind(&self, at: usize, thing: T) -> &T {
-        let shelf = (at / FIRST).ilog2();
-        let start = FIRST << shelf;
+    fn keep_in_chunk(&self, at: usize, item: T) -> &T {
+        let chunk = (at / FIRST).ilog2();
+        let start = FIRST << chunk;
         let others = self
             .others
-            .get_or_init(|| Box::new([const { OnceCell::new() }; SHELVES]));
-        let shelf = others[shelf as usize]
+            .get_or_init(|| Box::new([const { OnceCell::new() }; CHUNKS]));
+        let chunk = others[chunk as usize]
             .get_or_init(|| std::iter::repeat_with(OnceCell::new).take(start).collect());
-        put(&shelf[at - start], thing)
+        put(&chunk[at - start], item)
     }
 
     fn clear(&mut self) {
         let count = self.count.replace(0);
-        self.first.iter_mut().take(count).for_each(drop_thing);
+        self.first.iter_mut().take(count).for_each(drop_item);
         if count > FIRST {
-            self.clear_behind(count);
+            self.clear_chunks(count);
         }
     }
 
     /// Clears the heap chunks, and frees those larger than `KEPT_MAX`.
-    fn clear_behind(&mut self, count: usize) {
+    fn clear_chunks(&mut self, count: usize) {
         let Some(others) = self.others.get_mut() else {
             return;
         };
-        for (shelf, places) in others.iter_mut().enumerate() {
-            let start = FIRST << shelf;
-            match places.get_mut() {
+        for (chunk, cells) in others.iter_mut().enumerate() {
+            let start = FIRST << chunk;
+            match cells.get_mut() {
                 None => break,
-                Some(_) if start > KEPT_MAX => drop_thing(places),
-                Some(places) => {
+                Some(_) if start > KEPT_MAX => drop_item(cells),
+                Some(cells) => {
                     let used = count.saturating_sub(start);
-                    places.iter_mut().take(used).for_each(drop_thing);
+                    cells.iter_mut().take(used).for_each(drop_item);
                 }
             }
         }
@@ -179,14 +179,14 @@ impl<T> Shelves<T> {
 
 /// Stores a value in an empty cell.
 #[inline(always)]
-fn put<T>(place: &OnceCell<T>, thing: T) -> &T {
-    let is_put = place.set(thing).is_ok();
+fn put<T>(cell: &OnceCell<T>, item: T) -> &T {
+    let is_put = cell.set(item).is_ok();
     debug_assert!(is_put, "each cell is used once");
-    place.get().expect("the cell was just filled")
+    cell.get().expect("the cell was just filled")
 }
 
-fn drop_thing<T>(place: &mut OnceCell<T>) {
-    place.take();
+fn drop_item<T>(cell: &mut OnceCell<T>) {
+    cell.take();
 }
 
 #[cfg(test)]
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn things_stay_until_all_are_forgotten() {
+    fn values_stay_valid_until_cleared() {
         let mut memory = Memory::default();
         for count in [3, 1_000, 20_000, 5] {
             let kept: Vec<&Data> = (0..count)

@@ -10,59 +10,59 @@ use crate::limits::Limits;
 /// jump adjusts the count by the instructions that it skips: down for a forward jump, up for a backward one.
 #[derive(Debug)]
 pub(super) struct Meter {
-    besides: i64,
+    base: i64,
     limit: i64,
 }
 
 impl Meter {
     pub(super) fn new(limits: &Limits) -> Meter {
         Meter {
-            besides: 0,
+            base: 0,
             limit: i64::try_from(limits.turn_instructions).unwrap_or(i64::MAX),
         }
     }
 
     /// Returns the instructions used, given the instruction offset of the current call.
     pub(super) fn used(&self, counted: u32) -> u64 {
-        u64::try_from(self.besides.saturating_add(i64::from(counted))).unwrap_or(0)
+        u64::try_from(self.base.saturating_add(i64::from(counted))).unwrap_or(0)
     }
 
     /// Charges extra work. Returns false if the limit is exceeded.
     #[inline]
     pub(super) fn add(&mut self, instructions: u64) -> bool {
         let instructions = i64::try_from(instructions).unwrap_or(i64::MAX);
-        self.besides = self.besides.saturating_add(instructions);
+        self.base = self.base.saturating_add(instructions);
         self.is_within()
     }
 
     /// Returns whether the count is within the limit.
     #[inline]
     pub(super) fn is_within(&self) -> bool {
-        self.besides <= self.limit
+        self.base <= self.limit
     }
 
     /// Like `is_within`, but includes the instruction offset of the current call.
     #[inline]
     pub(super) fn is_within_with(&self, counted: u32) -> bool {
         // The limit is not negative, so this cannot overflow.
-        self.besides <= self.limit - i64::from(counted)
+        self.base <= self.limit - i64::from(counted)
     }
 
     /// Accounts for a jump. Returns false if the limit is exceeded.
     #[inline]
     pub(super) fn jump(&mut self, target: Target) -> bool {
-        self.besides += i64::from(target.skipped);
+        self.base += i64::from(target.skipped);
         self.is_within()
     }
 
     /// Reverts `jump`.
     pub(super) fn undo(&mut self, target: Target) {
-        self.besides -= i64::from(target.skipped);
+        self.base -= i64::from(target.skipped);
     }
 
     /// Accounts for a switch from a call at offset `before` to one at offset `counted`.
     #[inline]
-    pub(super) fn turn(&mut self, before: u32, counted: u32) {
-        self.besides += i64::from(before) - i64::from(counted);
+    pub(super) fn switch(&mut self, before: u32, counted: u32) {
+        self.base += i64::from(before) - i64::from(counted);
     }
 }

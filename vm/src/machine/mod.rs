@@ -10,7 +10,6 @@ mod comparison;
 mod conversion;
 mod dispatch;
 mod errors;
-mod expressions;
 mod frames;
 pub mod freeze;
 pub mod host;
@@ -21,6 +20,7 @@ pub mod natives;
 mod objects;
 mod patterns;
 mod properties;
+mod regexp_properties;
 mod run;
 mod stack;
 mod variables;
@@ -34,7 +34,7 @@ use crate::heap::{Heap, HeapObject};
 use crate::limits::{Limit, Limits};
 use crate::text::Text;
 use host::Host;
-use memory::{Memory, Room};
+use memory::{Buffers, Memory};
 use natives::Natives;
 
 pub use crate::data::value::{same_value_zero, strict_equal};
@@ -69,7 +69,7 @@ pub struct Machine<'p> {
     /// The arena that values borrow from.
     memory: &'p Memory,
     /// The emptied box in which the buffers return to `memory`.
-    room: Option<Box<Room>>,
+    buffers: Option<Box<Buffers>>,
     /// The mutable values.
     pub heap: Heap<'p>,
     meter: meter::Meter,
@@ -90,11 +90,11 @@ pub struct Machine<'p> {
     /// The span that errors point at while captures are frozen, when no function is running.
     pub focus: Option<crate::source::Span>,
     /// The `lastIndex` of frozen regular expressions during one call.
-    places: patterns::Places<'p>,
+    last_indices: patterns::LastIndices<'p>,
     /// Working memory for regular expression searches.
     scratch: crate::regex::Scratch,
     /// The captured variables of frozen functions.
-    pub(crate) kept: crate::machine::freeze::KeptCells<'p>,
+    pub(crate) cells: crate::machine::freeze::CapturedCells<'p>,
     /// The value in flight between a `throw` and its handler.
     thrown: Value<'p>,
 }
@@ -110,18 +110,18 @@ impl<'p> Machine<'p> {
         memory: &'p Memory,
         semantics: u32,
     ) -> Machine<'p> {
-        let mut room = memory.take_room();
-        let (heap, scratch, calls) = match &mut room {
-            Some(room) => (
-                std::mem::take(&mut room.heap),
-                std::mem::take(&mut room.scratch),
-                std::mem::take(&mut room.calls),
+        let mut buffers = memory.take_buffers();
+        let (heap, scratch, calls) = match &mut buffers {
+            Some(buffers) => (
+                std::mem::take(&mut buffers.heap),
+                std::mem::take(&mut buffers.scratch),
+                std::mem::take(&mut buffers.calls),
             ),
             None => Default::default(),
         };
         Machine {
             natives,
-            room,
+            buffers,
             code,
             host,
             limits,
@@ -138,9 +138,9 @@ impl<'p> Machine<'p> {
             handlers: Vec::new(),
             native_depth: 0,
             focus: None,
-            places: patterns::Places::default(),
+            last_indices: patterns::LastIndices::default(),
             scratch,
-            kept: crate::machine::freeze::KeptCells::default(),
+            cells: crate::machine::freeze::CapturedCells::default(),
             thrown: Value::Undefined,
         }
     }
@@ -242,15 +242,15 @@ impl<'p> Machine<'p> {
 impl Drop for Machine<'_> {
     fn drop(&mut self) {
         let calls = Calls::emptied(&mut self.stack, &mut self.frames);
-        let has_no_room =
-            calls.has_no_room() && self.heap.has_no_room() && self.scratch.has_no_room();
-        if self.room.is_none() && has_no_room {
+        let is_unallocated =
+            calls.is_unallocated() && self.heap.is_unallocated() && self.scratch.is_unallocated();
+        if self.buffers.is_none() && is_unallocated {
             return;
         }
-        let mut room = self.room.take().unwrap_or_default();
-        room.heap = std::mem::take(&mut self.heap).emptied();
-        room.scratch = std::mem::take(&mut self.scratch).unpaid();
-        room.calls = calls;
-        self.memory.give_back(room);
+        let mut buffers = self.buffers.take().unwrap_or_default();
+        buffers.heap = std::mem::take(&mut self.heap).emptied();
+        buffers.scratch = std::mem::take(&mut self.scratch).unpaid();
+        buffers.calls = calls;
+        self.memory.give_back(buffers);
     }
 }

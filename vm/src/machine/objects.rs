@@ -104,7 +104,7 @@ impl<'p> Machine<'p> {
         target: &Value<'p>,
         excluded: &[Text],
     ) -> Result<(), Trap> {
-        if excluded.is_empty() && self.copy_at_once(source, target)? {
+        if excluded.is_empty() && self.copy_whole(source, target)? {
             return Ok(());
         }
         for (key, value) in self.own_entries(source)? {
@@ -117,7 +117,7 @@ impl<'p> Machine<'p> {
 
     /// Fast path for spreading a plain object into an empty one. A large frozen object is shared instead of copied.
     /// Returns false if the fast path does not apply.
-    fn copy_at_once(&mut self, source: &Value<'p>, target: &Value<'p>) -> Result<bool, Trap> {
+    fn copy_whole(&mut self, source: &Value<'p>, target: &Value<'p>) -> Result<bool, Trap> {
         let Value::Object(target) = target else {
             return Ok(false);
         };
@@ -145,13 +145,13 @@ impl<'p> Machine<'p> {
     }
 
     /// Copies the shared base of an object into it, so that its properties can be enumerated.
-    pub fn settle_properties(&mut self, id: ObjectId) -> Result<(), Trap> {
+    pub fn flatten_properties(&mut self, id: ObjectId) -> Result<(), Trap> {
         let shared = self.heap.object(id).base.as_ref();
         let count = shared.map_or(0, |base| base.properties().len());
         if count > 0 {
             self.spend(count as u64 / 4)?;
             self.charge(count * 48)?;
-            self.heap.object_mut(id).settle();
+            self.heap.object_mut(id).flatten();
         }
         Ok(())
     }
@@ -160,7 +160,7 @@ impl<'p> Machine<'p> {
     pub fn own_entries(&mut self, source: &Value<'p>) -> Result<Vec<(Text, Value<'p>)>, Trap> {
         let frozen = |(key, value): (&Text, &'p Data)| (key.clone(), Value::of(value));
         if let Value::Object(id) = source {
-            self.settle_properties(*id)?;
+            self.flatten_properties(*id)?;
         }
         let entries: Vec<(Text, Value<'p>)> = match source {
             Value::Object(id) => {

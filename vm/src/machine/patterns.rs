@@ -11,45 +11,45 @@ use crate::data::ErrorKind;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::limits::Limit;
-use crate::regex::{Budget, Captures, Exhausted, Flags, From, RegExpData, search};
+use crate::regex::{Budget, Captures, Exhausted, Flags, RegExpData, SearchStart, search};
 use crate::text::Text;
 
 /// The nonzero `lastIndex` values of frozen regular expressions, by pattern and flags.
-pub(super) type Places<'p> = BTreeMap<(Text, Flags), Value<'p>>;
+pub(super) type LastIndices<'p> = BTreeMap<(Text, Flags), Value<'p>>;
 
 /// The fixed cost of a search, in instructions.
 const SEARCH_INSTRUCTIONS: u64 = 4;
 
 impl<'p> Machine<'p> {
     /// Resets the `lastIndex` of all frozen regular expressions. Call this before each run-stage call.
-    pub fn forget_places(&mut self) {
-        if !self.places.is_empty() {
-            self.places.clear();
+    pub fn reset_last_indices(&mut self) {
+        if !self.last_indices.is_empty() {
+            self.last_indices.clear();
         }
     }
 
     /// Returns the `lastIndex` of a frozen regular expression.
-    pub(crate) fn frozen_place(&self, expression: &RegExpData) -> Value<'p> {
-        if self.places.is_empty() {
+    pub(crate) fn frozen_last_index(&self, expression: &RegExpData) -> Value<'p> {
+        if self.last_indices.is_empty() {
             return Value::number(0.0);
         }
         let key = (expression.source().clone(), expression.flags());
-        let place = self.places.get(&key).cloned();
-        place.unwrap_or_else(|| Value::number(0.0))
+        let index = self.last_indices.get(&key).cloned();
+        index.unwrap_or_else(|| Value::number(0.0))
     }
 
-    pub(super) fn set_frozen_place(
+    pub(super) fn set_frozen_last_index(
         &mut self,
         expression: &RegExpData,
-        place: Value<'p>,
+        index: Value<'p>,
     ) -> Result<(), Trap> {
         let key = (expression.source().clone(), expression.flags());
-        if place.as_number() == Some(0.0) {
-            self.places.remove(&key);
+        if index.as_number() == Some(0.0) {
+            self.last_indices.remove(&key);
             return Ok(());
         }
         self.charge(64)?;
-        self.places.insert(key, place);
+        self.last_indices.insert(key, index);
         Ok(())
     }
 
@@ -58,7 +58,7 @@ impl<'p> Machine<'p> {
         &mut self,
         expression: &RegExpData,
         text: &Text,
-        from: From,
+        from: SearchStart,
     ) -> Result<Option<Captures>, Trap> {
         self.spend(SEARCH_INSTRUCTIONS + expression.source().len() as u64 / 16)?;
         let program = match expression.program() {

@@ -398,11 +398,11 @@ impl<'p> Machine<'p> {
         let ascii = key.as_ascii().unwrap_or("");
         match object {
             Value::Object(id) => match &self.heap.object(*id).kind {
-                ObjectKind::RegExp(_, place) if ascii == "lastIndex" => Some(*place),
+                ObjectKind::RegExp(_, last_index) if ascii == "lastIndex" => Some(*last_index),
                 _ => self.heap.object(*id).get(key),
             },
             Value::Frozen(Data::RegExp(expression)) if ascii == "lastIndex" => {
-                Some(self.frozen_place(expression))
+                Some(self.frozen_last_index(expression))
             }
             Value::Frozen(Data::Object(object)) => object.properties().get(key).map(Value::of),
             Value::Frozen(Data::Error(error)) => error.properties().get(key).map(Value::of),
@@ -414,7 +414,7 @@ impl<'p> Machine<'p> {
             }
             Value::Array(_) | Value::Frozen(Data::Array(_)) => match key.array_index() {
                 Some(at) => self.array_item(object, at as usize),
-                None => self.named_part(object, key),
+                None => self.named_property(object, key),
             },
             Value::Text(text) if ascii == "length" => Some(Value::number(text.len() as f64)),
             Value::Text(text) => text
@@ -428,7 +428,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns a named property of a match array.
-    fn named_part(&self, array: &Value<'p>, key: &Text) -> Option<Value<'p>> {
+    fn named_property(&self, array: &Value<'p>, key: &Text) -> Option<Value<'p>> {
         match array {
             Value::Array(id) => self.heap.named(*id)?.get(key).cloned(),
             Value::Frozen(Data::Array(array)) => array.named()?.get(key).map(Value::of),
@@ -467,7 +467,7 @@ impl<'p> Machine<'p> {
             Value::Object(id) => match &self.heap.object(*id).kind {
                 ObjectKind::Error(kind) => Some(*kind),
                 ObjectKind::RegExp(expression, _) => {
-                    return self.expression_part(expression, key);
+                    return self.regexp_property(expression, key);
                 }
                 ObjectKind::Map(entries) | ObjectKind::Set(entries) if *key == *"size" => {
                     return Value::number(entries.len() as f64);
@@ -475,7 +475,7 @@ impl<'p> Machine<'p> {
                 _ => None,
             },
             Value::Frozen(Data::RegExp(expression)) => {
-                return self.expression_part(expression, key);
+                return self.regexp_property(expression, key);
             }
             Value::Frozen(Data::Map(map)) if *key == *"size" => {
                 return Value::number(map.entries().len() as f64);
@@ -571,9 +571,9 @@ impl<'p> Machine<'p> {
             )),
             Value::Object(id) => {
                 if *key == *"lastIndex"
-                    && let ObjectKind::RegExp(_, place) = &mut self.heap.object_mut(*id).kind
+                    && let ObjectKind::RegExp(_, last_index) = &mut self.heap.object_mut(*id).kind
                 {
-                    *place = value;
+                    *last_index = value;
                     return Ok(());
                 }
                 if self
@@ -614,7 +614,7 @@ impl<'p> Machine<'p> {
             )),
             Value::Frozen(Data::RegExp(expression)) if *key == *"lastIndex" => {
                 let expression = expression.clone();
-                self.set_frozen_place(&expression, value)
+                self.set_frozen_last_index(&expression, value)
             }
             Value::Frozen(data) if data.shape().depth > 0 => Err(self.frozen_error(
                 &format!("set '{key}'"),
@@ -669,7 +669,7 @@ impl<'p> Machine<'p> {
                 &format!("`const {{ {key}, ...rest }} = object` and use `rest`"),
             )),
             Value::Object(id) => {
-                self.settle_properties(*id)?;
+                self.flatten_properties(*id)?;
                 self.heap.object_mut(*id).properties.remove(key);
                 Ok(())
             }

@@ -24,16 +24,16 @@ use crate::heap::Heap;
 use crate::text::number::to_int32;
 
 /// The state that the fast path works on.
-struct Here<'m, 'p> {
+struct FastPath<'m, 'p> {
     code: &'p Code,
-    way: Way<'m, 'p>,
+    cursor: Cursor<'m, 'p>,
     window: Window<'m, 'p>,
     captured: Captured<'p>,
     heap: &'m mut Heap<'p>,
 }
 
 /// The remaining steps of a call, and the instruction meter.
-struct Way<'m, 'p> {
+struct Cursor<'m, 'p> {
     steps: &'p Steps,
     rest: Iter<'p, Step>,
     meter: &'m mut Meter,
@@ -53,7 +53,7 @@ impl<'p> Machine<'p> {
         let mut result = self.run_calls(call, Some(counted), floor);
         while let Err(trap) = result {
             self.unwind(trap, floor, handler_floor)?;
-            let call = self.waiting(0);
+            let call = self.suspended(0);
             result = self.run_calls(&call, None, floor);
         }
         result
@@ -74,7 +74,7 @@ impl<'p> Machine<'p> {
         let mut call = Frame { ..*call };
         loop {
             let base = call.base as usize;
-            let step = self.run_in_place(&mut call);
+            let step = self.run_fast(&mut call);
             let counted = match *step {
                 Step::Return { counted, .. }
                 | Step::ReturnAdd { counted, .. }
@@ -86,16 +86,16 @@ impl<'p> Machine<'p> {
                     arguments,
                     counted,
                 } => {
-                    self.open_first(&mut waiting);
+                    self.push_caller(&mut waiting);
                     let at = base + usize::from(at);
                     call = self.call_from(call, (at, usize::from(arguments)), counted)?;
                     continue;
                 }
                 _ => {
-                    self.open_first(&mut waiting);
-                    self.settle(&call);
+                    self.push_caller(&mut waiting);
+                    self.set_current(&call);
                     if self.step(step, base)? != Flow::Next {
-                        call = self.waiting(0);
+                        call = self.suspended(0);
                     }
                     continue;
                 }
@@ -103,23 +103,23 @@ impl<'p> Machine<'p> {
             let result = match self.result_of(step, base) {
                 Some(result) => result,
                 None => {
-                    self.open_first(&mut waiting);
-                    self.settle(&call);
+                    self.push_caller(&mut waiting);
+                    self.set_current(&call);
                     self.other_result_of(step, base)?
                 }
             };
             if !self.meter.is_within_with(counted) {
-                self.open_first(&mut waiting);
-                self.settle(&call);
-                return Err(self.too_far());
+                self.push_caller(&mut waiting);
+                self.set_current(&call);
+                return Err(self.limit_at_branch());
             }
             if let Some(before) = waiting {
-                self.meter.turn(counted, before);
+                self.meter.switch(counted, before);
                 return Ok(result);
             }
             call = self.close(counted);
             if self.frames.len() == floor {
-                self.settle(&call);
+                self.set_current(&call);
                 return Ok(result);
             }
             self.stack[base - 1] = result;
@@ -128,30 +128,30 @@ impl<'p> Machine<'p> {
 
     /// Pushes the caller's frame if that was deferred.
     #[inline(always)]
-    fn open_first(&mut self, waiting: &mut Option<u32>) {
+    fn push_caller(&mut self, waiting: &mut Option<u32>) {
         if let Some(counted) = waiting.take() {
-            self.wait(counted);
+            self.suspend(counted);
         }
     }
 
     /// Runs the fast path, and returns the first step that it cannot handle.
     #[inline(always)]
-    fn run_in_place(&mut self, call: &mut Frame<'p>) -> &'p Step {
+    fn run_fast(&mut self, call: &mut Frame<'p>) -> &'p Step {
         let steps = call.code;
         let rest = steps.steps[call.next as usize..].iter();
         let meter = &mut self.meter;
-        let mut here = Here {
+        let mut fast = FastPath {
             code: self.code,
-            way: Way { steps, rest, meter },
+            cursor: Cursor { steps, rest, meter },
             window: self.stack.window(call.base as usize),
             captured: call.captured,
             heap: &mut self.heap,
         };
         let step = match steps.registers as usize <= WINDOW {
-            true => here.run(),
-            false => here.way.step(),
+            true => fast.run(),
+            false => fast.cursor.step(),
         };
-        call.next = (steps.steps.len() - here.way.rest.len()) as u32;
+        call.next = (steps.steps.len() - fast.cursor.rest.len()) as u32;
         step
     }
 
@@ -168,12 +168,12 @@ impl<'p> Machine<'p> {
             let waiting = Frame { counted, ..call };
             let opened = self.open(called, at, arguments, waiting);
             if opened.is_err() {
-                self.settle(&call);
+                self.set_current(&call);
             }
             return opened;
         }
-        self.settle(&call);
-        self.call_at_once(function, (at, arguments), Value::Undefined)?;
+        self.set_current(&call);
+        self.call_non_script(function, (at, arguments), Value::Undefined)?;
         Ok(call)
     }
 
@@ -215,13 +215,13 @@ impl<'p> Machine<'p> {
     }
 }
 
-impl<'p> Here<'_, 'p> {
+impl<'p> FastPath<'_, 'p> {
     /// Executes steps, and returns the first one that needs the slow path.
     #[inline(always)]
     fn run(&mut self) -> &'p Step {
         loop {
-            let step = self.way.step();
-            if !self.do_in_place(step) {
+            let step = self.cursor.step();
+            if !self.execute(step) {
                 return step;
             }
         }
@@ -231,24 +231,24 @@ impl<'p> Here<'_, 'p> {
     /// jump.
     #[inline(always)]
     #[rustfmt::skip]
-    fn do_in_place(&mut self, step: &'p Step) -> bool {
+    fn execute(&mut self, step: &'p Step) -> bool {
         use Step::*;
-        let (way, w, heap, code) = (&mut self.way, &mut self.window, &mut self.heap, self.code);
+        let (cursor, w, heap, code) = (&mut self.cursor, &mut self.window, &mut self.heap, self.code);
         match *step {
-            Jump(to) => way.go(to, true),
-            JumpIf(when, a, to) => way.go_if(truth(w[a]), when, to),
-            JumpIfNullish(when, a, to) => way.go(to, w[a].is_nullish() == when),
-            JumpIfDefined(a, to) => way.go(to, !w[a].is_undefined()),
-            JumpEqualConstant(when, a, b, to) => way.go_if(is_constant(w[a], code, b), when, to),
-            JumpLess(when, _, a, b, to) => way.go_if(w.less(a, b), when, to),
-            JumpLessOrEqual(when, _, a, b, to) => way.go_if(w.up_to(a, b), when, to),
-            JumpEqual(when, _, a, b, to) => way.go_if(w.equal(a, b), when, to),
-            JumpLessInteger(when, a, b, to) => way.go_if(w.less_than(a, b), when, to),
-            JumpLessOrEqualInteger(when, a, b, to) => way.go_if(w.at_most(a, b), when, to),
-            JumpGreaterInteger(when, a, b, to) => way.go_if(w.more_than(a, b), when, to),
-            JumpGreaterOrEqualInteger(when, a, b, to) => way.go_if(w.at_least(a, b), when, to),
-            JumpEqualInteger(when, a, b, to) => way.go_if(w.is(a, b), when, to),
-            IterateNext { when, to, slot, target } => way.go_if(next_item(w, heap, to, slot), when, target),
+            Jump(to) => cursor.jump(to, true),
+            JumpIf(when, a, to) => cursor.jump_if(truth(w[a]), when, to),
+            JumpIfNullish(when, a, to) => cursor.jump(to, w[a].is_nullish() == when),
+            JumpIfDefined(a, to) => cursor.jump(to, !w[a].is_undefined()),
+            JumpEqualConstant(when, a, b, to) => cursor.jump_if(is_constant(w[a], code, b), when, to),
+            JumpLess(when, _, a, b, to) => cursor.jump_if(w.less(a, b), when, to),
+            JumpLessOrEqual(when, _, a, b, to) => cursor.jump_if(w.up_to(a, b), when, to),
+            JumpEqual(when, _, a, b, to) => cursor.jump_if(w.equal(a, b), when, to),
+            JumpLessInteger(when, a, b, to) => cursor.jump_if(w.less_than(a, b), when, to),
+            JumpLessOrEqualInteger(when, a, b, to) => cursor.jump_if(w.at_most(a, b), when, to),
+            JumpGreaterInteger(when, a, b, to) => cursor.jump_if(w.more_than(a, b), when, to),
+            JumpGreaterOrEqualInteger(when, a, b, to) => cursor.jump_if(w.at_least(a, b), when, to),
+            JumpEqualInteger(when, a, b, to) => cursor.jump_if(w.is(a, b), when, to),
+            IterateNext { when, to, slot, target } => cursor.jump_if(next_item(w, heap, to, slot), when, target),
             Null { to } => w.set(to, Value::Null),
             Boolean { to, value } => w.set_boolean(to, value),
             Integer { to, number } => w.set_number(to, f64::from(number)),
@@ -280,12 +280,12 @@ impl<'p> Here<'_, 'p> {
             Undefined { to } => w.set(to, Value::Undefined),
             Constant { to, constant } => w.set(to, code.constant(constant)),
             GetProperty { to, object, key } => get_property(w, heap, code, to, object, key),
-            GetPath { to, object, path } => get_path(w, heap, code, &way.steps.paths[path as usize], (to, object)),
+            GetPath { to, object, path } => get_path(w, heap, code, &cursor.steps.paths[path as usize], (to, object)),
             GetElement { to, object, key } => get_element(w, heap, to, object, key),
             GetCapture { to, capture, .. } => self.captured.get(w, heap, code, to, capture),
             GetCell { to, slot, .. } => get_cell(w, heap, to, slot),
             GetChecked { to, slot, .. } => w.set_declared(to, w[slot]),
-            CallNumber { at, native } => call_number(way, w, code, at, native),
+            CallNumber { at, native } => call_number(cursor, w, code, at, native),
             // These steps make calls, return, or need the whole interpreter.
             Call { .. } | CallMethod { .. } | CallWithReceiver { .. } | CallNative { .. } => false,
             Return { .. } => false,
@@ -298,21 +298,21 @@ impl<'p> Here<'_, 'p> {
 /// Fast path for a built-in such as `Math.floor` that maps one number to another.
 #[inline(always)]
 fn call_number(
-    way: &mut Way<'_, '_>,
+    cursor: &mut Cursor<'_, '_>,
     window: &mut Window<'_, '_>,
     code: &Code,
     at: Register,
     native: u32,
 ) -> bool {
-    match (code.links.of_one_number[native as usize], window.number(at)) {
-        (Some(function), Some(number)) if way.meter.add(NATIVE_INSTRUCTIONS) => {
+    match (code.links.numeric[native as usize], window.number(at)) {
+        (Some(function), Some(number)) if cursor.meter.add(NATIVE_INSTRUCTIONS) => {
             window.set_number(at, function(number))
         }
         _ => false,
     }
 }
 
-impl<'p> Way<'_, 'p> {
+impl<'p> Cursor<'_, 'p> {
     /// Fetches the next step.
     #[inline(always)]
     fn step(&mut self) -> &'p Step {
@@ -321,7 +321,7 @@ impl<'p> Way<'_, 'p> {
 
     /// Jumps if the condition holds. Returns false if the jump would exceed the instruction limit.
     #[inline(always)]
-    fn go(&mut self, target: Target, condition: bool) -> bool {
+    fn jump(&mut self, target: Target, condition: bool) -> bool {
         if condition {
             if !self.meter.jump(target) {
                 self.meter.undo(target);
@@ -334,9 +334,9 @@ impl<'p> Way<'_, 'p> {
 
     /// Like `go`, but also returns false if the condition is unknown.
     #[inline(always)]
-    fn go_if(&mut self, condition: Option<bool>, wanted: bool, target: Target) -> bool {
+    fn jump_if(&mut self, condition: Option<bool>, wanted: bool, target: Target) -> bool {
         match condition {
-            Some(condition) => self.go(target, condition == wanted),
+            Some(condition) => self.jump(target, condition == wanted),
             None => false,
         }
     }

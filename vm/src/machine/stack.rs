@@ -58,7 +58,7 @@ impl<'p> Stack<'p> {
     }
 
     /// Ensures that a window can start at any position up to `top`.
-    pub(super) fn make_room(&mut self, top: usize) {
+    pub(super) fn reserve_window(&mut self, top: usize) {
         if top + WINDOW > self.values.len() {
             self.grow(top + WINDOW);
         }
@@ -84,7 +84,7 @@ impl<'p> Stack<'p> {
         }
     }
 
-    pub(super) fn has_no_room(&self) -> bool {
+    pub(super) fn is_unallocated(&self) -> bool {
         self.values.capacity() == 0
     }
 
@@ -105,7 +105,7 @@ impl<'p> Stack<'p> {
 
     /// Stores a value that a call has just returned.
     #[inline(always)]
-    pub(super) fn set_made(&mut self, at: usize, value: &Value<'p>) {
+    pub(super) fn set_result(&mut self, at: usize, value: &Value<'p>) {
         self.values[at] = value.by_words();
     }
 

@@ -33,7 +33,7 @@ impl Sums {
 pub(super) fn align(
     rows: usize,
     columns: usize,
-    likeness: impl Fn(usize, usize) -> u32,
+    similarity: impl Fn(usize, usize) -> u32,
 ) -> Vec<Option<usize>> {
     if rows.saturating_mul(columns) > CELLS_MAX {
         return vec![None; rows];
@@ -41,7 +41,7 @@ pub(super) fn align(
     let mut before = Sums::new(rows, columns);
     for row in 0..rows {
         for column in 0..columns {
-            let paired = match likeness(row, column) {
+            let paired = match similarity(row, column) {
                 0 => 0,
                 alike => before.at(row, column) + alike,
             };
@@ -49,24 +49,24 @@ pub(super) fn align(
             before.set(row + 1, column + 1, best.max(paired));
         }
     }
-    let mut behind = Sums::new(rows, columns);
+    let mut after = Sums::new(rows, columns);
     for row in (0..rows).rev() {
         for column in (0..columns).rev() {
-            let paired = match likeness(row, column) {
+            let paired = match similarity(row, column) {
                 0 => 0,
-                alike => behind.at(row + 1, column + 1) + alike,
+                alike => after.at(row + 1, column + 1) + alike,
             };
-            let best = behind.at(row, column + 1).max(behind.at(row + 1, column));
-            behind.set(row, column, best.max(paired));
+            let best = after.at(row, column + 1).max(after.at(row + 1, column));
+            after.set(row, column, best.max(paired));
         }
     }
     let best = before.at(rows, columns);
     let certain = |row: usize| {
         let is_left_out =
-            (0..=columns).any(|cut| before.at(row, cut) + behind.at(row + 1, cut) == best);
+            (0..=columns).any(|cut| before.at(row, cut) + after.at(row + 1, cut) == best);
         let mut partners = (0..columns).filter(|column| {
-            let alike = likeness(row, *column);
-            alike > 0 && before.at(row, *column) + alike + behind.at(row + 1, column + 1) == best
+            let alike = similarity(row, *column);
+            alike > 0 && before.at(row, *column) + alike + after.at(row + 1, column + 1) == best
         });
         let first = partners.next();
         first.filter(|_| !is_left_out && partners.next().is_none())
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_certain_pairs() {
+    fn only_unambiguous_commands_are_paired() {
         assert_eq!(pairs("abc", "abc"), [Some(0), Some(1), Some(2)]);
         assert_eq!(pairs("abc", "xabyc"), [Some(1), Some(2), Some(4)]);
         assert_eq!(pairs("ab", "ba"), [None, None], "either could have moved");

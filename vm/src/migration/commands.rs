@@ -2,14 +2,14 @@
 //!
 //! The descriptions do not depend on indices, whitespace, comments or line numbers.
 
-mod texts;
+mod render;
 
 use crate::commands::instruction::{
     BlockIndex, BlockKind, Instruction, Operand, OperandIndex, Timeout,
 };
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::control::HTTP_FIELDS;
-use texts::Texts;
+use render::Renderer;
 
 /// A command of a worker.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(super) struct Command {
     pub(super) at: u32,
     pub(super) kind: Kind,
     /// Its arguments in canonical form.
-    pub(super) own: String,
+    pub(super) arguments: String,
     /// A hash of the commands in its first block, or 0 if there are none.
     pub(super) inside: u64,
     /// Its `as` name. An unnamed state uses the name of its handle.
@@ -36,7 +36,7 @@ pub(super) struct Command {
     /// The target of its message, or the state that it modifies.
     pub(super) target: Option<String>,
     /// Whether it may send a request to a service, whose idempotency key depends on the command's position.
-    pub(super) asks: bool,
+    pub(super) may_request: bool,
     /// The blocks that it opens, with their roles.
     pub(super) opens: Vec<(Role, BlockIndex)>,
 }
@@ -49,7 +49,7 @@ pub(super) enum Role {
     /// The `otherwise` block.
     Otherwise,
     /// The timeout handler.
-    Late,
+    Timeout,
     /// A concurrent branch.
     Branch(usize),
 }
@@ -118,7 +118,7 @@ impl Command {
             Kind::Send | Kind::Call | Kind::Reply => format!("the message to {target}"),
             Kind::Spawn | Kind::Run => format!("the spawn of {target}"),
             Kind::Kill => format!("the kill or cancellation of {target}"),
-            Kind::Await => format!("the wait for `{}`", self.own.trim_end_matches('|')),
+            Kind::Await => format!("the wait for `{}`", self.arguments.trim_end_matches('|')),
             _ => "a wait".to_owned(),
         }
     }
@@ -126,7 +126,7 @@ impl Command {
 
 /// Returns the commands of a worker in source order.
 pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Command> {
-    let texts = Texts { program, worker };
+    let texts = Renderer { program, worker };
     let instructions = worker.code.instructions.iter().enumerate();
     let mut commands: Vec<Command> = instructions
         .filter_map(|(at, instruction)| command(texts, at as u32, instruction))
@@ -138,9 +138,9 @@ pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Comm
 }
 
 /// The effects of a program's other workers that could be moved between workers, each with its worker's name.
-pub(super) type Others = Vec<(String, Command)>;
+pub(super) type OtherEffects = Vec<(String, Command)>;
 
-pub(super) fn others(program: &Program, worker: &WorkerDefinition) -> Others {
+pub(super) fn others(program: &Program, worker: &WorkerDefinition) -> OtherEffects {
     let is_shared = |command: &Command| {
         let has_effect = matches!(
             command.kind,
@@ -176,14 +176,14 @@ fn inside(worker: &WorkerDefinition, commands: &[Command], at: usize) -> u64 {
     let Some(block) = first.and_then(|(_, block)| worker.code.blocks.get(block.0 as usize)) else {
         return 0;
     };
-    let behind = commands[at + 1..].iter();
-    let inner = behind.take_while(|command| command.at < block.end);
+    let following = commands[at + 1..].iter();
+    let inner = following.take_while(|command| command.at < block.end);
     let mut hasher = blake3::Hasher::new();
     let mut count = 0;
     for command in inner {
         hasher.update(&[command.kind as u8]);
-        hasher.update(&(command.own.len() as u64).to_le_bytes());
-        hasher.update(command.own.as_bytes());
+        hasher.update(&(command.arguments.len() as u64).to_le_bytes());
+        hasher.update(command.arguments.as_bytes());
         count += 1;
     }
     match count {
@@ -198,32 +198,32 @@ fn first_bytes(hash: &[u8; 32]) -> [u8; 8] {
     first
 }
 
-fn command(texts: Texts<'_>, at: u32, instruction: &Instruction) -> Option<Command> {
+fn command(texts: Renderer<'_>, at: u32, instruction: &Instruction) -> Option<Command> {
     let (kind, operands, opens) = parts(texts, instruction)?;
-    let given: Vec<String> = operands
+    let rendered: Vec<String> = operands
         .iter()
         .map(|operand| texts.operand(at, *operand))
         .collect();
     let target = match kind {
-        Kind::Send | Kind::Call | Kind::Kill => given.first().cloned(),
+        Kind::Send | Kind::Call | Kind::Kill => rendered.first().cloned(),
         Kind::Reply => Some("the sender".to_owned()),
         Kind::Spawn | Kind::Run => spawned(texts, instruction),
         Kind::Update => changed(texts, instruction),
         _ => None,
     };
-    let own = given.join(", ");
+    let arguments = rendered.join(", ");
     let mut command = Command {
         at,
         kind,
         inside: 0,
         name: name(texts, instruction, &opens),
-        body: own.clone(),
-        own,
+        body: arguments.clone(),
+        arguments,
         key: None,
         request: String::new(),
         is_constant: false,
         has_computed_target: false,
-        asks: texts.program.may_ask_service(texts.worker, instruction),
+        may_request: texts.program.may_call_service(texts.worker, instruction),
         target,
         opens,
     };
@@ -238,7 +238,12 @@ fn command(texts: Texts<'_>, at: u32, instruction: &Instruction) -> Option<Comma
 }
 
 impl Command {
-    fn describe_message(&mut self, texts: Texts<'_>, target: OperandIndex, message: OperandIndex) {
+    fn describe_message(
+        &mut self,
+        texts: Renderer<'_>,
+        target: OperandIndex,
+        message: OperandIndex,
+    ) {
         let code = &texts.worker.code;
         let operand = |index: OperandIndex| code.operands.get(index.0 as usize);
         let parts = code.message_parts(message);
@@ -247,7 +252,8 @@ impl Command {
         self.key = parts.key.map(|key| texts.operand(self.at, key));
         self.body = texts.operand(self.at, parts.body);
         self.is_constant = matches!(operand(parts.body), Some(Operand::Value(_)));
-        self.has_computed_target = self.asks && !matches!(operand(target), Some(Operand::Value(_)));
+        self.has_computed_target =
+            self.may_request && !matches!(operand(target), Some(Operand::Value(_)));
         let target = self.target.as_deref().unwrap_or_default();
         let fields = (target == "Http").then(|| texts.fields(self.at, parts.body, &HTTP_FIELDS));
         self.request = format!(
@@ -257,7 +263,7 @@ impl Command {
     }
 }
 
-fn spawned(texts: Texts<'_>, instruction: &Instruction) -> Option<String> {
+fn spawned(texts: Renderer<'_>, instruction: &Instruction) -> Option<String> {
     let (Instruction::ActorSpawn { worker, .. } | Instruction::ActorRun { worker, .. }) =
         instruction
     else {
@@ -268,7 +274,7 @@ fn spawned(texts: Texts<'_>, instruction: &Instruction) -> Option<String> {
 }
 
 /// Describes the state that an instruction modifies.
-fn changed(texts: Texts<'_>, instruction: &Instruction) -> Option<String> {
+fn changed(texts: Renderer<'_>, instruction: &Instruction) -> Option<String> {
     let Instruction::StateUpdate { handle, .. } = instruction else {
         return None;
     };
@@ -286,7 +292,7 @@ pub(super) fn state_named(
         let before = block.start.checked_sub(1)?;
         worker.code.instructions.get(before as usize)
     });
-    let texts = Texts { program, worker };
+    let texts = Renderer { program, worker };
     let name = opener.and_then(|opener| name(texts, opener, &[(Role::Main, block)]));
     name.map_or_else(
         || "its state".to_owned(),
@@ -295,7 +301,7 @@ pub(super) fn state_named(
 }
 
 fn name(
-    texts: Texts<'_>,
+    texts: Renderer<'_>,
     instruction: &Instruction,
     opens: &[(Role, BlockIndex)],
 ) -> Option<String> {
@@ -315,7 +321,7 @@ fn name(
 type Parts = (Kind, Vec<OperandIndex>, Vec<(Role, BlockIndex)>);
 
 /// Returns the kind, operands and blocks of a command, or `None` for an instruction that only controls flow.
-fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
+fn parts(texts: Renderer<'_>, instruction: &Instruction) -> Option<Parts> {
     let main = |block: &BlockIndex| vec![(Role::Main, *block)];
     Some(match instruction {
         Instruction::BlockEnterState { block, initial } => {
@@ -329,7 +335,7 @@ fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
         } => {
             let mut opens = main(block);
             opens.extend(otherwise.map(|block| (Role::Otherwise, block)));
-            opens.extend(late(*timeout));
+            opens.extend(timeout_block(*timeout));
             (Kind::Await, vec![*predicate], opens)
         }
         Instruction::BlockEnterValue {
@@ -338,7 +344,7 @@ fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
             predicate,
             timeout,
         } => {
-            let opens = main(block).into_iter().chain(late(*timeout));
+            let opens = main(block).into_iter().chain(timeout_block(*timeout));
             (Kind::Value, vec![*source, *predicate], opens.collect())
         }
         Instruction::ActorCall {
@@ -348,7 +354,7 @@ fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
             timeout,
             ..
         } => {
-            let opens = main(block).into_iter().chain(late(*timeout));
+            let opens = main(block).into_iter().chain(timeout_block(*timeout));
             (Kind::Call, vec![*target, *message], opens.collect())
         }
         Instruction::ActorSpawn { block, config, .. } => (Kind::Spawn, vec![*config], main(block)),
@@ -356,7 +362,7 @@ fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
         Instruction::BlockEnterResult {
             block, otherwise, ..
         } => {
-            let late = otherwise.map(|otherwise| (Role::Late, otherwise));
+            let late = otherwise.map(|otherwise| (Role::Timeout, otherwise));
             let opens = main(block).into_iter().chain(late);
             (Kind::Result, Vec::new(), opens.collect())
         }
@@ -387,7 +393,7 @@ fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
 }
 
 /// Returns the blocks of a concurrent `forEach`: the whole loop, one item, and the continuation.
-fn items_blocks(texts: Texts<'_>, block: BlockIndex) -> Option<Vec<(Role, BlockIndex)>> {
+fn items_blocks(texts: Renderer<'_>, block: BlockIndex) -> Option<Vec<(Role, BlockIndex)>> {
     let code = &texts.worker.code;
     let definition = code.blocks.get(block.0 as usize)?;
     let join = code.instructions.get(definition.start as usize);
@@ -420,7 +426,7 @@ fn simple(instruction: &Instruction) -> Option<Parts> {
     Some((kind, operands, Vec::new()))
 }
 
-fn late(timeout: Option<Timeout>) -> Option<(Role, BlockIndex)> {
+fn timeout_block(timeout: Option<Timeout>) -> Option<(Role, BlockIndex)> {
     let otherwise = timeout?.otherwise?;
-    Some((Role::Late, otherwise))
+    Some((Role::Timeout, otherwise))
 }

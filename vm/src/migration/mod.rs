@@ -8,15 +8,15 @@
 //! user accepts that risk. Plans are stored in the log, so changes to the planner do not affect existing plans.
 
 mod alignment;
+mod apply;
+mod blockers;
 mod commands;
-mod likeness;
-mod moving;
-mod placed;
-mod places;
+mod manual_pairs;
+mod planner;
 mod proof;
 mod remedies;
-mod stays;
-mod steps;
+mod similarity;
+mod step_ids;
 
 use serde::{Deserialize, Serialize};
 
@@ -25,13 +25,13 @@ use crate::program::{Program, ProgramHash};
 use crate::worker::{Wait, Worker};
 use commands::state_named;
 
-pub use moving::{Moved, migrate};
-pub use placed::Placed;
-pub use stays::Stays;
+pub use apply::{Migrated, migrate};
+pub use blockers::Blocker;
+pub use manual_pairs::ManualPair;
 
 /// The risks that the user has accepted with `--accept`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Accepted {
+pub struct AcceptedRisks {
     /// A step may run twice or be skipped, because it moved across a wait.
     pub order: bool,
     /// A state is dropped.
@@ -53,12 +53,12 @@ pub struct Plan {
     to: ProgramHash,
     worker: String,
     /// The destination of each instruction at which a branch can wait, sorted.
-    places: Vec<(u32, Place)>,
+    destinations: Vec<(u32, Destination)>,
     /// The destination of each undo block, sorted.
-    undos: Vec<(BlockIndex, Place)>,
+    undos: Vec<(BlockIndex, Destination)>,
     /// The step ids of the new program's requests. Encoded after the other fields.
     #[serde(skip)]
-    steps: steps::Steps,
+    steps: step_ids::StepIds,
     /// Encoded after `steps`.
     #[serde(skip)]
     guards: Vec<Guard>,
@@ -74,7 +74,7 @@ struct Guard {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Rule {
     /// The run cannot migrate if this attempt has already failed.
-    NeedsFirstTry(BlockIndex, Stays),
+    NeedsFirstTry(BlockIndex, Blocker),
     /// The run cannot migrate if an earlier migration lost the key of a request.
     NeedsKeys,
     /// The new program cannot derive the key of a request that the run may have sent.
@@ -83,14 +83,14 @@ enum Rule {
 
 /// The destination of a wait or undo.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Place {
+enum Destination {
     /// An instruction and its enclosing blocks, outermost first.
-    Moves {
+    Position {
         instruction: u32,
         blocks: Vec<(BlockIndex, Origin)>,
     },
     /// There is none, for this reason.
-    Stays(Stays),
+    Blocked(Blocker),
 }
 
 /// The source of a block's value after a migration.
@@ -116,16 +116,16 @@ impl Origin {
 
 /// The reason why a plan cannot be created or decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoPlan {
+pub enum PlanError {
     /// One of the programs has no such worker.
     #[error("the new program has no worker `{0}`")]
-    Gone(String),
+    MissingWorker(String),
     /// Reactive functions are not migrated; each deploy restarts them.
     #[error("`{0}` is a reactive function; it restarts automatically and is not migrated")]
     Reactive(String),
     /// A `--place` pair matches nothing in the new program, or is ambiguous.
     #[error("{0}")]
-    Unplaced(String),
+    InvalidPair(String),
     /// The bytes are not a valid plan.
     #[error("cannot decode the migration plan: {0}")]
     Malformed(String),
@@ -141,9 +141,9 @@ impl Plan {
         old: &Program,
         new: &Program,
         worker: &str,
-        accepted: Accepted,
-    ) -> Result<Plan, NoPlan> {
-        Plan::placed(old, new, worker, accepted, &[])
+        accepted: AcceptedRisks,
+    ) -> Result<Plan, PlanError> {
+        Plan::with_pairs(old, new, worker, accepted, &[])
     }
 
     /// Like [`Plan::new`], with pairs of old and new commands that the user has specified.
@@ -151,25 +151,25 @@ impl Plan {
     /// # Errors
     ///
     /// Also fails if a pair is invalid.
-    pub fn placed(
+    pub fn with_pairs(
         old: &Program,
         new: &Program,
         worker: &str,
-        accepted: Accepted,
-        placed: &[Placed],
-    ) -> Result<Plan, NoPlan> {
-        let gone = || NoPlan::Gone(worker.to_owned());
+        accepted: AcceptedRisks,
+        with_pairs: &[ManualPair],
+    ) -> Result<Plan, PlanError> {
+        let gone = || PlanError::MissingWorker(worker.to_owned());
         let before = old.worker(worker).ok_or_else(gone)?;
         let after = new.worker(worker).ok_or_else(gone)?;
         if before.options.reactive || after.options.reactive {
-            return Err(NoPlan::Reactive(worker.to_owned()));
+            return Err(PlanError::Reactive(worker.to_owned()));
         }
-        let found = places::find((old, before), (new, after), accepted, placed)?;
+        let found = planner::find((old, before), (new, after), accepted, with_pairs)?;
         Ok(Plan {
             from: old.hash(),
             to: new.hash(),
             worker: worker.to_owned(),
-            places: found.places,
+            destinations: found.destinations,
             undos: found.undos,
             steps: found.steps,
             guards: found.guards,
@@ -183,12 +183,14 @@ impl Plan {
             return self;
         }
         self.guards.clear();
-        for (_, place) in &mut self.places {
-            if let Place::Stays(
-                why @ (Stays::Ambiguous { .. } | Stays::NewKey { .. } | Stays::UndoNotRecorded(_)),
-            ) = place
+        for (_, destination) in &mut self.destinations {
+            if let Destination::Blocked(
+                reason @ (Blocker::Ambiguous { .. }
+                | Blocker::NewKey { .. }
+                | Blocker::UndoNotRecorded(_)),
+            ) = destination
             {
-                *why = Stays::Failed(why.to_string());
+                *reason = Blocker::Failed(reason.to_string());
             }
         }
         self
@@ -212,8 +214,8 @@ impl Plan {
     /// # Errors
     ///
     /// Fails if the bytes are not a valid plan.
-    pub fn decode(bytes: &[u8]) -> Result<Plan, NoPlan> {
-        let malformed = |error: postcard::Error| NoPlan::Malformed(error.to_string());
+    pub fn decode(bytes: &[u8]) -> Result<Plan, PlanError> {
+        let malformed = |error: postcard::Error| PlanError::Malformed(error.to_string());
         let (mut plan, mut rest) = postcard::take_from_bytes::<Plan>(bytes).map_err(malformed)?;
         if !rest.is_empty() {
             (plan.steps, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
@@ -233,19 +235,19 @@ impl Plan {
     /// Returns each line of the old program at which a run can wait, as `FILE:LINE` in source order, with its new line
     /// or the reason why it cannot migrate.
     #[must_use]
-    pub fn waits(&self, old: &Program, new: &Program) -> Vec<(String, Result<String, Stays>)> {
+    pub fn waits(&self, old: &Program, new: &Program) -> Vec<(String, Result<String, Blocker>)> {
         let (Some(before), Some(after)) = (old.worker(&self.worker), new.worker(&self.worker))
         else {
             return Vec::new();
         };
-        let mut waits: Vec<(u32, String, Result<String, Stays>)> = Vec::new();
-        for (at, place) in &self.places {
-            let to = match place {
-                Place::Moves { blocks, .. } if let Some(state) = unconverted(blocks) => {
-                    Err(Stays::Later(state_named(old, before, state)))
+        let mut waits: Vec<(u32, String, Result<String, Blocker>)> = Vec::new();
+        for (at, destination) in &self.destinations {
+            let to = match destination {
+                Destination::Position { blocks, .. } if let Some(state) = unconverted(blocks) => {
+                    Err(Blocker::LaterVersion(state_named(old, before, state)))
                 }
-                Place::Moves { instruction, .. } => Ok(new.line_of(after, *instruction)),
-                Place::Stays(why) => Err(why.clone()),
+                Destination::Position { instruction, .. } => Ok(new.line_of(after, *instruction)),
+                Destination::Blocked(reason) => Err(reason.clone()),
             };
             let start = before.code.spans.get(*at as usize);
             waits.push((
@@ -260,16 +262,18 @@ impl Plan {
         waits
     }
 
-    fn place(&self, instruction: u32) -> Option<&Place> {
+    fn destination(&self, instruction: u32) -> Option<&Destination> {
         let at = self
-            .places
+            .destinations
             .binary_search_by_key(&instruction, |(at, _)| *at);
-        self.places.get(at.ok()?).map(|(_, place)| place)
+        self.destinations
+            .get(at.ok()?)
+            .map(|(_, destination)| destination)
     }
 
-    fn undo(&self, block: BlockIndex) -> Option<&Place> {
+    fn undo(&self, block: BlockIndex) -> Option<&Destination> {
         let at = self.undos.binary_search_by_key(&block, |(at, _)| *at);
-        self.undos.get(at.ok()?).map(|(_, place)| place)
+        self.undos.get(at.ok()?).map(|(_, destination)| destination)
     }
 }
 

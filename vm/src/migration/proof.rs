@@ -14,11 +14,14 @@ mod retries;
 mod undos;
 mod view;
 
-use super::{Accepted, Rule, Stays};
+use super::{AcceptedRisks, Blocker, Rule};
 pub(super) use view::{Comparison, View};
 
 /// Returns the rules that remain to be applied to each run.
-pub(super) fn check(comparison: &Comparison<'_>, accepted: Accepted) -> Result<Vec<Rule>, Stays> {
+pub(super) fn check(
+    comparison: &Comparison<'_>,
+    accepted: AcceptedRisks,
+) -> Result<Vec<Rule>, Blocker> {
     let matching = moves::Matching::new(comparison);
     if !accepted.order {
         matching.check()?;

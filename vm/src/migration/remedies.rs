@@ -1,51 +1,57 @@
 //! Suggests the deploy options that would let blocked runs migrate.
 
 use super::commands::{Command, commands};
-use super::{Accepted, Plan, Stays};
+use super::{AcceptedRisks, Blocker, Plan};
 use crate::program::Program;
 
 /// The maximum number of similar waits that a remedy lists.
-const NAMED: usize = 3;
+const LISTED_MAX: usize = 3;
 
 impl Plan {
     /// Returns a remedy for the runs that are blocked at `FILE:LINE` of the old program.
     #[must_use]
-    pub fn remedy(&self, old: &Program, new: &Program, at: &str, why: &Stays) -> Option<String> {
-        let remedy = match why {
-            Stays::Gone => return self.other_waits(old, new, at),
-            Stays::Again(_) | Stays::Never(_) | Stays::Around(_) => {
+    pub fn remedy(
+        &self,
+        old: &Program,
+        new: &Program,
+        at: &str,
+        reason: &Blocker,
+    ) -> Option<String> {
+        let remedy = match reason {
+            Blocker::NoMatch => return self.other_waits(old, new, at),
+            Blocker::Repeated(_) | Blocker::Skipped(_) | Blocker::MovedAcrossBlock(_) => {
                 "if this is intended, use --accept order"
             }
-            Stays::Lost(_) => {
+            Blocker::Lost(_) => {
                 "if it is no longer needed, use --accept lost; if it was renamed, use --place OLD=NEW"
             }
-            Stays::Unclear(_) => {
+            Blocker::AmbiguousState(_) => {
                 "alternatively, pair the two names with --place OLD=NEW; if it is no longer needed, use --accept \
                  lost"
             }
-            Stays::Shape(_) => {
+            Blocker::Shape(_) => {
                 "increase its `version` and add `migrate` to convert old values, or keep them unchanged with \
                  --accept shape"
             }
-            Stays::Later(_) => "alternatively, keep it unchanged with --accept shape",
-            Stays::Ambiguous { old: from, .. } => {
+            Blocker::LaterVersion(_) => "alternatively, keep it unchanged with --accept shape",
+            Blocker::Ambiguous { old: from, .. } => {
                 return Some(format!(
                     "if these are different steps, give the old step's new line with --place {}=LINE, or name \
                      both with `as`; if the step has moved, use --accept order",
                     short(old, from)
                 ));
             }
-            Stays::Attempt | Stays::NewKey { .. } => {
+            Blocker::Attempt | Blocker::NewKey { .. } => {
                 "deploy again after the attempt has ended; if the request is safe to repeat, use --accept keys"
             }
-            Stays::UndoNotRecorded(_) => {
+            Blocker::UndoNotRecorded(_) => {
                 "if these runs do not need to undo that step, use --accept undo"
             }
-            Stays::Deadline => "migrate again after the call has ended",
-            Stays::Inside(_) | Stays::Branches | Stays::Undo => {
+            Blocker::Deadline => "migrate again after the call has ended",
+            Blocker::Inside(_) | Blocker::Branches | Blocker::Undo => {
                 "deploy again after the run has passed this wait, or restart it with --restart"
             }
-            Stays::Unfit(_) | Stays::Failed(_) => return None,
+            Blocker::Incompatible(_) | Blocker::Failed(_) => return None,
         };
         Some(remedy.to_owned())
     }
@@ -53,11 +59,15 @@ impl Plan {
     /// Returns whether a pair is valid and lets the runs at a line migrate, possibly with an `--accept`.
     fn helps(&self, old: &Program, new: &Program, at: &str, pair: &str) -> bool {
         let plan = pair.parse().ok().and_then(|pair| {
-            Plan::placed(old, new, &self.worker, Accepted::default(), &[pair]).ok()
+            Plan::with_pairs(old, new, &self.worker, AcceptedRisks::default(), &[pair]).ok()
         });
         let waits = plan.map(|plan| plan.waits(old, new)).unwrap_or_default();
         waits.iter().any(|(line, to)| {
-            line == at && to.as_ref().err().is_none_or(|why| why.word().is_some())
+            line == at
+                && to
+                    .as_ref()
+                    .err()
+                    .is_none_or(|reason| reason.accept_value().is_some())
         })
     }
 
@@ -70,7 +80,7 @@ impl Plan {
         let is_alike = |command: &Command| {
             was.iter().any(|old| {
                 let is_same_inside = old.inside != 0 && old.inside == command.inside;
-                old.kind == command.kind && (old.own == command.own || is_same_inside)
+                old.kind == command.kind && (old.arguments == command.arguments || is_same_inside)
             })
         };
         let now = commands(new, after);
@@ -97,8 +107,8 @@ impl Plan {
             [only] => format!("if this wait is now at {only}, use {}", pairs.next()?),
             several => format!(
                 "similar waits are at {}; choose one with {}",
-                several[..several.len().min(NAMED)].join(", "),
-                pairs.take(NAMED).collect::<Vec<_>>().join(" or ")
+                several[..several.len().min(LISTED_MAX)].join(", "),
+                pairs.take(LISTED_MAX).collect::<Vec<_>>().join(" or ")
             ),
         })
     }

@@ -64,7 +64,7 @@ impl Program {
                 .spans
                 .get(at)
                 .map_or_else(String::new, |span| self.line(*span));
-            let place = if line == last_line {
+            let location = if line == last_line {
                 String::new()
             } else {
                 format!("  ; {line}")
@@ -72,7 +72,11 @@ impl Program {
             last_line = line;
             line_of(
                 out,
-                format_args!("  {at:04} {:indent$}{text}{place}", "", indent = depth * 2),
+                format_args!(
+                    "  {at:04} {:indent$}{text}{location}",
+                    "",
+                    indent = depth * 2
+                ),
             );
         }
     }
@@ -399,7 +403,7 @@ impl Writer<'_> {
             Some(Operand::Value(data)) => constant(data),
             Some(Operand::Myself) => "self".to_owned(),
             Some(Operand::Outbox) => "outbox".to_owned(),
-            Some(Operand::Gate) => "gate".to_owned(),
+            Some(Operand::Limiter) => "gate".to_owned(),
             Some(Operand::Config) => "config".to_owned(),
             Some(Operand::Child(handle)) => format!("child({})", handle_text(*handle)),
             Some(Operand::Sender(handle)) => format!("sender({})", handle_text(*handle)),

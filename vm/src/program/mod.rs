@@ -12,7 +12,7 @@ use crate::commands::options::WorkerOptions;
 use crate::commands::verify;
 use crate::data::Data;
 use crate::limits::{Limit, Limits};
-use crate::machine::memory::Spare;
+use crate::machine::memory::MemoryPool;
 use crate::source::{Source, Sources, Span};
 use serde::{Deserialize, Serialize};
 
@@ -43,7 +43,7 @@ pub struct Program {
     pub(crate) content: Content,
     hash: ProgramHash,
     /// Reusable memory for turns.
-    pub(crate) spare: Spare,
+    pub(crate) pool: MemoryPool,
 }
 
 /// The encoded part of a program.
@@ -170,7 +170,7 @@ impl Program {
         Ok(Program {
             content,
             hash: ProgramHash(*blake3::hash(bytes).as_bytes()),
-            spare: Spare::default(),
+            pool: MemoryPool::default(),
         })
     }
 
@@ -233,14 +233,14 @@ impl Program {
     /// Returns the source position of a worker's instruction as `FILE:LINE`.
     pub(crate) fn line_of(&self, worker: &WorkerDefinition, instruction: u32) -> String {
         let span = worker.code.spans.get(instruction as usize);
-        let place = span.and_then(|span| self.sources().locate(span.start));
-        place.map_or_else(String::new, |(source, position)| {
+        let location = span.and_then(|span| self.sources().locate(span.start));
+        location.map_or_else(String::new, |(source, position)| {
             format!("{}:{}", source.name, position.line)
         })
     }
 
     /// Returns whether an instruction may send to a service: its target is an external name or a computed address.
-    pub(crate) fn may_ask_service(
+    pub(crate) fn may_call_service(
         &self,
         worker: &WorkerDefinition,
         instruction: &Instruction,
@@ -260,7 +260,7 @@ impl Program {
                 | Operand::Child(_)
                 | Operand::Sender(_)
                 | Operand::Keyed { .. }
-                | Operand::Gate,
+                | Operand::Limiter,
             ) => false,
             _ => true,
         }

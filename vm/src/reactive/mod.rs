@@ -2,14 +2,14 @@
 //!
 //! `turn::control::react` evaluates the functions. The host manages subscriptions, timers and delivery.
 
-mod known;
-mod making;
+mod constructors;
 mod source;
-mod told;
+mod state;
+mod update;
 
-pub(crate) use known::{Knowledge, Known, Settled};
-pub use making::{clock_source, effect_source, result_source, state_source};
+pub use constructors::{clock_source, effect_source, result_source, state_source};
 pub(crate) use source::state_request;
 pub use source::{KIND, Part, Source, instance_key, is_period, result_request};
-pub(crate) use told::error_data;
-pub use told::{Said, Told, told_error, told_nothing};
+pub(crate) use state::{Computed, Dependency, ReactiveState};
+pub(crate) use update::error_data;
+pub use update::{SourceUpdate, SourceValue, error_update, undefined_update};

@@ -142,11 +142,11 @@ pub fn is_period(period_ms: f64) -> bool {
 }
 
 fn not_a_source(value: &Data) -> ScriptError {
-    let what = format!(
+    let message = format!(
         "{} is not a source: write `Name(…)` for a reactive function, `stateOf(worker(\"Name\", key), \"state\")`, `effect(Service, request)` or `clock(ms)`",
         crate::data::describe(value)
     );
-    ScriptError::new(codes::NOT_A_SOURCE, what)
+    ScriptError::new(codes::NOT_A_SOURCE, message)
 }
 
 #[cfg(test)]
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_say_what_is_read() {
+    fn requests_identify_the_part() {
         let arguments = Data::array(vec![Data::from("ann")]).unwrap();
         let request = result_request(&arguments);
         assert_eq!(Part::requested(&request), Some(Part::Result));

@@ -3,7 +3,7 @@
 //! Membership is evaluated on the class's expression tree, so memory is proportional to the pattern. ASCII characters
 //! use a bitmap. In case-insensitive mode, a character matches if any of its case variants does.
 
-use super::fold::{Fold, all_like};
+use super::fold::{Fold, case_variants};
 use super::property::Property;
 
 /// A character class with its ASCII bitmap.
@@ -18,7 +18,7 @@ pub(super) struct Class {
 }
 
 /// The number of set tests that count as one step.
-const PARTS_A_STEP: u64 = 4;
+const PARTS_PER_STEP: u64 = 4;
 
 /// A set of characters.
 #[derive(Clone, Debug)]
@@ -112,7 +112,10 @@ impl Set {
     /// Recursion is bounded by the depth of the pattern.
     fn contains(&self, character: u32, fold: Fold) -> bool {
         let like = |holds: &dyn Fn(u32) -> bool| {
-            holds(character) || all_like(character, fold).iter().any(|other| holds(*other))
+            holds(character)
+                || case_variants(character, fold)
+                    .iter()
+                    .any(|other| holds(*other))
         };
         match self {
             Set::Ranges(ranges) => like(&|character| in_ranges(ranges, character)),
@@ -132,8 +135,8 @@ impl Set {
 }
 
 fn in_ranges(ranges: &[(u32, u32)], character: u32) -> bool {
-    let behind = ranges.partition_point(|(first, _)| *first <= character);
-    behind > 0 && ranges[behind - 1].1 >= character
+    let after = ranges.partition_point(|(first, _)| *first <= character);
+    after > 0 && ranges[after - 1].1 >= character
 }
 
 impl Class {
@@ -141,7 +144,7 @@ impl Class {
         let bits = (0..128u32).filter(|character| set.contains(*character, fold));
         let ascii = bits.fold(0u128, |ascii, character| ascii | 1 << character);
         let each = if fold == Fold::None { 1 } else { 3 };
-        let weight = set.parts() * each / PARTS_A_STEP;
+        let weight = set.parts() * each / PARTS_PER_STEP;
         Class {
             ascii,
             set,

@@ -13,7 +13,7 @@ use oxc_regular_expression::ast::{
 use oxc_regular_expression::visit::{RegExpAstKind, Visit};
 
 use super::class::{Class, Set};
-use super::fold::{Fold, all_like};
+use super::fold::{Fold, case_variants};
 use super::parse::group_name;
 use super::program::{Op, Program, Single};
 use super::property::Property;
@@ -69,14 +69,14 @@ impl Emitter {
     fn new(flags: Flags, groups: Vec<(u32, Option<Text>)>) -> Emitter {
         let count = groups.len() as u32 + 1;
         let mut names: Vec<(Text, Vec<u32>)> = Vec::new();
-        let mut places: BTreeMap<String, usize> = BTreeMap::new();
+        let mut indices: BTreeMap<String, usize> = BTreeMap::new();
         for (at, (_, name)) in groups.iter().enumerate() {
             let Some(name) = name else { continue };
-            let place = *places.entry(name.to_string()).or_insert(names.len());
-            if place == names.len() {
+            let index = *indices.entry(name.to_string()).or_insert(names.len());
+            if index == names.len() {
                 names.push((name.clone(), Vec::new()));
             }
-            names[place].1.push(at as u32 + 1);
+            names[index].1.push(at as u32 + 1);
         }
         Emitter {
             program: Program {
@@ -110,7 +110,7 @@ impl Emitter {
     }
 
     /// Patches an earlier jump to target the next instruction.
-    pub(super) fn land(&mut self, jump: u32) {
+    pub(super) fn patch(&mut self, jump: u32) {
         let here = self.here();
         match &mut self.program.ops[jump as usize] {
             Op::Jump(target) | Op::Try(target) | Op::Look { after: target, .. } => *target = here,
@@ -155,9 +155,9 @@ impl Emitter {
             let next = self.emit(Op::Try(0));
             self.alternative(alternative)?;
             ends.push(self.emit(Op::Jump(0)));
-            self.land(next);
+            self.patch(next);
         }
-        ends.into_iter().for_each(|end| self.land(end));
+        ends.into_iter().for_each(|end| self.patch(end));
         Ok(())
     }
 
@@ -197,7 +197,7 @@ impl Emitter {
             Term::Quantifier(quantifier) => self.quantifier(quantifier),
             Term::CapturingGroup(group) => self.capturing(group),
             Term::IgnoreGroup(group) => self.ignoring(group),
-            Term::CharacterClass(class) => self.class_with_texts(class),
+            Term::CharacterClass(class) => self.class_with_strings(class),
             Term::IndexedReference(reference) => {
                 if reference.index < self.program.groups {
                     self.reference(vec![reference.index]);
@@ -225,10 +225,10 @@ impl Emitter {
 
     fn capturing(&mut self, group: &CapturingGroup<'_>) -> Result<(), PatternError> {
         let index = self.groups_within(group.span).0;
-        let (before, behind) = if self.back { (1, 0) } else { (0, 1) };
+        let (before, after) = if self.back { (1, 0) } else { (0, 1) };
         self.emit(Op::Save(index * 2 + before));
         self.disjunction(&group.body)?;
-        self.emit(Op::Save(index * 2 + behind));
+        self.emit(Op::Save(index * 2 + after));
         Ok(())
     }
 
@@ -259,7 +259,7 @@ impl Emitter {
         });
         let result = self.disjunction(&assertion.body);
         self.emit(Op::LookEnd { negative, register });
-        self.land(look);
+        self.patch(look);
         self.back = outer;
         result
     }
@@ -290,7 +290,7 @@ impl Emitter {
 
     /// Returns the test for a character and its case variants.
     pub(super) fn letter(&mut self, character: u32) -> Single {
-        if all_like(character, self.fold()).is_empty() {
+        if case_variants(character, self.fold()).is_empty() {
             return Single::Exactly(character);
         }
         Single::Class(self.shared(Shared::Letter(character)))
@@ -334,7 +334,7 @@ impl Emitter {
     }
 
     /// Emits a class that contains strings. Longer strings are tried first.
-    fn class_with_texts(&mut self, class: &CharacterClass<'_>) -> Result<(), PatternError> {
+    fn class_with_strings(&mut self, class: &CharacterClass<'_>) -> Result<(), PatternError> {
         let (set, texts) = self.class_parts(class)?;
         let mut texts: Vec<Vec<u32>> = texts.into_iter().collect();
         texts.sort_by_key(|text| std::cmp::Reverse(text.len()));
@@ -351,13 +351,13 @@ impl Emitter {
                 self.emit(Op::One { single, back });
             }
             ends.push(self.emit(Op::Jump(0)));
-            self.land(next);
+            self.patch(next);
         }
         let empty = has_empty.then(|| self.emit(Op::Try(0)));
         let (single, back) = (Single::Class(self.class(set)), self.back);
         self.emit(Op::One { single, back });
         ends.extend(empty);
-        ends.into_iter().for_each(|end| self.land(end));
+        ends.into_iter().for_each(|end| self.patch(end));
         Ok(())
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn first(program: &Program) -> Option<u128> {
             }
             Op::Jump(target) => open.push(target),
             Op::Try(target) => open.extend([target, at + 1]),
-            Op::Save(_) | Op::LoopInit(_) | Op::LoopRound(_) => open.push(at + 1),
+            Op::Save(_) | Op::LoopInit(_) | Op::LoopIteration(_) => open.push(at + 1),
             // Assertions only narrow what follows.
             Op::Begin { .. } | Op::Boundary { .. } => open.push(at + 1),
             Op::LoopEnter(index) => {

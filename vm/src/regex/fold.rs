@@ -22,13 +22,13 @@ pub(super) enum Fold {
 }
 
 /// Maps each character that has case variants to all of them, including itself.
-type Alike = BTreeMap<u32, Vec<u32>>;
+type CaseVariants = BTreeMap<u32, Vec<u32>>;
 
-static UPPER: LazyLock<Alike> = LazyLock::new(|| alike(0x10000, Fold::Upper));
+static UPPER: LazyLock<CaseVariants> = LazyLock::new(|| variant_table(0x10000, Fold::Upper));
 /// No character above this bound has case variants.
-static SIMPLE: LazyLock<Alike> = LazyLock::new(|| alike(0x1F000, Fold::Simple));
+static SIMPLE: LazyLock<CaseVariants> = LazyLock::new(|| variant_table(0x1F000, Fold::Simple));
 
-fn alike(end: u32, fold: Fold) -> Alike {
+fn variant_table(end: u32, fold: Fold) -> CaseVariants {
     let mut by_form: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for character in 0..end {
         let form = canonical(character, fold);
@@ -36,7 +36,7 @@ fn alike(end: u32, fold: Fold) -> Alike {
             by_form.entry(form).or_default().push(character);
         }
     }
-    let mut all = Alike::new();
+    let mut all = CaseVariants::new();
     for (form, mut group) in by_form {
         // A canonical form that itself maps to another character is not part of its group.
         if canonical(form, fold) == form {
@@ -75,7 +75,7 @@ pub(super) fn canonical(character: u32, fold: Fold) -> u32 {
 }
 
 /// Returns the case variants of a character including itself, or an empty slice if it has none.
-pub(super) fn all_like(character: u32, fold: Fold) -> &'static [u32] {
+pub(super) fn case_variants(character: u32, fold: Fold) -> &'static [u32] {
     let table = match fold {
         Fold::None => return &[],
         Fold::Upper => &*UPPER,

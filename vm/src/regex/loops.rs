@@ -18,7 +18,7 @@ use super::fold::{Fold, canonical};
 use super::program::{Loop, Op, Run, UNBOUNDED};
 
 /// The strings of a class whose length is not one character.
-type Texts = BTreeSet<Vec<u32>>;
+type Strings = BTreeSet<Vec<u32>>;
 
 impl Emitter {
     pub(super) fn quantifier(&mut self, quantifier: &Quantifier<'_>) -> Result<(), PatternError> {
@@ -56,13 +56,13 @@ impl Emitter {
         let skip = self.emit(Op::Try(0));
         if is_greedy {
             self.term(body)?;
-            self.land(skip);
+            self.patch(skip);
             return Ok(());
         }
         let end = self.emit(Op::Jump(0));
-        self.land(skip);
+        self.patch(skip);
         self.term(body)?;
-        self.land(end);
+        self.patch(end);
         Ok(())
     }
 
@@ -73,8 +73,8 @@ impl Emitter {
         may_be_empty: bool,
     ) -> Result<(), PatternError> {
         let counter = self.register();
-        let place = may_be_empty.then(|| self.register());
-        let (first, behind) = self.groups_within(quantifier.body.span());
+        let start_register = may_be_empty.then(|| self.register());
+        let (first, end) = self.groups_within(quantifier.body.span());
         let index = self.program.loops.len() as u32;
         self.emit(Op::LoopInit(index));
         let enter = self.emit(Op::LoopEnter(index));
@@ -85,10 +85,10 @@ impl Emitter {
             enter,
             exit: 0,
             counter,
-            place,
-            inside: (first * 2, behind * 2),
+            start_register,
+            inside: (first * 2, end * 2),
         });
-        self.emit(Op::LoopRound(index));
+        self.emit(Op::LoopIteration(index));
         self.term(&quantifier.body)?;
         self.emit(Op::LoopEnd(index));
         let exit = self.here();
@@ -100,12 +100,12 @@ impl Emitter {
     pub(super) fn class_parts(
         &mut self,
         class: &CharacterClass<'_>,
-    ) -> Result<(Set, Texts), PatternError> {
+    ) -> Result<(Set, Strings), PatternError> {
         let (set, texts) = match class.kind {
             CharacterClassContentsKind::Union => self.union(class)?,
             kind => {
                 let mut sets = Vec::with_capacity(class.body.len());
-                let mut left: Option<Texts> = None;
+                let mut left: Option<Strings> = None;
                 for content in &class.body {
                     let (set, texts) = self.content(content)?;
                     sets.push(set);
@@ -127,8 +127,8 @@ impl Emitter {
         Ok((set.negated(class.negative), texts))
     }
 
-    fn union(&mut self, class: &CharacterClass<'_>) -> Result<(Set, Texts), PatternError> {
-        let (mut ranges, mut sets, mut all_texts) = (Vec::new(), Vec::new(), Texts::new());
+    fn union(&mut self, class: &CharacterClass<'_>) -> Result<(Set, Strings), PatternError> {
+        let (mut ranges, mut sets, mut all_texts) = (Vec::new(), Vec::new(), Strings::new());
         for content in &class.body {
             let (set, texts) = self.content(content)?;
             all_texts.extend(texts);
@@ -147,7 +147,7 @@ impl Emitter {
     fn content(
         &mut self,
         content: &CharacterClassContents<'_>,
-    ) -> Result<(Set, Texts), PatternError> {
+    ) -> Result<(Set, Strings), PatternError> {
         use CharacterClassContents as Content;
         let set = match content {
             Content::Character(character) => Set::Ranges(vec![(character.value, character.value)]),
@@ -162,7 +162,7 @@ impl Emitter {
             Content::NestedCharacterClass(class) => return self.class_parts(class),
             Content::ClassStringDisjunction(texts) => {
                 let fold = self.fold();
-                let (mut single, mut longer) = (Vec::new(), Texts::new());
+                let (mut single, mut longer) = (Vec::new(), Strings::new());
                 for text in &texts.body {
                     let characters = text.body.iter().map(|character| character.value);
                     let characters: Vec<u32> = characters.collect();
@@ -176,7 +176,7 @@ impl Emitter {
                 return Ok((Set::ranges(single), longer));
             }
         };
-        Ok((set, Texts::new()))
+        Ok((set, Strings::new()))
     }
 }
 

@@ -14,9 +14,9 @@ use crate::text::{Text, Units};
 /// The size of a stack entry.
 const ENTRY_BYTES: usize = 16;
 /// The initial capacity of the stack, which doubles when it is full.
-const ENTRIES_FIRST: usize = 64;
+const INITIAL_ENTRIES: usize = 64;
 /// The number of skipped start positions that count as one step.
-const SKIPPED_A_STEP: usize = 8;
+const SKIPPED_PER_STEP: usize = 8;
 
 /// The remaining resources of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub(crate) struct Scratch {
 
 impl Scratch {
     /// Returns whether it has no allocations that another turn could reuse.
-    pub(crate) fn has_no_room(&self) -> bool {
+    pub(crate) fn is_unallocated(&self) -> bool {
         self.stack.capacity() == 0 && self.registers.capacity() == 0
     }
 
@@ -80,18 +80,18 @@ impl Scratch {
 
 /// The start of a search.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct From {
+pub(crate) struct SearchStart {
     /// The first position to try.
-    pub(crate) place: usize,
+    pub(crate) position: usize,
     /// Whether the match must start exactly there.
-    pub(crate) only_there: bool,
+    pub(crate) is_anchored: bool,
 }
 
 /// Returns the first match at or after a position, or only at that position if the search is anchored.
 pub(crate) fn search(
     program: &Program,
     text: &Text,
-    from: From,
+    from: SearchStart,
     scratch: &mut Scratch,
     budget: &mut Budget,
 ) -> Result<Option<Captures>, Exhausted> {
@@ -104,18 +104,18 @@ pub(crate) fn search(
 fn run<U: UnitsOf>(
     program: &Program,
     units: U,
-    from: From,
+    from: SearchStart,
     scratch: &mut Scratch,
     budget: &mut Budget,
 ) -> Result<Option<Captures>, Exhausted> {
-    let only_there = from.only_there;
+    let is_anchored = from.is_anchored;
     // Positions are 32 bits wide, and one value is reserved for "none".
     if units.count() >= NOWHERE as usize {
         return Err(Exhausted::Bytes);
     }
     let mut matcher = Matcher::new(program, units, scratch, budget)?;
     let by_code_points = matcher.by_code_points;
-    let mut start = from.place;
+    let mut start = from.position;
     // A position inside a surrogate pair moves to the start of the pair.
     if by_code_points
         && start < units.count()
@@ -125,14 +125,14 @@ fn run<U: UnitsOf>(
         start = begin;
     }
     loop {
-        if !only_there {
+        if !is_anchored {
             start = matcher.skip(start)?;
         }
         if matcher.match_at(start)? {
             return Ok(Some(matcher.captures()));
         }
         match next(units, start, by_code_points) {
-            Some((_, behind)) if !only_there => start = behind,
+            Some((_, after)) if !is_anchored => start = after,
             _ => return Ok(None),
         }
     }
@@ -175,8 +175,8 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
             matcher.scratch.paid.0 = registers;
         }
         if entries == 0 {
-            matcher.pay_bytes(ENTRIES_FIRST * ENTRY_BYTES)?;
-            matcher.scratch.paid.1 = ENTRIES_FIRST;
+            matcher.pay_bytes(INITIAL_ENTRIES * ENTRY_BYTES)?;
+            matcher.scratch.paid.1 = INITIAL_ENTRIES;
         }
         matcher.scratch.registers.clear();
         matcher.scratch.registers.resize(registers, NOWHERE);
@@ -205,10 +205,10 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
 
     #[inline]
     fn push(&mut self, entry: Entry) -> Result<(), Exhausted> {
-        let room = self.scratch.paid.1;
-        if self.scratch.stack.len() == room {
-            self.pay_bytes(room * ENTRY_BYTES)?;
-            self.scratch.paid.1 = room * 2;
+        let capacity = self.scratch.paid.1;
+        if self.scratch.stack.len() == capacity {
+            self.pay_bytes(capacity * ENTRY_BYTES)?;
+            self.scratch.paid.1 = capacity * 2;
         }
         self.scratch.stack.push(entry);
         Ok(())
@@ -234,18 +234,18 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
             }
             at += 1;
         }
-        self.pay(((at - start) / SKIPPED_A_STEP) as u64)?;
+        self.pay(((at - start) / SKIPPED_PER_STEP) as u64)?;
         Ok(at)
     }
 
     fn captures(&self) -> Captures {
         let groups = 0..self.program.groups as usize;
-        let place = |register: usize| {
-            let place = self.scratch.registers[register];
-            (place != NOWHERE).then_some(place as usize)
+        let position = |register: usize| {
+            let position = self.scratch.registers[register];
+            (position != NOWHERE).then_some(position as usize)
         };
         groups
-            .map(|group| Some((place(group * 2)?, place(group * 2 + 1)?)))
+            .map(|group| Some((position(group * 2)?, position(group * 2 + 1)?)))
             .collect()
     }
 
@@ -257,7 +257,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         loop {
             self.pay(1)?;
             let program = self.program;
-            let goes_on = match program.ops[op as usize] {
+            let continuation = match program.ops[op as usize] {
                 Op::One { single, back } => self.step(single, at, back)?.map(|to| (op + 1, to)),
                 Op::Run(run) => self.run(&program.runs[run as usize], op, at)?,
                 Op::Jump(target) => Some((target, at)),
@@ -290,7 +290,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
                 Op::Look { .. } | Op::LookEnd { .. } => self.look(op, at)?,
                 _ => self.repeat(op, at)?,
             };
-            match goes_on {
+            match continuation {
                 Some((next_op, to)) => (op, at) = (next_op, to),
                 None => match self.fail()? {
                     Some((next_op, to)) => (op, at) = (next_op, to),
@@ -372,12 +372,12 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
             Single::Any => u128::MAX,
         };
         let words = [fitting as u64, (fitting >> 64) as u64];
-        let most = match run.maximum {
+        let max = match run.maximum {
             UNBOUNDED => units - start,
             maximum => (units - start).min(maximum as usize),
         };
         let mut count = 0;
-        while count < most {
+        while count < max {
             let unit = self.units.unit(start + count);
             if unit >= 128 || words[unit as usize / 64] >> (unit % 64) & 1 == 0 {
                 break;
@@ -419,17 +419,17 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
     /// `^`, `$`, `\b`
     fn holds(&self, op: Op, at: usize) -> bool {
         let before = previous(self.units, at, false).map(|(unit, _)| unit);
-        let behind = next(self.units, at, false).map(|(unit, _)| unit);
+        let after = next(self.units, at, false).map(|(unit, _)| unit);
         let is_edge = |unit: Option<u32>, multiline: bool| {
             unit.is_none_or(|unit| multiline && is_line_end(unit))
         };
         match op {
             Op::Begin { multiline } => is_edge(before, multiline),
-            Op::End { multiline } => is_edge(behind, multiline),
+            Op::End { multiline } => is_edge(after, multiline),
             Op::Boundary { negated, class } => {
                 let class = &self.program.classes[class as usize];
                 let is_word = |unit: Option<u32>| unit.is_some_and(|unit| class.contains(unit));
-                (is_word(before) != is_word(behind)) != negated
+                (is_word(before) != is_word(after)) != negated
             }
             _ => false,
         }
@@ -497,14 +497,14 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
                 })?;
                 Ok(Some((now, at)))
             }
-            Op::LoopRound(index) => {
+            Op::LoopIteration(index) => {
                 let repeated = repeated(index);
-                if let Some(place) = repeated.place {
-                    self.set(place, at as u32)?;
+                if let Some(position) = repeated.start_register {
+                    self.set(position, at as u32)?;
                 }
-                let (first, behind) = repeated.inside;
-                self.pay(u64::from(behind - first) / 4)?;
-                for register in first..behind {
+                let (first, after) = repeated.inside;
+                self.pay(u64::from(after - first) / 4)?;
+                for register in first..after {
                     if self.scratch.registers[register as usize] != NOWHERE {
                         self.set(register, NOWHERE)?;
                     }
@@ -515,8 +515,8 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
                 let repeated = repeated(index);
                 let count = self.scratch.registers[repeated.counter as usize];
                 let is_empty = repeated
-                    .place
-                    .is_some_and(|place| self.scratch.registers[place as usize] == at as u32);
+                    .start_register
+                    .is_some_and(|position| self.scratch.registers[position as usize] == at as u32);
                 if is_empty && count >= repeated.minimum {
                     return Ok(None);
                 }

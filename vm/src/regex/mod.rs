@@ -21,7 +21,7 @@ use thiserror::Error;
 
 use crate::text::Text;
 
-pub(crate) use matcher::{Budget, Captures, Exhausted, From, Scratch, search};
+pub(crate) use matcher::{Budget, Captures, Exhausted, Scratch, SearchStart, search};
 pub(crate) use program::Program;
 
 /// The flags in the order of the `flags` property.
@@ -50,7 +50,7 @@ pub struct RegExpData {
     flags: Flags,
     compiled: OnceLock<Result<Arc<Program>, PatternError>>,
     /// The value of the `source` property.
-    shown: OnceLock<Text>,
+    escaped_source: OnceLock<Text>,
 }
 
 impl Flags {
@@ -138,7 +138,7 @@ impl RegExpData {
             source,
             flags,
             compiled: OnceLock::new(),
-            shown: OnceLock::new(),
+            escaped_source: OnceLock::new(),
         }
     }
 
@@ -148,15 +148,19 @@ impl RegExpData {
     }
 
     /// Returns the pattern, escaped for use in a literal.
-    pub fn shown(&self) -> &Text {
-        self.shown.get_or_init(|| shown(&self.source))
+    pub fn escaped_source(&self) -> &Text {
+        self.escaped_source
+            .get_or_init(|| escaped_source(&self.source))
     }
 
     /// Formats it as a literal.
     pub(crate) fn literal(&self) -> Text {
         let slash = Text::from("/");
         let flags = Text::from(self.flags.to_string());
-        slash.concat(self.shown()).concat(&slash).concat(&flags)
+        slash
+            .concat(self.escaped_source())
+            .concat(&slash)
+            .concat(&flags)
     }
 
     /// Returns its flags.
@@ -186,7 +190,7 @@ impl RegExpData {
 }
 
 /// Escapes the slashes and line terminators in a pattern.
-fn shown(source: &Text) -> Text {
+fn escaped_source(source: &Text) -> Text {
     if source.is_empty() {
         return Text::from("(?:)");
     }

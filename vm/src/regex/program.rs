@@ -74,7 +74,7 @@ pub(super) enum Op {
     /// Chooses between another iteration and the exit.
     LoopEnter(u32),
     /// Starts an iteration.
-    LoopRound(u32),
+    LoopIteration(u32),
     /// Ends an iteration.
     LoopEnd(u32),
     /// Starts a lookaround. `register` and its successor save the stack height and the position.
@@ -113,7 +113,7 @@ pub(super) struct Loop {
     /// The register that counts iterations.
     pub(super) counter: u32,
     /// The register that holds the start position of the iteration, if an iteration can be empty.
-    pub(super) place: Option<u32>,
+    pub(super) start_register: Option<u32>,
     /// The range of the registers of nested groups, which each iteration resets.
     pub(super) inside: (u32, u32),
 }

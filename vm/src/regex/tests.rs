@@ -15,9 +15,9 @@ fn searched(
         steps,
         bytes: 64 << 20,
     };
-    let from = From {
-        place: 0,
-        only_there: false,
+    let from = SearchStart {
+        position: 0,
+        is_anchored: false,
     };
     let text = Text::from(text);
     let found = search(&program, &text, from, &mut Scratch::default(), &mut budget);
@@ -59,7 +59,7 @@ fn a_catastrophic_pattern_runs_out_of_steps() {
 }
 
 #[test]
-fn a_stack_that_grows_is_paid_for() {
+fn stack_growth_is_charged() {
     let flags = Flags::default();
     let program = Program::compile(&Text::from("(?:a|b)*c"), flags).unwrap();
     let text = Text::from("ab".repeat(20_000));
@@ -67,9 +67,9 @@ fn a_stack_that_grows_is_paid_for() {
         steps: u64::MAX,
         bytes: 100_000,
     };
-    let from = From {
-        place: 0,
-        only_there: true,
+    let from = SearchStart {
+        position: 0,
+        is_anchored: true,
     };
     let found = search(&program, &text, from, &mut Scratch::default(), &mut budget);
     assert_eq!(found, Err(Exhausted::Bytes));
@@ -77,10 +77,10 @@ fn a_stack_that_grows_is_paid_for() {
 
 #[test]
 fn linear_patterns_take_linear_steps() {
-    for (source, most) in [("[a-z]+\\d", 70_000), ("x", 4_000), ("\\w+@", 70_000)] {
+    for (source, max) in [("[a-z]+\\d", 70_000), ("x", 4_000), ("\\w+@", 70_000)] {
         let text = format!("{}7", "a".repeat(200));
         let (_, budget) = searched(source, "", &text, 1_000_000);
-        assert!(1_000_000 - budget.steps < most, "{source}: {budget:?}");
+        assert!(1_000_000 - budget.steps < max, "{source}: {budget:?}");
     }
     // Positions that cannot start a match are skipped, several per step.
     let (_, budget) = searched("x", "", &"a".repeat(80_000), 1_000_000);
@@ -88,7 +88,7 @@ fn linear_patterns_take_linear_steps() {
 }
 
 #[test]
-fn a_class_of_many_parts_counts_them() {
+fn large_classes_cost_more_steps() {
     let class = format!("[{}]", "\\p{Lu}\\p{Nd}".repeat(500));
     let text = "é".repeat(100);
     let (found, budget) = searched(&class, "u", &text, 1_000_000);
@@ -99,7 +99,7 @@ fn a_class_of_many_parts_counts_them() {
 }
 
 #[test]
-fn patterns_that_are_too_deep_or_long_are_refused() {
+fn patterns_that_are_too_deep_or_long_are_rejected() {
     let deep = format!("{}a{}", "(".repeat(5_000), ")".repeat(5_000));
     let classes = format!("{}a{}", "[".repeat(5_000), "]".repeat(5_000));
     let long = "a".repeat(40_000);
@@ -143,8 +143,8 @@ fn programs_stay_in_proportion_to_their_patterns() {
         };
         let program = Program::compile(&Text::from(source.as_str()), flags).unwrap();
         let bytes = program.byte_size();
-        let most = source.chars().count() * program::BYTES_PER_UNIT as usize + 256;
-        assert!(bytes <= most, "{part}: {bytes} bytes, at most {most}");
+        let max = source.chars().count() * program::BYTES_PER_UNIT as usize + 256;
+        assert!(bytes <= max, "{part}: {bytes} bytes, at most {max}");
     }
 }
 
@@ -222,9 +222,9 @@ fn random_patterns_never_panic_and_cost_the_same_each_time() {
                 steps,
                 bytes: 1 << 20,
             };
-            let from = From {
-                place: 0,
-                only_there: false,
+            let from = SearchStart {
+                position: 0,
+                is_anchored: false,
             };
             let found = search(&program, &text, from, &mut Scratch::default(), &mut budget);
             (found, steps - budget.steps)

@@ -6,29 +6,29 @@ use crate::commands::instruction::{Block, BlockIndex, BlockKind, Instruction};
 use crate::data::Data;
 use crate::limits::{Limit, Limits};
 use crate::program::{Program, WorkerDefinition};
-use crate::reactive::{Knowledge, Said};
+use crate::reactive::{ReactiveState, SourceValue};
 use crate::worker::{
-    Branch, CallId, Leaving, PendingCall, Phase, Slot, Undo, Wait, Worker, item_of,
+    Branch, CallId, PendingCall, PendingExit, Phase, Slot, Undo, Wait, Worker, item_of,
 };
 
 type Checked = Result<(), SnapshotError>;
 
-const fn unfit(what: &'static str) -> SnapshotError {
-    SnapshotError::Unfit(what)
+const fn mismatch(reason: &'static str) -> SnapshotError {
+    SnapshotError::Mismatch(reason)
 }
 
 /// Checks that a run is consistent with its program.
 pub(crate) fn check(worker: &Worker, program: &Program, limits: &Limits) -> Checked {
     let definition = program.definition(worker.definition);
-    let definition = definition.ok_or(unfit("the worker definition is missing"))?;
+    let definition = definition.ok_or(mismatch("the worker definition is missing"))?;
     plain(&worker.config)?;
     if worker.branches.is_empty() {
-        return Err(unfit("the run has no branches"));
+        return Err(mismatch("the run has no branches"));
     }
     let mut state_bytes = 0;
     for (index, branch) in worker.branches.iter().enumerate() {
         check_wait(worker, branch, definition)?;
-        check_place(worker, index, definition)?;
+        check_position(worker, index, definition)?;
         check_values(
             &branch.frames,
             &branch.stack,
@@ -44,7 +44,7 @@ pub(crate) fn check(worker: &Worker, program: &Program, limits: &Limits) -> Chec
 }
 
 /// Checks that a branch is nested in its parent, and that its open blocks are those that enclose its instruction.
-fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> Checked {
+fn check_position(worker: &Worker, index: usize, definition: &WorkerDefinition) -> Checked {
     let branch = &worker.branches[index];
     let around = |branch: &Branch| {
         let layout = &definition.layout;
@@ -58,7 +58,7 @@ fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> 
             outer = around(&worker.branches[parent as usize]);
         }
         _ => {
-            return Err(unfit(
+            return Err(mismatch(
                 "the first branch has a parent, or a later branch has none",
             ));
         }
@@ -66,16 +66,18 @@ fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> 
     let next = worker.branches.get(index + 1);
     let is_open = next.is_some_and(|next| next.parent == Some(index as u32));
     let may_be_open = match branch.wait {
-        Wait::Branches | Wait::Undone(_) => is_open,
-        Wait::GivenUp => true,
+        Wait::Branches | Wait::AbandonedBranches(_) => is_open,
+        Wait::Abandoned => true,
         _ => !is_open,
     };
     if !may_be_open {
-        return Err(unfit("a branch's wait does not match its child branches"));
+        return Err(mismatch(
+            "a branch's wait does not match its child branches",
+        ));
     }
     let around = around(branch);
     if around.strip_prefix(outer.as_slice()) != Some(branch.frames.as_slice()) {
-        return Err(unfit(
+        return Err(mismatch(
             "a branch's open blocks do not enclose its instruction",
         ));
     }
@@ -83,7 +85,9 @@ fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> 
     let first = first.and_then(|block| definition.code.blocks.get(block.0 as usize));
     let is_branch = first.is_some_and(|block| block.kind.is_branch());
     if branch.parent.is_some() && !is_branch {
-        return Err(unfit("a child branch does not start with a branch block"));
+        return Err(mismatch(
+            "a child branch does not start with a branch block",
+        ));
     }
     Ok(())
 }
@@ -103,19 +107,19 @@ fn check_siblings(worker: &Worker, index: usize, parent: usize, before: usize) -
     while at != parent {
         match worker.branches[at].parent {
             Some(next) if next as usize == parent && first(at) >= first(index) => {
-                return Err(unfit("the branches are out of order"));
+                return Err(mismatch("the branches are out of order"));
             }
             Some(next) if (next as usize) < at => at = next as usize,
-            _ => return Err(unfit("a branch does not follow its parent")),
+            _ => return Err(mismatch("a branch does not follow its parent")),
         }
     }
     if matches!(
         worker.branches[parent].wait,
-        Wait::Branches | Wait::Undone(_) | Wait::GivenUp
+        Wait::Branches | Wait::AbandonedBranches(_) | Wait::Abandoned
     ) {
         Ok(())
     } else {
-        Err(unfit("a branch's parent is not waiting for branches"))
+        Err(mismatch("a branch's parent is not waiting for branches"))
     }
 }
 
@@ -123,7 +127,7 @@ fn check_siblings(worker: &Worker, index: usize, parent: usize, before: usize) -
 fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -> Checked {
     let at = branch.instruction as usize;
     let instruction = definition.code.instructions.get(at);
-    let instruction = instruction.ok_or(unfit("an instruction index is out of range"))?;
+    let instruction = instruction.ok_or(mismatch("an instruction index is out of range"))?;
     let fits = match (worker.phase, instruction, &branch.wait) {
         (Phase::New, _, Wait::Ready) => branch.instruction == 0,
         (Phase::Ended, _, Wait::Ready)
@@ -132,18 +136,18 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
             Instruction::ParallelJoin { .. } | Instruction::ItemsJoin { .. },
             Wait::Branches,
         )
-        | (Phase::Waiting, _, Wait::GivenUp) => true,
+        | (Phase::Waiting, _, Wait::Abandoned) => true,
         (Phase::Waiting, _, Wait::Ready) => !branch.cancelled.is_empty(),
-        (Phase::Waiting, _, Wait::Ending(leaving)) => {
-            check_leaving(leaving)?;
+        (Phase::Waiting, _, Wait::Ending(exit)) => {
+            check_exit(exit)?;
             branch.parent.is_none() && !branch.cancelled.is_empty()
         }
         (
             Phase::Waiting,
             Instruction::ParallelJoin { .. } | Instruction::ItemsJoin { .. },
-            Wait::Undone(leaving),
+            Wait::AbandonedBranches(exit),
         ) => {
-            check_leaving(leaving)?;
+            check_exit(exit)?;
             true
         }
         (Phase::Waiting, Instruction::BlockEnterAwait { timeout, .. }, Wait::Message { timer }) => {
@@ -162,8 +166,8 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
             Instruction::BlockEnterValue { timeout, .. },
             Wait::Value { watch, timer },
         ) => *watch < worker.calls && timer.is_some() == timeout.is_some(),
-        (Phase::Waiting, Instruction::React { .. }, Wait::Sources(knowledge)) => {
-            check_knowledge(knowledge, worker)?;
+        (Phase::Waiting, Instruction::React { .. }, Wait::Sources(state)) => {
+            check_reactive_state(state, worker)?;
             true
         }
         _ => false,
@@ -172,7 +176,7 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
     if fits && timer_is_known {
         Ok(())
     } else {
-        Err(unfit("a branch's wait does not match its instruction"))
+        Err(mismatch("a branch's wait does not match its instruction"))
     }
 }
 
@@ -188,41 +192,44 @@ fn fits_call(
         Instruction::BlockEnterResult { timeout, .. } => (timeout.is_some(), false),
         _ => return Ok(false),
     };
-    if let Some(question) = &call.question {
-        plain(&question.message)?;
+    if let Some(request) = &call.request {
+        plain(&request.message)?;
     }
-    Ok(CallId::place(call.number) < worker.calls
+    Ok(CallId::sequence(call.number) < worker.calls
         && has_timer == has_timeout
-        && call.question.is_some() == has_retry
-        && (!call.rests || has_retry))
+        && call.request.is_some() == has_retry
+        && (!call.is_backing_off || has_retry))
 }
 
 /// Checks that the value of a pending exit is plain data.
-fn check_leaving(leaving: &Leaving) -> Checked {
-    match leaving {
-        Leaving::Item(_, value) | Leaving::Complete(value) => plain(value),
-        Leaving::Failure(_, error) => error.value.as_ref().map_or(Ok(()), plain),
-        Leaving::Join | Leaving::Exit(_) | Leaving::Round(_) => Ok(()),
+fn check_exit(exit: &PendingExit) -> Checked {
+    match exit {
+        PendingExit::Item(_, value) | PendingExit::Complete(value) => plain(value),
+        PendingExit::Failure(_, error) => error.value.as_ref().map_or(Ok(()), plain),
+        PendingExit::Join | PendingExit::Exit(_) | PendingExit::Iteration(_) => Ok(()),
     }
 }
 
 /// Checks that a reactive function stores plain data, and that its subscription numbers are valid.
-fn check_knowledge(knowledge: &Knowledge, worker: &Worker) -> Checked {
+fn check_reactive_state(state: &ReactiveState, worker: &Worker) -> Checked {
     let mut above = 0;
-    for known in &knowledge.sources {
-        if known.watch < above || known.watch >= worker.calls {
-            return Err(unfit("the reactive sources are out of order"));
+    for dependency in &state.sources {
+        if dependency.watch < above || dependency.watch >= worker.calls {
+            return Err(mismatch("the reactive sources are out of order"));
         }
-        above = known.watch + 1;
-        plain(&known.source)?;
-        known.said.as_ref().map_or(Ok(()), plain_said)?;
+        above = dependency.watch + 1;
+        plain(&dependency.source)?;
+        dependency
+            .value
+            .as_ref()
+            .map_or(Ok(()), plain_source_value)?;
     }
-    let result = knowledge.result.as_ref();
-    result.map_or(Ok(()), |result| plain_said(&result.said))
+    let result = state.result.as_ref();
+    result.map_or(Ok(()), |result| plain_source_value(&result.value))
 }
 
-fn plain_said(said: &Said) -> Checked {
-    let (Said::Value(value) | Said::Error(value)) = said;
+fn plain_source_value(source_value: &SourceValue) -> Checked {
+    let (SourceValue::Value(value) | SourceValue::Error(value)) = source_value;
     plain(value)
 }
 
@@ -235,23 +242,23 @@ fn check_undos(branch: &Branch, definition: &WorkerDefinition, state_bytes: &mut
     for (index, undo) in branch.undos.iter().enumerate() {
         let open = branch.frames.iter().position(|frame| *frame == undo.saga);
         let open = open.filter(|open| *open >= depth);
-        depth = open.ok_or(unfit("an undo belongs to a saga that is not open"))?;
+        depth = open.ok_or(mismatch("an undo belongs to a saga that is not open"))?;
         let is_its_own = kind(&undo.block) == Some(&BlockKind::Undo { saga: undo.saga });
         let start = blocks.get(undo.block.0 as usize).map(|block| block.start);
         let start = start.filter(|_| is_its_own);
-        let start = start.ok_or(unfit("an undo block belongs to another saga"))?;
+        let start = start.ok_or(mismatch("an undo block belongs to another saga"))?;
         let around = definition.code.blocks_around(&definition.layout, start);
         let inside = around.iter().skip_while(|block| **block != undo.saga);
         let inside = inside.skip(1).take_while(|block| **block != undo.block);
         if !inside.eq(undo.frames.iter()) {
-            return Err(unfit("an undo's blocks do not match the program"));
+            return Err(mismatch("an undo's blocks do not match the program"));
         }
         let values = undo.values(&branch.undos[..index]);
-        let values = values.ok_or(unfit("an undo refers to a missing value"))?;
+        let values = values.ok_or(mismatch("an undo refers to a missing value"))?;
         check_values(&undo.frames, &values, blocks, &mut 0)?;
         total += Undo::own_bytes(&undo.frames, &undo.stack);
         if undo.total_bytes != total {
-            return Err(unfit("an undo's recorded size is wrong"));
+            return Err(mismatch("an undo's recorded size is wrong"));
         }
     }
     *state_bytes += total;
@@ -271,7 +278,7 @@ fn check_values(
         .map(|block| &block.kind);
     let kinds: Vec<&BlockKind> = kinds.filter(|kind| kind.handle().is_some()).collect();
     if kinds.len() != stack.len() {
-        return Err(unfit("the stack height does not match the open blocks"));
+        return Err(mismatch("the stack height does not match the open blocks"));
     }
     for (kind, slot) in kinds.into_iter().zip(stack) {
         check_value(kind, slot, state_bytes)?;
@@ -280,12 +287,12 @@ fn check_values(
 }
 
 fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked {
-    *state_bytes += slot.kept_bytes();
+    *state_bytes += slot.state_bytes();
     match (kind, slot) {
         (BlockKind::State { .. }, Slot::State(value)) => plain(value),
         (BlockKind::Each { .. }, Slot::Items { items, at }) => match item_of(items, *at) {
             Some(_) => plain(items),
-            None => Err(unfit("a loop index is out of range")),
+            None => Err(mismatch("a loop index is out of range")),
         },
         (
             BlockKind::Message { .. },
@@ -302,7 +309,7 @@ fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked 
         }
         (BlockKind::Items { .. }, Slot::Results { items, next }) => {
             if *next as usize > items.len() {
-                return Err(unfit("a concurrent loop index is out of range"));
+                return Err(mismatch("a concurrent loop index is out of range"));
             }
             items.iter().try_for_each(plain)
         }
@@ -317,7 +324,7 @@ fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked 
         ) => end.as_ref().map_or(Ok(()), plain),
         (BlockKind::Child { .. }, Slot::Child(Data::Address(_)))
         | (BlockKind::Attempt { .. }, Slot::Attempt { .. }) => Ok(()),
-        _ => Err(unfit("a stack value does not match its block")),
+        _ => Err(mismatch("a stack value does not match its block")),
     }
 }
 
@@ -325,7 +332,7 @@ fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked 
 fn plain(value: &Data) -> Checked {
     let shape = value.shape();
     if shape.has_function || shape.has_symbolic {
-        return Err(unfit(
+        return Err(mismatch(
             "a value contains a function or an unresolved address",
         ));
     }

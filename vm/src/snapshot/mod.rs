@@ -13,7 +13,7 @@ use crate::commands::instruction::WorkerIndex;
 use crate::data::{Address, Data};
 use crate::limits::Limits;
 use crate::program::{Program, ProgramHash};
-use crate::worker::Asked;
+use crate::worker::RequestTracker;
 use crate::worker::{Branch, Identity, Phase, Worker};
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,7 @@ pub const SNAPSHOT_VERSION: u8 = 2;
 const WITH_REQUESTS: u8 = 3;
 
 /// `WITH_REQUESTS`, followed by the step ids of a migrated run.
-const WITH_PLACES: u8 = 4;
+const WITH_STEP_IDS: u8 = 4;
 
 /// `WITH_STEP_IDS`, followed by an [`Extension`].
 const WITH_EXTENSION: u8 = 5;
@@ -48,14 +48,14 @@ pub enum SnapshotError {
     OtherProgram(ProgramHash),
     /// It is inconsistent with its program.
     #[error("the snapshot does not match its program: {0}")]
-    Unfit(&'static str),
+    Mismatch(&'static str),
     /// Its state exceeds the size limit.
     #[error("the snapshot is too large: {0}")]
     TooLarge(String),
 }
 
 /// The initial buffer size. Most snapshots fit, which saves about five reallocations.
-const USUAL_BYTES: usize = 256;
+const INITIAL_BYTES: usize = 256;
 
 /// The base format. It borrows from the run when encoding.
 #[derive(Serialize, Deserialize)]
@@ -89,21 +89,27 @@ impl Worker {
             calls: self.calls,
             step: self.step,
         };
-        let asked: Vec<&Asked> = self.branches.iter().map(|branch| &branch.asked).collect();
-        let has_asked = asked.iter().any(|asked| **asked != Asked::default());
+        let requests: Vec<&RequestTracker> = self
+            .branches
+            .iter()
+            .map(|branch| &branch.requests)
+            .collect();
+        let has_requests = requests
+            .iter()
+            .any(|requests| **requests != RequestTracker::default());
         let extension = Extension::of(&self.branches, self.sagas.as_deref());
-        let version = match (has_asked, self.places.is_empty()) {
+        let version = match (has_requests, self.step_ids.is_empty()) {
             _ if !extension.is_empty() => WITH_EXTENSION,
-            (_, false) => WITH_PLACES,
+            (_, false) => WITH_STEP_IDS,
             (true, true) => WITH_REQUESTS,
             (false, true) => SNAPSHOT_VERSION,
         };
-        let mut bytes = Vec::with_capacity(USUAL_BYTES);
+        let mut bytes = Vec::with_capacity(INITIAL_BYTES);
         bytes.push(version);
         let encoded = postcard::to_extend(&stored, bytes).and_then(|bytes| match version {
-            WITH_EXTENSION => postcard::to_extend(&(&asked, &self.places, &extension), bytes),
-            WITH_PLACES => postcard::to_extend(&(&asked, &self.places), bytes),
-            WITH_REQUESTS => postcard::to_extend(&asked, bytes),
+            WITH_EXTENSION => postcard::to_extend(&(&requests, &self.step_ids, &extension), bytes),
+            WITH_STEP_IDS => postcard::to_extend(&(&requests, &self.step_ids), bytes),
+            WITH_REQUESTS => postcard::to_extend(&requests, bytes),
             _ => Ok(bytes),
         });
         encoded.expect("a run is always encodable")
@@ -124,12 +130,13 @@ impl Worker {
         let decoded = postcard::take_from_bytes::<Stored<'_>>(content);
         let malformed = |error: postcard::Error| SnapshotError::Malformed(error.to_string());
         let (stored, mut rest) = decoded.map_err(malformed)?;
-        let (mut asked, mut places): (Vec<Asked>, Vec<(u32, u32)>) = Default::default();
+        let (mut requests, mut step_ids): (Vec<RequestTracker>, Vec<(u32, u32)>) =
+            Default::default();
         if *version != SNAPSHOT_VERSION {
-            (asked, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            (requests, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
-        if *version >= WITH_PLACES {
-            (places, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+        if *version >= WITH_STEP_IDS {
+            (step_ids, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         let mut extension = Extension::default();
         if *version == WITH_EXTENSION {
@@ -144,17 +151,17 @@ impl Worker {
             return Err(SnapshotError::OtherProgram(stored.program));
         }
         let mut worker = restore(stored);
-        worker.places = places;
-        if *version != SNAPSHOT_VERSION && asked.len() != worker.branches.len() {
-            return Err(SnapshotError::Unfit(
+        worker.step_ids = step_ids;
+        if *version != SNAPSHOT_VERSION && requests.len() != worker.branches.len() {
+            return Err(SnapshotError::Mismatch(
                 "the request trackers do not match the branches",
             ));
         }
-        for (branch, asked) in worker.branches.iter_mut().zip(asked) {
-            branch.asked = asked;
+        for (branch, requests) in worker.branches.iter_mut().zip(requests) {
+            branch.requests = requests;
         }
-        let unfit = SnapshotError::Unfit("the extension refers to a missing branch");
-        extension.restore(&mut worker.branches).ok_or(unfit)?;
+        let mismatch = SnapshotError::Mismatch("the extension refers to a missing branch");
+        extension.restore(&mut worker.branches).ok_or(mismatch)?;
         worker.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
         check::check(&worker, program, limits)?;
         Ok(worker)
@@ -173,7 +180,7 @@ fn restore(stored: Stored<'_>) -> Worker {
         timers: stored.timers,
         calls: stored.calls,
         step: stored.step,
-        places: Vec::new(),
+        step_ids: Vec::new(),
         sagas: None,
     }
 }

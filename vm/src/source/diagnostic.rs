@@ -144,7 +144,7 @@ impl Diagnostic {
 
     /// Returns the line and column of its start.
     pub fn position(&self, sources: &impl Lookup) -> Position {
-        let found = sources.around(self.span.start);
+        let found = sources.file_at(self.span.start);
         found.map_or(Position { line: 1, column: 1 }, |(source, base)| {
             source.position(self.span.start - base)
         })
@@ -154,10 +154,10 @@ impl Diagnostic {
     pub fn render(&self, sources: &impl Lookup, colours: bool) -> String {
         let mut marks: Vec<Mark<'_>> = Vec::new();
         let related = self.related.iter();
-        let places = std::iter::once((AnnotationKind::Primary, self.span, &self.label))
+        let spans = std::iter::once((AnnotationKind::Primary, self.span, &self.label))
             .chain(related.map(|(span, label)| (AnnotationKind::Context, *span, label)));
-        for (kind, span, label) in places {
-            let Some((source, base)) = sources.around(span.start) else {
+        for (kind, span, label) in spans {
+            let Some((source, base)) = sources.file_at(span.start) else {
                 continue;
             };
             let mut annotation = kind.span(range(source, base, span));
@@ -225,7 +225,7 @@ mod tests {
     use crate::source::Sources;
 
     #[test]
-    fn places_of_several_files_are_shown_with_their_files() {
+    fn spans_are_shown_with_their_files() {
         let mut sources = Sources::from(Source::new("a.js", "import { x } from './b.js'"));
         let base = sources.add(Source::new("b.js", "const y = 1"));
         let text = Diagnostic::error(codes::IMPORT, Span::new(9, 10), "`x` is not there")
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn places_outside_the_source_do_not_panic() {
+    fn spans_outside_the_source_do_not_panic() {
         let source = Source::new("a.js", "é");
         assert!(
             Diagnostic::error(codes::SYNTAX, Span::new(1, 900), "x")

@@ -115,12 +115,12 @@ pub struct Sources(Vec<Source>);
 impl Sources {
     /// Adds a file and returns its base offset.
     pub fn add(&mut self, source: Source) -> u32 {
-        let base = self.begins(self.0.len());
+        let base = self.base_of(self.0.len());
         self.0.push(source);
         base
     }
 
-    fn begins(&self, index: usize) -> u32 {
+    fn base_of(&self, index: usize) -> u32 {
         let before = self.0.iter().take(index).map(extent);
         before.fold(0, u32::saturating_add)
     }
@@ -142,18 +142,20 @@ impl Sources {
 
     /// Returns the file at an index, with its base offset.
     pub fn file(&self, index: usize) -> Option<(&Source, u32)> {
-        self.0.get(index).map(|source| (source, self.begins(index)))
+        self.0
+            .get(index)
+            .map(|source| (source, self.base_of(index)))
     }
 
     /// Returns the file, line and column of an offset, or `None` if there are no files.
     pub fn locate(&self, offset: u32) -> Option<(&Source, Position)> {
-        let (source, base) = self.around(offset)?;
+        let (source, base) = self.file_at(offset)?;
         Some((source, source.position(offset - base)))
     }
 
     /// Returns the text of a span, or an empty string if the span is not within one file.
     pub fn slice(&self, span: Span) -> &str {
-        let Some((source, base)) = self.around(span.start) else {
+        let Some((source, base)) = self.file_at(span.start) else {
             return "";
         };
         let end = span.end.saturating_sub(base);
@@ -171,17 +173,17 @@ impl Sources {
 /// Maps offsets to files.
 pub trait Lookup {
     /// Returns the file that contains an offset, with its base offset. An offset past the end maps to the last file.
-    fn around(&self, offset: u32) -> Option<(&Source, u32)>;
+    fn file_at(&self, offset: u32) -> Option<(&Source, u32)>;
 }
 
 impl Lookup for Source {
-    fn around(&self, _: u32) -> Option<(&Source, u32)> {
+    fn file_at(&self, _: u32) -> Option<(&Source, u32)> {
         Some((self, 0))
     }
 }
 
 impl Lookup for Sources {
-    fn around(&self, offset: u32) -> Option<(&Source, u32)> {
+    fn file_at(&self, offset: u32) -> Option<(&Source, u32)> {
         let mut base = 0;
         for (index, source) in self.0.iter().enumerate() {
             if offset - base < extent(source) || index + 1 == self.0.len() {
@@ -209,20 +211,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_lie_behind_one_another() {
+    fn files_have_consecutive_offsets() {
         let mut sources = Sources::default();
         assert_eq!(sources.locate(3), None);
         assert_eq!(sources.add(Source::new("a.js", "a\nb")), 0);
         assert_eq!(sources.add(Source::new("b.js", "")), 4);
         assert_eq!(sources.add(Source::new("c.js", "one\ntwo")), 5);
-        let place = |offset| {
+        let location = |offset| {
             let (source, position) = sources.locate(offset).unwrap();
             format!("{}:{}:{}", source.name, position.line, position.column)
         };
-        assert_eq!(place(3), "a.js:2:2", "the end of a file belongs to it");
-        assert_eq!(place(4), "b.js:1:1");
-        assert_eq!(place(9), "c.js:2:1");
-        assert_eq!(place(99), "c.js:2:4");
+        assert_eq!(location(3), "a.js:2:2", "the end of a file belongs to it");
+        assert_eq!(location(4), "b.js:1:1");
+        assert_eq!(location(9), "c.js:2:1");
+        assert_eq!(location(99), "c.js:2:4");
         assert_eq!(sources.slice(Span::new(9, 12)), "two");
         assert_eq!(
             sources.slice(Span::new(2, 12)),

@@ -157,7 +157,8 @@ const MONTHS: [&str; 12] = [
 
 /// `String(date)`
 pub(crate) fn date_text(time: f64) -> Text {
-    let text = Parts::of(time).map_or_else(|| "Invalid Date".to_owned(), |parts| whole(&parts));
+    let text =
+        Parts::of(time).map_or_else(|| "Invalid Date".to_owned(), |parts| date_and_time(&parts));
     Text::from(text)
 }
 
@@ -193,7 +194,7 @@ pub(crate) fn time(parts: &Parts) -> String {
 }
 
 /// Formats the date and the time of day.
-pub(crate) fn whole(parts: &Parts) -> String {
+pub(crate) fn date_and_time(parts: &Parts) -> String {
     format!("{} {}", date(parts), time(parts))
 }
 

@@ -35,7 +35,7 @@ enum Stored {
 struct Hash(AtomicU32);
 
 /// Strings up to this length are assembled in a stack buffer.
-const IN_PLACE: usize = 128;
+const BUFFER_UNITS: usize = 128;
 
 /// The maximum length of an inline string.
 const SHORT_MAX: usize = 8;
@@ -139,7 +139,8 @@ impl Text {
     /// Creates a string from UTF-16 units. Lone surrogates are preserved.
     pub fn from_units(units: &[u16]) -> Text {
         if units.iter().all(|unit| *unit < 128) {
-            let ascii: SmallVec<[u8; IN_PLACE]> = units.iter().map(|unit| *unit as u8).collect();
+            let ascii: SmallVec<[u8; BUFFER_UNITS]> =
+                units.iter().map(|unit| *unit as u8).collect();
             return Text::ascii(&ascii);
         }
         Text::wide(units)
@@ -305,7 +306,7 @@ impl Text {
             return Some(Text(Stored::Short(mapped)));
         }
         let mapped = self.as_ascii_bytes()?.iter().map(|unit| map(*unit));
-        Text::from_ascii(&mapped.collect::<SmallVec<[u8; IN_PLACE]>>())
+        Text::from_ascii(&mapped.collect::<SmallVec<[u8; BUFFER_UNITS]>>())
     }
 
     /// Concatenates several strings.
@@ -314,7 +315,7 @@ impl Text {
         let Some(length) = ascii.map(|bytes| bytes.map(<[u8]>::len)).sum() else {
             return Text::from_units(&texts.flat_map(Text::iter_units).collect::<Vec<u16>>());
         };
-        let mut joined = SmallVec::<[u8; IN_PLACE]>::with_capacity(length);
+        let mut joined = SmallVec::<[u8; BUFFER_UNITS]>::with_capacity(length);
         for bytes in texts.filter_map(Text::as_ascii_bytes) {
             joined.extend_from_slice(bytes);
         }
@@ -384,7 +385,7 @@ impl Hash {
 impl From<&str> for Text {
     fn from(text: &str) -> Text {
         Text::from_ascii(text.as_bytes()).unwrap_or_else(|| {
-            let units: SmallVec<[u16; IN_PLACE]> = text.encode_utf16().collect();
+            let units: SmallVec<[u16; BUFFER_UNITS]> = text.encode_utf16().collect();
             Text::wide(&units)
         })
     }
@@ -476,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_be_short_is() {
+    fn short_strings_are_canonical() {
         let long = Text::from("transfer-0815");
         let parts = [
             long.slice(0, 8),
@@ -497,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_of_every_length_are_what_they_were_made_of() {
+    fn strings_of_every_length_round_trip() {
         for length in 0..200 {
             for zero_at in [
                 None,

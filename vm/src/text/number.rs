@@ -6,9 +6,9 @@ use crate::text::Text;
 
 /// Formats a number like `String(number)`.
 pub fn number_to_text(number: f64) -> Text {
-    let whole = number as i64;
-    if whole as f64 == number && number.abs() < 1e15 {
-        return whole_to_text(whole);
+    let integer = number as i64;
+    if integer as f64 == number && number.abs() < 1e15 {
+        return integer_to_text(integer);
     }
     if let Some(text) = decimal_to_text(number) {
         return text;
@@ -33,16 +33,16 @@ fn decimal_to_text(number: f64) -> Option<Text> {
     if magnitude >= 1e11 || number.is_nan() {
         return None;
     }
-    for (places, scale) in [(1, 10.0), (2, 100.0), (3, 1000.0)] {
+    for (decimals, scale) in [(1, 10.0), (2, 100.0), (3, 1000.0)] {
         let mut rest = (magnitude * scale + 0.5) as u64;
         if rest as f64 / scale != magnitude {
             continue;
         }
         let mut digits = [b'0'; 17];
         let mut at = digits.len();
-        while rest > 0 || at + places >= digits.len() - 1 {
+        while rest > 0 || at + decimals >= digits.len() - 1 {
             at -= 1;
-            if at + places + 1 == digits.len() {
+            if at + decimals + 1 == digits.len() {
                 digits[at] = b'.';
                 continue;
             }
@@ -59,7 +59,7 @@ fn decimal_to_text(number: f64) -> Option<Text> {
 }
 
 /// Formats an integer of at most 15 digits.
-fn whole_to_text(number: i64) -> Text {
+fn integer_to_text(number: i64) -> Text {
     let mut digits = [b'0'; 16];
     let mut rest = number.unsigned_abs();
     let mut at = digits.len();
@@ -214,8 +214,8 @@ mod tests {
         let mut many = 0x9e37_79b9_7f4a_7c15u64;
         for round in 0..200_000u64 {
             many = many.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(round);
-            let whole = (many >> (round % 48 + 16)) as f64;
-            let near = whole / [10.0, 100.0, 1000.0, 10_000.0][round as usize % 4];
+            let integer = (many >> (round % 48 + 16)) as f64;
+            let near = integer / [10.0, 100.0, 1000.0, 10_000.0][round as usize % 4];
             for number in [near, -near, near.next_up(), near.next_down(), near + 0.1] {
                 if number.fract() != 0.0 {
                     let expected = ryu_js::Buffer::new().format(number).to_owned();

@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_letter_may_become_several_and_depend_on_its_place() {
+    fn case_mapping_can_expand_and_depend_on_context() {
         assert_eq!(upper_case("straße ﬁ"), "STRASSE FI");
         assert_eq!(lower_case("ΑΣ ΣΑΣ İ"), "ας σας i\u{307}");
     }

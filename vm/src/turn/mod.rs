@@ -5,7 +5,7 @@
 
 pub(crate) mod control;
 pub(crate) mod functions;
-mod shown;
+mod trace;
 
 use crate::codes::CANCELLED;
 use crate::commands::options::RestartPolicy;
@@ -24,7 +24,7 @@ use control::End;
 use functions::RunHost;
 
 pub use functions::{Labels, RUN_STAGE_NAMES};
-pub use shown::{Command, ShownTurn, turn_shown};
+pub use trace::{Command, TracedTurn, turn_traced};
 
 /// The input of a turn.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,7 +70,7 @@ pub enum Input {
         timer: u64,
     },
     /// An update from a subscribed source. It bypasses the mailbox.
-    Told {
+    SourceUpdate {
         /// The subscription.
         watch: CallId,
         /// The encoded update.
@@ -120,12 +120,12 @@ pub struct Turn {
     /// The resources used.
     pub used: Used,
     /// Whether messages deferred by [`Outcome::Deferred`] must now be offered again, to be accepted or dropped.
-    pub offers_again: bool,
+    pub retries_deferred: bool,
     /// The last value of the outermost state, if the worker has labels and the turn left that state's block.
-    pub left: Option<Data>,
+    pub last_state: Option<Data>,
     /// Whether the run now stores saga records that semantics before version 4 would not, even if the effects are the
     /// same. History records this, so that a replay applies the rules that were in effect.
-    pub needs_fourth: bool,
+    pub needs_saga_tracking: bool,
 }
 
 /// The notes of a turn. There is rarely more than one.
@@ -155,7 +155,7 @@ pub enum Outcome {
     KilledSelf,
     /// No branch accepted the message, but one may do so later. The run is unchanged, and the message stays in the
     /// mailbox until a turn sets [`Turn::retries_deferred`].
-    Kept,
+    Deferred,
 }
 
 impl From<End> for Outcome {
@@ -165,7 +165,7 @@ impl From<End> for Outcome {
             End::Completed(result) => Outcome::Completed { result },
             End::Failed(error) => Outcome::Failed { error },
             End::KilledSelf => Outcome::KilledSelf,
-            End::Kept => Outcome::Kept,
+            End::Deferred => Outcome::Deferred,
         }
     }
 }
@@ -246,7 +246,7 @@ pub enum Effect {
 
 impl Effect {
     /// Returns the call of the child that this effect abandons, if any.
-    fn leaves_child(&self) -> Option<CallId> {
+    fn abandoned_child(&self) -> Option<CallId> {
         match self {
             Effect::Send {
                 to: Target::Address(to),
@@ -269,7 +269,7 @@ impl Effect {
     }
 
     /// Returns whether it starts or releases a timer or subscription, or withdraws a call.
-    fn is_about_waits(&self) -> bool {
+    fn affects_waits(&self) -> bool {
         matches!(
             self,
             Effect::SetTimer { .. }
@@ -338,18 +338,23 @@ pub(crate) fn turn_by(
         return without_effects(Outcome::Trapped { error }, Used::default());
     };
     let host = RunHost::new(worker, context);
-    let memory = program.spare.take();
-    let (end, left, (mut effects, notes, used, changes), needs_fourth) = {
+    let memory = program.pool.take();
+    let (end, last_state, (mut effects, notes, used, changes), needs_saga_tracking) = {
         let definition = (program, definition);
         let mut run = control::Run::new(definition, worker, &host, context, &memory);
-        let end = run.give(input).and_then(|end| match end {
+        let end = run.deliver(input).and_then(|end| match end {
             Some(end) => Ok(end),
             None => run_all(&mut run),
         });
         let end = end.and_then(|end| run.conclude(end));
-        (end, run.left.take(), run.finish(), run.needs_fourth)
+        (
+            end,
+            run.last_state.take(),
+            run.finish(),
+            run.needs_saga_tracking,
+        )
     };
-    program.spare.give_back(memory);
+    program.pool.give_back(memory);
     let end = match end {
         Ok(end) => end,
         Err(error) => {
@@ -360,8 +365,8 @@ pub(crate) fn turn_by(
             };
         }
     };
-    if end == End::Kept {
-        return without_effects(Outcome::Kept, used);
+    if end == End::Deferred {
+        return without_effects(Outcome::Deferred, used);
     }
     if let End::Failed(error) = &end {
         // Before version 3, a cancelled run did not withdraw its calls.
@@ -374,7 +379,7 @@ pub(crate) fn turn_by(
         effects.extend(withdrawn);
     }
     let (before, after) = (&worker.branches, changes.branches(worker));
-    let offers_again = control::offers_again(&definition.code, before, after);
+    let retries_deferred = control::retries_deferred(&definition.code, before, after);
     changes.store(worker);
     worker.step += 1;
     let outcome = Outcome::from(end);
@@ -388,18 +393,18 @@ pub(crate) fn turn_by(
         effects,
         notes,
         used,
-        offers_again,
-        left,
-        needs_fourth,
+        retries_deferred,
+        last_state,
+        needs_saga_tracking,
     }
 }
 
 /// Removes the wait-related effects of a failed turn. A restarted run resumes at its previous waits, so their timers,
 /// subscriptions and children must survive, while children that the turn started are cancelled.
 fn keep_waits(effects: &mut Vec<Effect>, (worker, after): (&Worker, &[Branch]), restarts: bool) {
-    effects.retain(|effect| match effect.leaves_child() {
+    effects.retain(|effect| match effect.abandoned_child() {
         Some(child) => !(restarts && worker.calls_child(child)),
-        None => !effect.is_about_waits(),
+        None => !effect.affects_waits(),
     });
     if restarts {
         let cancelled = after.iter().flat_map(|branch| &branch.cancelled);
@@ -427,8 +432,8 @@ fn without_effects(outcome: Outcome, used: Used) -> Turn {
         effects: Vec::new(),
         notes: Notes::new(),
         used,
-        offers_again: false,
-        left: None,
-        needs_fourth: false,
+        retries_deferred: false,
+        last_state: None,
+        needs_saga_tracking: false,
     }
 }

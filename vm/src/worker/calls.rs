@@ -22,37 +22,37 @@ impl CallId {
     };
 
     /// Set if the request may be resent after a timeout.
-    const ASKS_AGAIN: u64 = 1 << 62;
+    const RETRIED: u64 = 1 << 62;
     /// Set if the script handles a missing reply.
-    const HEARS_REFUSALS: u64 = 1 << 61;
+    const HANDLES_ERRORS: u64 = 1 << 61;
     /// Set once the callee has replied. It occurs only in the callee's state.
     const ANSWERED: u64 = 1 << 60;
 
     /// Adds flags to a call number. They travel with the request and the reply, so the callee deduplicates only calls
     /// that can be retried, and other calls cost nothing extra.
-    pub(crate) const fn marked(number: u64, asks_again: bool, hears_refusals: bool) -> u64 {
-        match (asks_again, hears_refusals) {
-            (true, _) => number | CallId::ASKS_AGAIN | CallId::HEARS_REFUSALS,
-            (false, true) => number | CallId::HEARS_REFUSALS,
+    pub(crate) const fn with_flags(number: u64, is_retried: bool, handles_errors: bool) -> u64 {
+        match (is_retried, handles_errors) {
+            (true, _) => number | CallId::RETRIED | CallId::HANDLES_ERRORS,
+            (false, true) => number | CallId::HANDLES_ERRORS,
             (false, false) => number,
         }
     }
 
     /// Returns the sequence number without flags.
-    pub(crate) const fn place(number: u64) -> u64 {
-        number & !(CallId::ASKS_AGAIN | CallId::HEARS_REFUSALS | CallId::ANSWERED)
+    pub(crate) const fn sequence(number: u64) -> u64 {
+        number & !(CallId::RETRIED | CallId::HANDLES_ERRORS | CallId::ANSWERED)
     }
 
     /// Returns whether the request may be resent.
     #[must_use]
-    pub const fn asks_again(self) -> bool {
-        self.has(CallId::ASKS_AGAIN)
+    pub const fn is_retried(self) -> bool {
+        self.has(CallId::RETRIED)
     }
 
     /// Returns whether the caller is to be notified of a missing reply, even if one could still come later.
     #[must_use]
-    pub const fn hears_refusals(self) -> bool {
-        self.has(CallId::HEARS_REFUSALS)
+    pub const fn handles_errors(self) -> bool {
+        self.has(CallId::HANDLES_ERRORS)
     }
 
     /// Returns whether the callee has replied.
@@ -60,8 +60,8 @@ impl CallId {
         self.has(CallId::ANSWERED)
     }
 
-    const fn has(self, mark: u64) -> bool {
-        self.number & mark != 0 && self.client_message().is_none()
+    const fn has(self, flag: u64) -> bool {
+        self.number & flag != 0 && self.client_message().is_none()
     }
 
     /// Returns the id with the `ANSWERED` flag.
@@ -73,7 +73,7 @@ impl CallId {
     }
 
     /// Returns the id as the caller knows it, without the `ANSWERED` flag.
-    pub(crate) const fn asked(self) -> CallId {
+    pub(crate) const fn original(self) -> CallId {
         match self.is_answered() {
             true => CallId {
                 run: self.run,
@@ -107,7 +107,7 @@ pub struct StepKey(pub [u8; 16]);
 
 /// The options with which the host sends a request to a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Terms {
+pub struct RequestOptions {
     /// The idempotency key.
     pub key: StepKey,
     /// The number of this attempt, from 1.
@@ -124,7 +124,7 @@ pub struct Terms {
 
 /// Returns whether an error status is retryable, for the bus, HTTP and tests alike. For a repeated request, 409 means
 /// that the first one is still in progress.
-pub const fn may_pass(status: u16, is_repeat: bool) -> bool {
+pub const fn is_retryable(status: u16, is_repeat: bool) -> bool {
     match status {
         408 | 425 | 429 => true,
         409 => is_repeat,
@@ -152,7 +152,7 @@ pub enum Intent {
     /// A one-way message that may be for a service.
     Step(StepKey),
     /// A call that may be for a service.
-    Request(CallId, Terms),
+    Request(CallId, RequestOptions),
     /// Withdraws a call, whose reply is no longer awaited.
     Withdraw(CallId),
     /// Like `Step`, but an earlier try may have sent it already.
@@ -169,7 +169,7 @@ pub enum Intent {
 
 impl Intent {
     /// Returns the call that waits for a reply to this message.
-    pub fn asks(self) -> Option<CallId> {
+    pub fn call_id(self) -> Option<CallId> {
         match self {
             Intent::Ask(call) | Intent::Request(call, _) => Some(call),
             Intent::Began(call) => call,
@@ -179,16 +179,16 @@ impl Intent {
 
     /// Marks the message as having started a run.
     #[must_use]
-    pub fn having_begun(self) -> Intent {
+    pub fn having_started_run(self) -> Intent {
         match self {
-            Intent::Tell | Intent::Ask(_) => Intent::Began(self.asks()),
+            Intent::Tell | Intent::Ask(_) => Intent::Began(self.call_id()),
             other => other,
         }
     }
 
     /// Reverts `having_started_run`.
     #[must_use]
-    pub fn anew(self) -> Intent {
+    pub fn without_started_run(self) -> Intent {
         match self {
             Intent::Began(call) => call.map_or(Intent::Tell, Intent::Ask),
             other => other,
@@ -227,11 +227,11 @@ pub fn outbox_of(root: &Address) -> Address {
 }
 
 /// The key prefix of a limiter, at which the runs of a worker wait for permission to start.
-pub const GATE_PREFIX: &str = "~limit:";
+pub const LIMITER_PREFIX: &str = "~limit:";
 
 /// Returns the address of the limiter of an instance's worker.
-pub(crate) fn gate_of(instance: &Address) -> Address {
-    let key = format!("{GATE_PREFIX}{}", instance.name);
+pub(crate) fn limiter_of(instance: &Address) -> Address {
+    let key = format!("{LIMITER_PREFIX}{}", instance.name);
     Address::keyed(instance.name.clone(), key)
 }
 

@@ -3,11 +3,11 @@
 //! Its size depends on the blocks that are open at its wait, never on its age. The host manages its mailbox, history
 //! and restarts.
 
-mod asked;
 mod calls;
 mod key;
-mod questions;
+mod open_calls;
 mod renewals;
+mod request_tracker;
 mod undos;
 mod unresolved;
 
@@ -19,19 +19,22 @@ use crate::data::{Address, Data};
 use crate::error::ScriptError;
 use crate::limits::{Limit, Limits};
 use crate::program::Program;
-use crate::reactive::{Knowledge, Part, Told, told_error};
+use crate::reactive::{Part, ReactiveState, SourceUpdate, error_update};
 use crate::source::{Position, Source};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-pub(crate) use asked::{Asked, OpenCall, number_of, own_key, renewed_key, scope_of};
 pub use calls::{
-    CallId, GATE_PREFIX, Intent, OUTBOX_PREFIX, StepKey, Target, Terms, may_pass, outbox_of,
+    CallId, Intent, LIMITER_PREFIX, OUTBOX_PREFIX, RequestOptions, StepKey, Target, is_retryable,
+    outbox_of,
 };
-pub(crate) use calls::{gate_of, is_outbox_of};
+pub(crate) use calls::{is_outbox_of, limiter_of};
 pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
+pub(crate) use request_tracker::{
+    OpenCall, RequestTracker, explicit_key, renewed_key, scope_of, step_id_of,
+};
 pub(crate) use undos::Undo;
 pub(crate) use unresolved::Site;
 pub use unresolved::{Unresolved, UnresolvedKind};
@@ -83,7 +86,7 @@ pub struct Worker {
     pub(crate) calls: u64,
     pub(crate) step: u64,
     /// The instructions whose step ids differ from their indices after a migration, with those ids. Sorted.
-    pub(crate) places: Vec<(u32, u32)>,
+    pub(crate) step_ids: Vec<(u32, u32)>,
     /// `None` unless a saga has undone steps or left some unresolved.
     pub(crate) sagas: Option<Box<SagaRecords>>,
 }
@@ -123,7 +126,7 @@ pub(crate) struct Branch {
     pub(crate) parent: Option<u32>,
     /// Snapshots encode this separately, after all branches.
     #[serde(skip)]
-    pub(crate) asked: Asked,
+    pub(crate) requests: RequestTracker,
     /// The cancelled children that must end before it continues, with the numbers of their calls. Snapshots store them
     /// in their extension.
     #[serde(skip)]
@@ -136,18 +139,18 @@ impl Clone for Branch {
         Branch {
             instruction: self.instruction,
             frames: self.frames.clone(),
-            stack: with_room(&self.stack),
+            stack: with_spare_slot(&self.stack),
             wait: self.wait.clone(),
             undos: self.undos.clone(),
             parent: self.parent,
-            asked: self.asked.clone(),
+            requests: self.requests.clone(),
             cancelled: self.cancelled.clone(),
         }
     }
 }
 
 /// Copies a slice into a vector with one spare slot.
-fn with_room<T: Clone>(items: &[T]) -> Vec<T> {
+fn with_spare_slot<T: Clone>(items: &[T]) -> Vec<T> {
     let mut copy = Vec::with_capacity(items.len() + 1);
     copy.extend_from_slice(items);
     copy
@@ -155,10 +158,10 @@ fn with_room<T: Clone>(items: &[T]) -> Vec<T> {
 
 impl Branch {
     /// Returns the bytes that it counts towards the state size limit.
-    pub(crate) fn kept_bytes(&self) -> u64 {
+    pub(crate) fn state_bytes(&self) -> u64 {
         let undos = self.undos.last().map_or(0, |undo| undo.total_bytes);
         let slots = self.stack.iter();
-        slots.fold(undos, |sum, slot| sum + slot.kept_bytes())
+        slots.fold(undos, |sum, slot| sum + slot.state_bytes())
     }
 }
 
@@ -182,24 +185,24 @@ pub(crate) enum Wait {
     /// A matching value from a subscription, or its timeout. Messages stay in the mailbox.
     Value { watch: u64, timer: Option<u64> },
     /// An update from any source of a reactive function.
-    Sources(Box<Knowledge>),
+    Sources(Box<ReactiveState>),
     /// The undos of the child branches that it has abandoned. It then performs this exit.
-    Undone(Box<Leaving>),
+    AbandonedBranches(Box<PendingExit>),
     /// Its turn to run its undos, because it was abandoned.
-    GivenUp,
+    Abandoned,
     /// The end of its cancelled children. The run then ends with this result or failure.
-    Ending(Box<Leaving>),
+    Ending(Box<PendingExit>),
 }
 
 /// An exit that a branch postpones until its abandoned descendants have run their undos.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Leaving {
+pub(crate) enum PendingExit {
     /// Continue at the join, because a race has ended.
     Join,
     /// Leave a block.
     Exit(BlockIndex),
     /// Start the next iteration of a loop.
-    Round(BlockIndex),
+    Iteration(BlockIndex),
     /// End a loop item with this value.
     Item(BlockIndex, Data),
     /// Propagate a failure beyond a block. Without a block, the run fails.
@@ -216,14 +219,14 @@ pub(crate) struct PendingCall {
     /// The number of times it was sent.
     pub(crate) attempts: u32,
     /// Whether it is in the backoff before a retry.
-    pub(crate) rests: bool,
+    pub(crate) is_backing_off: bool,
     /// The request to resend, if the call has `retry`.
-    pub(crate) question: Option<Box<Question>>,
+    pub(crate) request: Option<Box<CallRequest>>,
 }
 
 /// The target and message of a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct CallRequest {
     pub(crate) to: Target,
     pub(crate) message: Data,
 }
@@ -233,7 +236,11 @@ impl Wait {
     pub(crate) fn is_for_input(&self) -> bool {
         !matches!(
             self,
-            Wait::Ready | Wait::Branches | Wait::Undone(_) | Wait::GivenUp | Wait::Ending(_)
+            Wait::Ready
+                | Wait::Branches
+                | Wait::AbandonedBranches(_)
+                | Wait::Abandoned
+                | Wait::Ending(_)
         )
     }
 
@@ -243,8 +250,8 @@ impl Wait {
             Wait::Ready
             | Wait::Branches
             | Wait::Sources(_)
-            | Wait::Undone(_)
-            | Wait::GivenUp
+            | Wait::AbandonedBranches(_)
+            | Wait::Abandoned
             | Wait::Ending(_) => None,
             Wait::Message { timer } | Wait::Reply { timer, .. } | Wait::Value { timer, .. } => {
                 *timer
@@ -256,10 +263,10 @@ impl Wait {
     /// Iterates over its timers, including those of clock sources.
     pub(crate) fn timers(&self) -> impl Iterator<Item = u64> {
         let clocks = match self {
-            Wait::Sources(knowledge) => knowledge.sources.as_slice(),
+            Wait::Sources(state) => state.sources.as_slice(),
             _ => &[],
         };
-        let clocks = clocks.iter().filter_map(|known| known.timer);
+        let clocks = clocks.iter().filter_map(|dependency| dependency.timer);
         self.timer().into_iter().chain(clocks)
     }
 }
@@ -349,7 +356,7 @@ impl Slot {
     }
 
     /// Returns the bytes that it counts towards the state size limit.
-    pub(crate) fn kept_bytes(&self) -> u64 {
+    pub(crate) fn state_bytes(&self) -> u64 {
         match self {
             Slot::State(value) | Slot::Items { items: value, .. } | Slot::Item { value, .. } => {
                 u64::from(value.shape().byte_count)
@@ -444,7 +451,7 @@ impl Worker {
             timers: 0,
             calls: 0,
             step: 0,
-            places: Vec::new(),
+            step_ids: Vec::new(),
             sagas: None,
         })
     }
@@ -487,7 +494,7 @@ impl Worker {
 
     /// Returns the number of saga steps that have not been undone, including undos in progress, and the number of
     /// children that it has spawned, some of which may have ended.
-    pub fn leaves(&self) -> (usize, u64) {
+    pub fn pending_work(&self) -> (usize, u64) {
         let undos = self.branches.iter().map(|branch| branch.undos.len());
         let slots = self.branches.iter().flat_map(|branch| &branch.stack);
         let begun = slots.filter(|slot| matches!(slot, Slot::Saga { failure: Some(_) }));
@@ -501,7 +508,7 @@ impl Worker {
     }
 
     /// Returns whether it is waiting for a slot under its worker's `limit`.
-    pub fn waits_for_place(&self, program: &Program) -> bool {
+    pub fn waits_for_slot(&self, program: &Program) -> bool {
         let code = program
             .definition(self.definition)
             .map(|worker| &worker.code);
@@ -514,7 +521,7 @@ impl Worker {
             return false;
         };
         let target = code.operands.get(target.0 as usize);
-        matches!(target, Some(Operand::Gate)) && matches!(branch.wait, Wait::Reply { .. })
+        matches!(target, Some(Operand::Limiter)) && matches!(branch.wait, Wait::Reply { .. })
     }
 
     /// Returns whether it is undoing the steps of a saga, or waits for a cancelled child that is.
@@ -532,7 +539,7 @@ impl Worker {
 
     /// Returns the possible addresses of its last `most` children, latest first, excluding awaited children. The run
     /// does not store which worker each child is, so there is one candidate for each worker that the script spawns.
-    pub fn children(&self, program: &Program, most: u64) -> Vec<Address> {
+    pub fn children(&self, program: &Program, max: u64) -> Vec<Address> {
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
         };
@@ -545,7 +552,7 @@ impl Worker {
         });
         let names: BTreeSet<&String> = spawned.collect();
         let awaited: Vec<&Address> = awaited(&self.branches).map(|(_, child)| child).collect();
-        let numbers = (0..self.spawns).rev().take(most as usize);
+        let numbers = (0..self.spawns).rev().take(max as usize);
         let children = numbers.flat_map(|number| {
             let key = child_key(&self.identity.run, number);
             let address = move |name: &&String| Address::keyed(String::clone(name), key.clone());
@@ -564,7 +571,7 @@ impl Worker {
         let run = self.identity.run;
         let numbers = self.branches.iter().flat_map(|branch| match &branch.wait {
             Wait::Value { watch, .. } => vec![*watch],
-            Wait::Sources(knowledge) => knowledge.subscriptions(),
+            Wait::Sources(state) => state.subscriptions(),
             _ => Vec::new(),
         });
         numbers.map(move |number| CallId { run, number })
@@ -607,41 +614,47 @@ impl Worker {
     }
 
     /// Returns the encoded update for the subscribers of a part. A state that is not open is `undefined`.
-    pub fn told(&self, program: &Program, part: &Part, limits: &Limits, semantics: u32) -> Data {
+    pub fn update_for(
+        &self,
+        program: &Program,
+        part: &Part,
+        limits: &Limits,
+        semantics: u32,
+    ) -> Data {
         let wait = self.branches.first().map(|branch| &branch.wait);
         match (part, wait) {
-            (Part::Result, Some(Wait::Sources(knowledge))) => knowledge
-                .told(&self.identity.address)
-                .to_data_for(semantics),
+            (Part::Result, Some(Wait::Sources(state))) => {
+                state.update(&self.identity.address).to_data_for(semantics)
+            }
             (Part::Result, _) if self.is_reactive(program) => {
-                let what = format!("the reactive function {} has ended", self.identity.address);
-                told_error(codes::ENDED.code, &what)
+                let message = format!("the reactive function {} has ended", self.identity.address);
+                error_update(codes::ENDED.code, &message)
             }
             (Part::Result, _) => {
                 let name = self.name();
-                let what = format!(
+                let message = format!(
                     "`{name}` is a worker, not a reactive function: read one of its states, `stateOf(worker(\"{name}\", key), \"state\")`"
                 );
-                told_error(codes::UNREADABLE.code, &what)
+                error_update(codes::UNREADABLE.code, &message)
             }
             (Part::State(name), _) => {
                 let named = self.named_states(program);
-                let found = named.into_iter().find(|(known, _)| known == name);
+                let found = named.into_iter().find(|(dependency, _)| dependency == name);
                 let value = found.map(|(_, value)| value).unwrap_or_default();
                 if u64::from(value.shape().byte_count) > limits.message_bytes {
-                    let what = Limit::MessageBytes.message_for(limits, semantics);
-                    return told_error(codes::LIMIT_MESSAGE.code, &what);
+                    let message = Limit::MessageBytes.message_for(limits, semantics);
+                    return error_update(codes::LIMIT_MESSAGE.code, &message);
                 }
-                Told::value(value).to_data_for(semantics)
+                SourceUpdate::value(value).to_data_for(semantics)
             }
         }
     }
 
     /// For a reactive function, returns its result for clients: `{ value }` or `{ error }`, plus `sources` with their
     /// versions. It has neither until the first result is computed.
-    pub fn shown_result(&self) -> Option<Data> {
+    pub fn reactive_result(&self) -> Option<Data> {
         match self.branches.first().map(|branch| &branch.wait) {
-            Some(Wait::Sources(knowledge)) => Some(knowledge.shown()),
+            Some(Wait::Sources(state)) => Some(state.shown()),
             _ => None,
         }
     }
@@ -691,7 +704,7 @@ impl Worker {
         let plain = |worker: &Worker| {
             let mut worker = worker.clone();
             for branch in &mut worker.branches {
-                branch.asked = Asked::default();
+                branch.requests = RequestTracker::default();
             }
             worker
         };
@@ -718,7 +731,7 @@ impl Worker {
             let is_open = next.is_some_and(|next| next.parent == Some(at as u32));
             self.branches[at].wait = match self.branches[at].wait {
                 Wait::Branches => Wait::Branches,
-                Wait::Undone(_) | Wait::GivenUp if is_open => Wait::Branches,
+                Wait::AbandonedBranches(_) | Wait::Abandoned if is_open => Wait::Branches,
                 _ => Wait::Ready,
             };
         }

@@ -27,23 +27,23 @@ impl Renewals {
     }
 
     /// Counts an undo of these steps. If the table would overflow, clears it and returns false.
-    pub(crate) fn renew(&mut self, places: &[u32], scope: Scope) -> bool {
-        if self.undone.len() + self.exempt.len() + places.len() > RENEWALS_MAX {
+    pub(crate) fn renew(&mut self, step_ids: &[u32], scope: Scope) -> bool {
+        if self.undone.len() + self.exempt.len() + step_ids.len() > RENEWALS_MAX {
             *self = Renewals::default();
             return false;
         }
-        for place in places {
-            let count = self.undone.entry((*place, scope)).or_default();
+        for step_id in step_ids {
+            let count = self.undone.entry((*step_id, scope)).or_default();
             *count = count.saturating_add(1);
         }
         true
     }
 
     /// Returns how often a request was undone, given its first key, its step id and its enclosing scopes.
-    pub(crate) fn generation(&self, key: StepKey, place: u32, scopes: &[Scope]) -> u32 {
+    pub(crate) fn generation(&self, key: StepKey, step_id: u32, scopes: &[Scope]) -> u32 {
         let counts = scopes
             .iter()
-            .filter_map(|scope| self.undone.get(&(place, *scope)));
+            .filter_map(|scope| self.undone.get(&(step_id, *scope)));
         let undone = counts.fold(0, |sum: u32, count| sum.saturating_add(*count));
         undone.saturating_sub(self.exempt.get(&key).copied().unwrap_or(0))
     }

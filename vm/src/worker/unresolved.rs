@@ -168,7 +168,7 @@ impl Site<'_> {
             return None;
         };
         match code.operands.get(target.0 as usize)? {
-            Operand::Gate => None,
+            Operand::Limiter => None,
             Operand::Value(Data::Address(to)) => Some(to.to_string()),
             Operand::Keyed { name, .. } => Some(name.clone()),
             _ => Some("a computed address".to_owned()),
@@ -176,8 +176,8 @@ impl Site<'_> {
     }
 
     /// Returns the entry for a call at this position that ends without a definite reply.
-    pub(crate) fn open_call(self, key: Option<StepKey>, why: &str) -> Option<Unresolved> {
-        let detail = format!("the call to {} {why}", self.callee()?);
+    pub(crate) fn open_call(self, key: Option<StepKey>, reason: &str) -> Option<Unresolved> {
+        let detail = format!("the call to {} {reason}", self.callee()?);
         let entry = match self.step() {
             Some(step) => Unresolved::new(
                 UnresolvedKind::Interrupted,
@@ -235,7 +235,7 @@ impl Site<'_> {
     pub(crate) fn abandoned(self, branch: &Branch) -> Option<Unresolved> {
         match &branch.wait {
             Wait::Reply { .. } if self.callee().is_some() => {
-                let key = branch.asked.call().map(|call| call.terms.key);
+                let key = branch.requests.call().map(|call| call.options.key);
                 self.open_call(key, "was in flight")
             }
             wait if wait.is_for_input() => self.partial_step(),
@@ -261,11 +261,11 @@ impl Worker {
             definition,
             at,
         };
-        let not_undone = |at: u32, why: &str| {
+        let not_undone = |at: u32, reason: &str| {
             Unresolved::new(
                 UnresolvedKind::NotUndone,
                 position(at).line(),
-                why.to_owned(),
+                reason.to_owned(),
             )
         };
         let mut entries = Vec::new();

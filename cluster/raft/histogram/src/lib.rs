@@ -76,19 +76,19 @@ impl<T> Histogram<T> {
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats {
             samples: self.counts.iter().sum(),
-            p0_1: self.below(1),
-            p1: self.below(10),
-            p5: self.below(50),
-            p10: self.below(100),
-            p50: self.below(500),
-            p90: self.below(900),
-            p99: self.below(990),
-            p99_9: self.below(999),
+            p0_1: self.quantile(1),
+            p1: self.quantile(10),
+            p5: self.quantile(50),
+            p10: self.quantile(100),
+            p50: self.quantile(500),
+            p90: self.quantile(900),
+            p99: self.quantile(990),
+            p99_9: self.quantile(999),
         }
     }
 
     /// Returns the largest value of the bucket that contains the given quantile, or 0 if the histogram is empty.
-    fn below(&self, thousandths: u64) -> u64 {
+    fn quantile(&self, thousandths: u64) -> u64 {
         let all: u64 = self.counts.iter().sum();
         let wanted = u128::from(all) * u128::from(thousandths);
         let mut reached = 0;

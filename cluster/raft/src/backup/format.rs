@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation};
 
 /// The first bytes of a backup file.
-pub const MARK: &[u8; 8] = b"TROUPEBK";
+pub const MAGIC: &[u8; 8] = b"TROUPEBK";
 /// The format version that this build reads and writes.
 pub const VERSION: u8 = 1;
 
@@ -23,7 +23,7 @@ const RECORD_BYTES_MAX: usize = 32 << 20;
 
 /// The header of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct Header {
     /// The cluster that was backed up.
     pub cluster: ClusterId,
     /// The cluster's name.
@@ -42,13 +42,13 @@ pub struct Head {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
     /// The first record.
-    Head(Head),
+    Header(Header),
     /// The start of a group.
     Group {
         /// The group number; 0 is the system group.
         group: u32,
         /// The group's incarnation at the time of the backup.
-        life: Incarnation,
+        incarnation: Incarnation,
         /// The store unit (count of applied entries) that the pairs reflect.
         unit: u64,
     },
@@ -106,8 +106,8 @@ pub enum FormatError {
 
 /// Returns the magic string and the version byte.
 #[must_use]
-pub fn beginning() -> Bytes {
-    let mut bytes = MARK.to_vec();
+pub fn preamble() -> Bytes {
+    let mut bytes = MAGIC.to_vec();
     bytes.push(VERSION);
     Bytes::from(bytes)
 }
@@ -128,7 +128,7 @@ pub fn frame(record: &Record) -> Bytes {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
     /// The file's header.
-    pub head: Head,
+    pub head: Header,
     /// The number of pairs in all groups.
     pub pairs: u64,
     /// The number of entries in all groups.
@@ -140,7 +140,7 @@ pub struct Summary {
 /// The kind of record that must come next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Expected {
-    Head,
+    Header,
     Group,
     Content,
     Nothing,
@@ -152,7 +152,7 @@ pub struct Reader<R> {
     hasher: blake3::Hasher,
     offset: u64,
     expected: Expected,
-    head: Option<Head>,
+    head: Option<Header>,
     next_group: u32,
     counted: (u64, u64),
     total: (u64, u64),
@@ -164,28 +164,30 @@ impl<R: Read> Reader<R> {
     /// # Errors
     /// Fails if the file is not a backup, has an unsupported version, or cannot be read.
     pub fn new(mut from: R) -> Result<Self, FormatError> {
-        let mut mark = [0; MARK.len() + 1];
-        let got = fill(&mut from, &mut mark).map_err(FormatError::Io)?;
-        if got < mark.len() || mark[..MARK.len()] != MARK[..] {
+        let mut magic = [0; MAGIC.len() + 1];
+        let filled = fill(&mut from, &mut magic).map_err(FormatError::Io)?;
+        if filled < magic.len() || magic[..MAGIC.len()] != MAGIC[..] {
             return Err(
-                match MARK.starts_with(&mark[..got.min(MARK.len())]) && got > 0 {
-                    true => FormatError::Incomplete { offset: got as u64 },
+                match MAGIC.starts_with(&magic[..filled.min(MAGIC.len())]) && filled > 0 {
+                    true => FormatError::Incomplete {
+                        offset: filled as u64,
+                    },
                     false => FormatError::Foreign,
                 },
             );
         }
-        if mark[MARK.len()] != VERSION {
+        if magic[MAGIC.len()] != VERSION {
             return Err(FormatError::Version {
-                found: mark[MARK.len()],
+                found: magic[MAGIC.len()],
             });
         }
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&mark);
+        hasher.update(&magic);
         Ok(Self {
             from,
             hasher,
-            offset: mark.len() as u64,
-            expected: Expected::Head,
+            offset: magic.len() as u64,
+            expected: Expected::Header,
             head: None,
             next_group: 0,
             counted: (0, 0),
@@ -226,25 +228,25 @@ impl<R: Read> Reader<R> {
     fn read_frame(&mut self) -> Result<Vec<u8>, FormatError> {
         let begin = self.offset;
         let mut head = [0; FRAME_HEAD_BYTES];
-        self.take(&mut head)?;
+        self.read_exact(&mut head)?;
         let [a, b, c, d, e, f, g, h] = head;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         if length > RECORD_BYTES_MAX {
             return Err(damaged(begin, "invalid record length"));
         }
         let mut bytes = vec![0; length];
-        self.take(&mut bytes)?;
+        self.read_exact(&mut bytes)?;
         if crc32fast::hash(&bytes) != u32::from_le_bytes([e, f, g, h]) {
             return Err(damaged(begin, "checksum mismatch"));
         }
         Ok(bytes)
     }
 
-    fn take(&mut self, bytes: &mut [u8]) -> Result<(), FormatError> {
-        let got = fill(&mut self.from, bytes).map_err(FormatError::Io)?;
-        self.hasher.update(&bytes[..got]);
-        self.offset += got as u64;
-        match got == bytes.len() {
+    fn read_exact(&mut self, bytes: &mut [u8]) -> Result<(), FormatError> {
+        let filled = fill(&mut self.from, bytes).map_err(FormatError::Io)?;
+        self.hasher.update(&bytes[..filled]);
+        self.offset += filled as u64;
+        match filled == bytes.len() {
             true => Ok(()),
             false => Err(FormatError::Incomplete {
                 offset: self.offset,
@@ -261,7 +263,7 @@ impl<R: Read> Reader<R> {
     ) -> Result<(), FormatError> {
         let groups = self.head.as_ref().map_or(0, |head| head.shard_count + 1);
         self.expected = match (record, self.expected) {
-            (Record::Head(head), Expected::Head) => {
+            (Record::Header(head), Expected::Header) => {
                 self.head = Some(head.clone());
                 Expected::Group
             }
@@ -324,16 +326,16 @@ fn damaged(offset: u64, reason: &str) -> FormatError {
 
 /// Fills `bytes` until it is full or the source ends, and returns the number of bytes read.
 fn fill(from: &mut impl Read, bytes: &mut [u8]) -> io::Result<usize> {
-    let mut got = 0;
-    while got < bytes.len() {
-        match from.read(&mut bytes[got..]) {
+    let mut filled = 0;
+    while filled < bytes.len() {
+        match from.read(&mut bytes[filled..]) {
             Ok(0) => break,
-            Ok(count) => got += count,
+            Ok(count) => filled += count,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(got)
+    Ok(filled)
 }
 
 #[cfg(test)]

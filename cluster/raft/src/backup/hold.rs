@@ -14,18 +14,18 @@ use tokio::time::Instant;
 use transport::ShardId;
 
 use super::section::Section;
-use super::unfinished::{KEPT, UnfinishedBackups};
+use super::unfinished::{RETENTION, UnfinishedBackups};
 use crate::group::Group;
 use crate::log::{self, Log, decode_entry};
 use crate::payloads::PayloadStore;
 use crate::ports::blocking;
 use crate::routing::Router;
-use crate::types::{HoldRequest, Payload, Reference, SYSTEM, Step, group_of, units};
+use crate::types::{HoldRequest, HoldStep, Payload, Reference, SYSTEM, group_of, units};
 
 /// The interval between checks for expired holds.
-const LOOK: Duration = Duration::from_secs(10);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// The time allowed for a replica to apply a committed cut.
-const TAIL_PATIENCE: Duration = Duration::from_secs(10);
+const TAIL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of log bytes read at a time.
 const READ_BYTES: u64 = 4 << 20;
 
@@ -86,22 +86,22 @@ impl Holds {
             let holds = Arc::downgrade(self);
             drop(tokio::spawn(async move {
                 while holds.upgrade().is_some_and(|holds| holds.sweep(backup)) {
-                    tokio::time::sleep(LOOK).await;
+                    tokio::time::sleep(SWEEP_INTERVAL).await;
                 }
             }));
         }
     }
 
     fn section(&self, backup: u64, group: GroupId) -> Result<Arc<Mutex<Section>>, HoldError> {
-        self.keep(backup)?;
+        self.renew(backup)?;
         let held = self.held();
         let section = held.get(&backup).and_then(|held| held.sections.get(&group));
-        section.cloned().ok_or_else(gone)
+        section.cloned().ok_or_else(not_held)
     }
 
-    fn keep(&self, backup: u64) -> Result<(), HoldError> {
+    fn renew(&self, backup: u64) -> Result<(), HoldError> {
         let mut held = self.held();
-        held.get_mut(&backup).ok_or_else(gone)?.used = Instant::now();
+        held.get_mut(&backup).ok_or_else(not_held)?.used = Instant::now();
         Ok(())
     }
 
@@ -114,7 +114,7 @@ impl Holds {
         let mut held = self.held();
         if held
             .get(&backup)
-            .is_some_and(|held| held.used.elapsed() > KEPT)
+            .is_some_and(|held| held.used.elapsed() > RETENTION)
         {
             tracing::warn!(backup, "backup expired because it was no longer being read");
             held.remove(&backup);
@@ -123,7 +123,7 @@ impl Holds {
     }
 }
 
-fn gone() -> HoldError {
+fn not_held() -> HoldError {
     HoldError::new("the node no longer holds data for this backup")
 }
 
@@ -132,16 +132,16 @@ impl Holds {
     ///
     /// # Errors
     /// Fails if the requested data is not on this node or cannot be read.
-    pub(crate) async fn answer(self: &Arc<Self>, request: HoldRequest) -> Result<Bytes, HoldError> {
+    pub(crate) async fn handle(self: &Arc<Self>, request: HoldRequest) -> Result<Bytes, HoldError> {
         let backup = request.backup;
         match request.step {
-            Step::View(shard) => self.hold(backup, shard).await?,
-            Step::Tail(shard) => self.hold_tail(backup, shard).await?,
-            Step::Read { group, offset } => {
+            HoldStep::View(shard) => self.hold(backup, shard).await?,
+            HoldStep::Tail(shard) => self.hold_tail(backup, shard).await?,
+            HoldStep::Read { group, offset } => {
                 return self.read(backup, GroupId(group), offset).await;
             }
-            Step::Keep => self.keep(backup)?,
-            Step::Release => self.release(backup),
+            HoldStep::Renew => self.renew(backup)?,
+            HoldStep::Release => self.release(backup),
         }
         Ok(Bytes::new())
     }
@@ -150,7 +150,7 @@ impl Holds {
     ///
     /// # Errors
     /// Fails if a replica's state cannot be read.
-    pub(crate) fn knows_cuts(&self) -> Result<bool, HoldError> {
+    pub(crate) fn has_applied_cut(&self) -> Result<bool, HoldError> {
         for local in self.router.locals() {
             if query::last_cut(&*local.reader).map_err(HoldError::new)? > 0 {
                 return Ok(true);
@@ -194,7 +194,7 @@ impl Holds {
                 "timed out waiting for shard {shard} to apply the cut"
             ))
         };
-        let made = tokio::time::timeout(TAIL_PATIENCE, made).await;
+        let made = tokio::time::timeout(TAIL_TIMEOUT, made).await;
         made.map_err(late)?.map_err(HoldError::new)?;
         let end = units(local.group.host().last_applied());
         let log = self.log.clone();
@@ -202,8 +202,8 @@ impl Holds {
         let read = blocking::run(move || {
             let mut section = section.lock().unwrap_or_else(PoisonError::into_inner);
             let begin = section.view().index();
-            let places = (group_of(shard), begin, end);
-            section.entries = tail((&log, &payloads), places, backup)?;
+            let range = (group_of(shard), begin, end);
+            section.entries = tail((&log, &payloads), range, backup)?;
             Ok(())
         });
         read.await.map_err(HoldError::new)?
@@ -221,7 +221,7 @@ impl Holds {
         let mut states = self.router.states.clone();
         let late = |_| HoldError::new("timed out waiting for this node's system state to catch up");
         let known = states.wait_for(|state| state.version >= version);
-        let known = tokio::time::timeout(TAIL_PATIENCE, known).await;
+        let known = tokio::time::timeout(TAIL_TIMEOUT, known).await;
         drop(known.map_err(late)?.map_err(HoldError::new)?);
         let system = self.router.system();
         let system =
@@ -298,8 +298,8 @@ fn tail(
             let Payload::Normal(data) = entry.payload else {
                 continue;
             };
-            let data = whole(payloads, data.0)?;
-            let is_last = makes(&data, cut)?;
+            let data = inline_payload(payloads, data.0)?;
+            let is_last = contains_cut(&data, cut)?;
             tail.push((next, data));
             if is_last {
                 return Ok(tail);
@@ -310,7 +310,7 @@ fn tail(
 }
 
 /// Returns an entry with its external payload inlined. The payload of an applied entry is always stored locally.
-fn whole(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldError> {
+fn inline_payload(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldError> {
     let Some((reference, stamp)) = Reference::read(&data) else {
         return Ok(data);
     };
@@ -321,10 +321,11 @@ fn whole(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldError> {
 }
 
 /// Returns whether `entry` contains the cut `cut` or a later one.
-fn makes(entry: &[u8], cut: u64) -> Result<bool, HoldError> {
+fn contains_cut(entry: &[u8], cut: u64) -> Result<bool, HoldError> {
     let entry = Entry::decode(entry).map_err(HoldError::new)?;
-    let makes = |command: &Command| matches!(command, Command::Cut(number) if *number >= cut);
-    Ok(entry.commands.iter().any(makes))
+    let contains_cut =
+        |command: &Command| matches!(command, Command::Cut(number) if *number >= cut);
+    Ok(entry.commands.iter().any(contains_cut))
 }
 
 #[cfg(test)]
@@ -334,20 +335,20 @@ mod tests {
     use crate::ports::disk::MemoryDisk;
 
     #[tokio::test]
-    async fn an_entry_that_names_its_commands_goes_along_with_them() {
+    async fn external_payloads_are_inlined() {
         let disk = Arc::new(MemoryDisk::new(1 << 20));
         let store = PayloadStore::open(disk, 0, PayloadLimits::default()).unwrap();
         let commands = vec![7; 10_000];
         let reference = Reference::of(&commands);
         let entry = reference.entry(b"stamp");
         assert!(
-            whole(&store, entry.clone()).is_err(),
+            inline_payload(&store, entry.clone()).is_err(),
             "the payload is not stored yet"
         );
         store.put(reference, &commands).unwrap();
-        let found = whole(&store, entry).unwrap();
+        let found = inline_payload(&store, entry).unwrap();
         assert_eq!(found, [b"stamp".as_slice(), &commands].concat());
         let small = Bytes::from_static(b"\x03small");
-        assert_eq!(whole(&store, small.clone()).unwrap(), small);
+        assert_eq!(inline_payload(&store, small.clone()).unwrap(), small);
     }
 }

@@ -16,7 +16,7 @@ use openraft_rt_tokio::TokioRuntime;
 use tokio::sync::oneshot;
 use transport::{ClusterId, Incarnation, NodeId as MemberId, ShardId};
 
-use super::format::{FormatError, Head, Reader, Record};
+use super::format::{FormatError, Header, Reader, Record};
 use crate::errors::MachineError;
 use crate::limits::LogLimits;
 use crate::log::{self, GroupLog, Log, LogConfig, LogError, encode_log_id};
@@ -47,7 +47,7 @@ pub enum RestoreError {
     Machine(#[from] MachineError),
     /// The programs and names that a shard lacks cannot be read.
     #[error(transparent)]
-    Lack(#[from] cluster::shard::LackError),
+    Lack(#[from] cluster::shard::CatchUpError),
     /// The log failed.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -101,7 +101,7 @@ pub struct Restored {
     /// The name of the new cluster.
     pub name: String,
     /// The header of the backup.
-    pub from: Head,
+    pub from: Header,
 }
 
 /// Restores a cluster into empty directories. `progress` receives the number of bytes read so far.
@@ -131,12 +131,12 @@ pub async fn restore<R: Read>(
         put_back: None,
         progress,
     };
-    let Some(Record::Head(head)) = source.next()? else {
-        return Err(content("the header is missing"));
+    let Some(Record::Header(head)) = source.next()? else {
+        return Err(inconsistent("the header is missing"));
     };
     let name = new.name.clone().unwrap_or_else(|| head.name.clone());
-    let making = Making {
-        lives: Incarnations::open(Arc::clone(&ports.identity_disk))?,
+    let restorer = Restorer {
+        incarnations: Incarnations::open(Arc::clone(&ports.identity_disk))?,
         ports: &ports,
         log,
         head: &head,
@@ -144,12 +144,12 @@ pub async fn restore<R: Read>(
         node: identity.node,
         info: new.info,
     };
-    let system = making.system(&mut source, &name).await?;
+    let system = restorer.system(&mut source, &name).await?;
     for shard in (0..head.shard_count).map(ShardId) {
-        making.shard(&mut source, shard, &system).await?;
+        restorer.shard(&mut source, shard, &system).await?;
     }
     while source.next()?.is_some() {}
-    drop((making, system));
+    drop((restorer, system));
     threads.close();
     IdentityFile::new(Arc::clone(&ports.identity_disk)).save(&identity)?;
     Ok(Restored {
@@ -159,34 +159,34 @@ pub async fn restore<R: Read>(
     })
 }
 
-fn content(reason: &str) -> RestoreError {
+fn inconsistent(reason: &str) -> RestoreError {
     RestoreError::Content(reason.to_owned())
 }
 
 /// The context shared by all groups being restored.
-struct Making<'a> {
+struct Restorer<'a> {
     ports: &'a RestorePorts,
-    lives: Incarnations,
+    incarnations: Incarnations,
     log: Log,
-    head: &'a Head,
+    head: &'a Header,
     cluster: ClusterId,
     node: u64,
     info: NodeInfo,
 }
 
-impl Making<'_> {
+impl Restorer<'_> {
     async fn system<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
         name: &str,
     ) -> Result<System, RestoreError> {
-        let (store, _, unit) = self.take(source, SYSTEM)?;
+        let (store, _, unit) = self.load_pairs(source, SYSTEM)?;
         let mut system = System::open(store)?;
         if source.entries()?.is_some() {
-            return Err(content("the system group has log entries"));
+            return Err(inconsistent("the system group has log entries"));
         }
         if system.state().shards.len() != self.head.shard_count as usize {
-            return Err(content(
+            return Err(inconsistent(
                 "the shard count in the header differs from the shard map",
             ));
         }
@@ -212,11 +212,11 @@ impl Making<'_> {
         system: &System,
     ) -> Result<(), RestoreError> {
         let group = crate::types::group_of(shard);
-        let (store, life, mut unit) = self.take(source, group)?;
+        let (store, incarnation, mut unit) = self.load_pairs(source, group)?;
         let identity = ShardIdentity {
             cluster: self.head.cluster,
             shard,
-            incarnation: life,
+            incarnation: incarnation,
             shard_count: self.head.shard_count,
         };
         let engine = Arc::clone(&self.ports.engine);
@@ -225,30 +225,30 @@ impl Making<'_> {
         while let Some(entries) = source.entries()? {
             for (number, bytes) in entries {
                 if is_cut || number <= unit {
-                    return Err(content("a shard has an unexpected log entry"));
+                    return Err(inconsistent("a shard has an unexpected log entry"));
                 }
                 let entry = Entry::decode(&bytes);
-                let entry = entry.map_err(|error| content(&error.to_string()))?;
+                let entry = entry.map_err(|error| inconsistent(&error.to_string()))?;
                 unit = number;
                 is_cut = core.apply_until_cut(unit, &entry, self.head.cut)?;
                 core.store_mut().commit(unit)?;
             }
         }
         if !is_cut {
-            return Err(content("a shard's entries do not reach the cut"));
+            return Err(inconsistent("a shard's entries do not reach the cut"));
         }
         core.adopt(self.cluster);
         self.complete(&mut core, unit + 1, system)?;
         let assignment = system.state().shards.get(&shard);
         let assignment =
-            assignment.ok_or_else(|| content("a shard is missing from the shard map"))?;
+            assignment.ok_or_else(|| inconsistent("a shard is missing from the shard map"))?;
         self.close(group, core.store_mut(), unit + 1).await?;
-        Ok(self.lives.note(group, assignment.incarnation)?)
+        Ok(self.incarnations.record(group, assignment.incarnation)?)
     }
 
     /// Applies the programs and names that a deploy had not yet delivered to the shard at the cut.
     fn complete(&self, core: &mut Shard, unit: u64, system: &System) -> Result<(), RestoreError> {
-        let commands = core.lacks(system)?;
+        let commands = core.missing_deploys(system)?;
         if commands.is_empty() {
             return Ok(());
         }
@@ -260,24 +260,29 @@ impl Making<'_> {
         };
         let applied = core.apply(unit, &Entry { stamp, commands })?;
         for outcome in applied.outcomes {
-            if let Outcome::Refused(refusal) = outcome {
-                return Err(content(&refusal.message));
+            if let Outcome::Rejected(refusal) = outcome {
+                return Err(inconsistent(&refusal.message));
             }
         }
         Ok(())
     }
 
     /// Loads a group's pairs into its store.
-    fn take<R: Read, P: FnMut(u64)>(
+    fn load_pairs<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
         wanted: GroupId,
     ) -> Result<(Box<dyn StateStore>, Incarnation, u64), RestoreError> {
-        let Some(Record::Group { group, life, unit }) = source.next()? else {
-            return Err(content("a group is missing"));
+        let Some(Record::Group {
+            group,
+            incarnation,
+            unit,
+        }) = source.next()?
+        else {
+            return Err(inconsistent("a group is missing"));
         };
         if group != wanted.0 || unit == 0 {
-            return Err(content("a group is missing"));
+            return Err(inconsistent("a group is missing"));
         }
         let mut store = self.ports.stores.open(wanted)?;
         let mut pairs = Pairs {
@@ -290,7 +295,7 @@ impl Making<'_> {
             return Err(error.into());
         }
         replaced?;
-        Ok((store, life, unit))
+        Ok((store, incarnation, unit))
     }
 
     /// Commits a group's last unit and creates a log that starts there, with this node as the only member.
@@ -300,7 +305,7 @@ impl Making<'_> {
         store: &mut dyn StateStore,
         unit: u64,
     ) -> Result<(), RestoreError> {
-        let last = host::found(store, unit, (self.node.into(), self.info.clone()))?;
+        let last = host::init_single_member(store, unit, (self.node.into(), self.info.clone()))?;
         store.commit(unit)?;
         store.flush()?;
         let number = log::GroupId(u64::from(group.0));
@@ -311,10 +316,10 @@ impl Making<'_> {
     }
 
     async fn purge(&self, group: log::GroupId, last: LogId) -> Result<(), RestoreError> {
-        let (tell, flushed) = oneshot::channel();
+        let (sender, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
             // The receiver is awaited below.
-            let _ = tell.send(outcome);
+            let _ = sender.send(outcome);
         });
         let marker = encode_log_id(&last);
         self.log.purge(group, last.index, marker, done)?;
@@ -344,7 +349,7 @@ impl<R: Read, P: FnMut(u64)> Source<R, P> {
         match self.next()? {
             Some(Record::Entries(entries)) => Ok(Some(entries)),
             Some(Record::GroupEnd { .. }) => Ok(None),
-            _ => Err(content("a group has no end record")),
+            _ => Err(inconsistent("a group has no end record")),
         }
     }
 }

@@ -39,29 +39,29 @@ enum Next {
 /// The held data of one group and the read position in it.
 pub(super) struct Section {
     group: u32,
-    life: Incarnation,
+    incarnation: Incarnation,
     view: Arc<dyn StoreView>,
     /// The log entries after the view, each with its unit.
     pub(super) entries: Vec<(u64, Bytes)>,
     next: Next,
     after: Option<Bytes>,
     pairs: u64,
-    given_entries: usize,
+    emitted_entries: usize,
     window: Bytes,
     window_begin: u64,
 }
 
 impl Section {
-    pub(super) fn new(group: u32, life: Incarnation, view: Arc<dyn StoreView>) -> Self {
+    pub(super) fn new(group: u32, incarnation: Incarnation, view: Arc<dyn StoreView>) -> Self {
         Self {
             group,
-            life,
+            incarnation,
             view,
             entries: Vec::new(),
             next: Next::Begin,
             after: None,
             pairs: 0,
-            given_entries: 0,
+            emitted_entries: 0,
             window: Bytes::new(),
             window_begin: 0,
         }
@@ -74,7 +74,7 @@ impl Section {
     fn rewind(&mut self) {
         self.next = Next::Begin;
         self.after = None;
-        (self.pairs, self.given_entries) = (0, 0);
+        (self.pairs, self.emitted_entries) = (0, 0);
         (self.window, self.window_begin) = (Bytes::new(), 0);
     }
 
@@ -104,7 +104,7 @@ impl Section {
             self.next = Next::Pairs;
             return Ok(Some(Record::Group {
                 group: self.group,
-                life: self.life,
+                incarnation: self.incarnation,
                 unit: self.view.index(),
             }));
         }
@@ -120,7 +120,7 @@ impl Section {
         if self.next == Next::Entries {
             let page = self.page_of_entries();
             if !page.is_empty() {
-                self.given_entries += page.len();
+                self.emitted_entries += page.len();
                 return Ok(Some(Record::Entries(page)));
             }
             self.next = Next::End;
@@ -129,7 +129,7 @@ impl Section {
             self.next = Next::Nothing;
             return Ok(Some(Record::GroupEnd {
                 pairs: self.pairs,
-                entries: self.given_entries as u64,
+                entries: self.emitted_entries as u64,
             }));
         }
         Ok(None)
@@ -137,7 +137,7 @@ impl Section {
 
     fn page_of_entries(&self) -> Vec<(u64, Bytes)> {
         let mut bytes = 0;
-        let left = &self.entries[self.given_entries..];
+        let left = &self.entries[self.emitted_entries..];
         let fitting = left.iter().take_while(|(_, entry)| {
             let fits = bytes < FRAME_BYTES;
             bytes += entry.len();
@@ -153,7 +153,7 @@ mod tests {
     use cluster::store::{GroupId, StoreProvider};
     use transport::ClusterId;
 
-    use super::super::format::{Head, Reader, beginning};
+    use super::super::format::{Header, Reader, preamble};
     use super::*;
 
     fn section(group: u32) -> Section {
@@ -188,8 +188,8 @@ mod tests {
     }
 
     #[test]
-    fn sections_make_a_file_also_where_answers_are_lost() {
-        let head = Head {
+    fn repeated_reads_produce_a_valid_file() {
+        let head = Header {
             cluster: ClusterId([1; 16]),
             name: "test".to_owned(),
             shard_count: 1,
@@ -197,8 +197,8 @@ mod tests {
             unix_ms: 0,
             program: String::new(),
         };
-        let mut file = beginning().to_vec();
-        file.extend_from_slice(&frame(&Record::Head(head)));
+        let mut file = preamble().to_vec();
+        file.extend_from_slice(&frame(&Record::Header(head)));
         for group in 0..2 {
             let bytes = bytes_of(&mut section(group), group == 1);
             assert_eq!(bytes, bytes_of(&mut section(group), false));
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_left_behind_is_given_again_from_the_beginning_only() {
+    fn a_section_rewinds_only_to_its_start() {
         let mut section = section(1);
         let first = section.read(0).unwrap().len() as u64;
         let second = section.read(first).unwrap().len() as u64;

@@ -3,7 +3,7 @@
 //! Shard time never goes backwards or stops, even across restarts and leader changes. Once peers have reported, it is
 //! at most `clock_ahead_max_ms` ahead of the median of their clocks. A single node uses its own clock.
 
-pub mod clocks;
+pub mod peers;
 pub mod slew;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,11 +14,11 @@ use tokio::sync::watch;
 
 use crate::ports::Clock;
 use crate::types::NodeId;
-use clocks::{Offset, PeerClocks, median, offset, wall};
+use peers::{Offset, PeerClocks, median, offset, wall};
 use slew::{Base, Nanos};
 
 /// How long the bounds are cached, so that the cost of a timestamp is independent of the cluster size.
-const BOUNDS_LAST: Nanos = 50_000_000;
+const BOUNDS_TTL: Nanos = 50_000_000;
 
 /// How long a starting node waits for a peer's report before it trusts its own clock.
 const ALONE_AFTER: Nanos = 5_000_000_000;
@@ -36,7 +36,7 @@ struct Bounds {
 pub struct NodeTime {
     clock: Arc<dyn Clock>,
     local: NodeId,
-    began: Nanos,
+    started_at: Nanos,
     silent_after: Nanos,
     peers: Mutex<PeerClocks>,
     bounds: Mutex<Option<Bounds>>,
@@ -54,7 +54,7 @@ impl NodeTime {
         silent_after: std::time::Duration,
     ) -> Arc<Self> {
         Arc::new(Self {
-            began: clock.monotonic_nanos(),
+            started_at: clock.monotonic_nanos(),
             clock,
             local,
             silent_after: silent_after.as_nanos() as Nanos,
@@ -90,15 +90,15 @@ impl NodeTime {
     /// Returns the wall clock in milliseconds, clamped to the trusted range. Messages are stamped with it, so that one
     /// wrong clock cannot advance every hybrid clock.
     #[must_use]
-    pub fn believed_ms(&self) -> u64 {
+    pub fn trusted_ms(&self) -> u64 {
         let target = self.target(self.clock.monotonic_nanos());
         target.unwrap_or_else(|| self.wall()) / 1_000_000
     }
 
     /// Records the wall clock in a report just received from `node`.
-    pub fn heard(&self, node: NodeId, wall: Nanos) {
+    pub fn record_peer_clock(&self, node: NodeId, wall: Nanos) {
         if node != self.local {
-            lock(&self.peers).heard(node, wall, self.clock.monotonic_nanos());
+            lock(&self.peers).record(node, wall, self.clock.monotonic_nanos());
         }
     }
 
@@ -134,7 +134,7 @@ impl NodeTime {
     fn bounds(&self, monotonic: Nanos) -> Bounds {
         let kept = *lock(&self.bounds);
         match kept {
-            Some(bounds) if monotonic.saturating_sub(bounds.computed) < BOUNDS_LAST => bounds,
+            Some(bounds) if monotonic.saturating_sub(bounds.computed) < BOUNDS_TTL => bounds,
             _ => self.compute(monotonic),
         }
     }
@@ -151,11 +151,11 @@ impl NodeTime {
         );
         let since = monotonic.saturating_sub(self.silent_after);
         let mut peers = lock(&self.peers);
-        peers.forget(since);
+        peers.prune(since);
         let others = peers.offsets(since, is_member);
         drop(peers);
         let has_others = members.is_some_and(|all| all.len() > 1);
-        let is_early = monotonic.saturating_sub(self.began) < ALONE_AFTER;
+        let is_early = monotonic.saturating_sub(self.started_at) < ALONE_AFTER;
         let waits = has_others && others.is_empty() && is_early;
         let own = offset(self.clock.unix_nanos(), monotonic);
         let median = median(own, others);

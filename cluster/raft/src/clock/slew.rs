@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_target_time_is_the_last_stamp_and_what_elapsed() {
+    fn without_a_target_time_follows_the_monotonic_clock() {
         let later = base(START).advance(17 * SECOND, None);
         assert_eq!(later.time, START + 7 * SECOND);
         assert_eq!(later.advance(17 * SECOND, None), later);
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_little_off_is_slewed_and_a_lot_behind_is_caught_up_at_once() {
+    fn small_offsets_slew_and_large_lags_step() {
         let after = |target: Nanos| base(START).advance(18 * SECOND, Some(target)).time - START;
         assert_eq!(after(START + 8 * SECOND), 8 * SECOND);
         assert_eq!(after(START + 8 * SECOND + STEP), 8 * SECOND + STEP);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn however_often_it_is_asked_time_is_the_same() {
+    fn time_is_independent_of_read_frequency() {
         let target = |monotonic: Nanos| START + (monotonic - 10 * SECOND) - SECOND / 4;
         let mut often = base(START);
         for step in 0..1_000_000_u64 {

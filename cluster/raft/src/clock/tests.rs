@@ -13,12 +13,12 @@ const HOUR_MS: u64 = 3_600_000;
 const START_MS: u64 = 1_700_000_000_000;
 
 /// A clock that only the test moves.
-struct Hands {
+struct ManualClock {
     wall: AtomicU64,
     monotonic: AtomicU64,
 }
 
-impl Hands {
+impl ManualClock {
     fn at(wall_ms: u64) -> Arc<Self> {
         Arc::new(Self {
             wall: AtomicU64::new(wall_ms * MS),
@@ -26,7 +26,7 @@ impl Hands {
         })
     }
 
-    fn pass(&self, ms: u64) {
+    fn advance(&self, ms: u64) {
         self.wall.fetch_add(ms * MS, Ordering::Relaxed);
         self.monotonic.fetch_add(ms * MS, Ordering::Relaxed);
     }
@@ -40,7 +40,7 @@ impl Hands {
     }
 }
 
-impl Clock for Hands {
+impl Clock for ManualClock {
     fn unix_nanos(&self) -> u64 {
         self.wall.load(Ordering::Relaxed)
     }
@@ -51,7 +51,7 @@ impl Clock for Hands {
 }
 
 /// Returns node 1 of a cluster with `members` nodes.
-fn node(hands: &Arc<Hands>, members: u64) -> Arc<NodeTime> {
+fn node(hands: &Arc<ManualClock>, members: u64) -> Arc<NodeTime> {
     let clock: Arc<dyn Clock> = Arc::clone(hands) as _;
     let time = NodeTime::new(clock, 1, Duration::from_millis(2_500));
     let member = |id: u64| Member {
@@ -72,12 +72,12 @@ fn node(hands: &Arc<Hands>, members: u64) -> Arc<NodeTime> {
 }
 
 /// Advances time in steps of 100 ms, with reports from two peers, and returns the final shard time.
-fn run(hands: &Hands, node: &NodeTime, shard: &ShardTime, steps: u64, true_ms: u64) -> u64 {
+fn run(hands: &ManualClock, node: &NodeTime, shard: &ShardTime, steps: u64, true_ms: u64) -> u64 {
     let mut last = shard.now_ms();
     for step in 1..=steps {
-        hands.pass(100);
+        hands.advance(100);
         for other in [2, 3] {
-            node.heard(other, (true_ms + step * 100) * MS);
+            node.record_peer_clock(other, (true_ms + step * 100) * MS);
         }
         let now = shard.now_ms();
         assert!(now >= last, "time goes back: {last} to {now}");
@@ -88,20 +88,20 @@ fn run(hands: &Hands, node: &NodeTime, shard: &ShardTime, steps: u64, true_ms: u
 
 #[test]
 fn a_single_node_goes_by_its_own_clock() {
-    let hands = Hands::at(START_MS);
+    let hands = ManualClock::at(START_MS);
     let shard = ShardTime::new(node(&hands, 1));
     assert_eq!(shard.now_ms(), START_MS);
-    hands.pass(700);
+    hands.advance(700);
     assert_eq!(shard.now_ms(), START_MS + 700);
     hands.set(START_MS + HOUR_MS - 100);
-    hands.pass(100);
+    hands.advance(100);
     assert_eq!(
         shard.now_ms(),
         START_MS + HOUR_MS,
         "a corrected clock is followed"
     );
     hands.set(START_MS);
-    hands.pass(8_000);
+    hands.advance(8_000);
     assert_eq!(
         shard.now_ms(),
         START_MS + HOUR_MS + 7_000,
@@ -111,7 +111,7 @@ fn a_single_node_goes_by_its_own_clock() {
 
 #[test]
 fn a_node_an_hour_ahead_stays_near_the_median() {
-    let hands = Hands::at(START_MS + HOUR_MS);
+    let hands = ManualClock::at(START_MS + HOUR_MS);
     let node = node(&hands, 3);
     let shard = ShardTime::new(Arc::clone(&node));
     shard.observe(START_MS);
@@ -125,12 +125,12 @@ fn a_node_an_hour_ahead_stays_near_the_median() {
     assert!(ahead <= 500, "{ahead} ms ahead");
     let (off, most) = node.ahead().unwrap();
     assert_eq!((off, most), ((HOUR_MS * MS).into(), (500 * MS).into()));
-    assert_eq!(node.believed_ms(), START_MS + 30_500);
+    assert_eq!(node.trusted_ms(), START_MS + 30_500);
 }
 
 #[test]
 fn a_node_an_hour_behind_leads_time_with_the_median_too() {
-    let hands = Hands::at(START_MS - HOUR_MS);
+    let hands = ManualClock::at(START_MS - HOUR_MS);
     let node = node(&hands, 3);
     let shard = ShardTime::new(Arc::clone(&node));
     shard.observe(START_MS);
@@ -140,7 +140,7 @@ fn a_node_an_hour_behind_leads_time_with_the_median_too() {
 
 #[test]
 fn a_clock_that_steps_back_stops_no_time() {
-    let hands = Hands::at(START_MS);
+    let hands = ManualClock::at(START_MS);
     let node = node(&hands, 3);
     let shard = ShardTime::new(Arc::clone(&node));
     let before = run(&hands, &node, &shard, 10, START_MS);
@@ -150,13 +150,13 @@ fn a_clock_that_steps_back_stops_no_time() {
 }
 
 #[test]
-fn a_restart_goes_on_from_the_last_stamp_until_others_are_heard() {
+fn a_restart_continues_from_the_last_stamp_until_peers_report() {
     // Shard time is ahead of every clock, as after a leader whose clock was fast but within the limit.
-    let hands = Hands::at(START_MS);
+    let hands = ManualClock::at(START_MS);
     let node = node(&hands, 3);
     let shard = ShardTime::new(Arc::clone(&node));
     shard.observe(START_MS + 400);
-    hands.pass(10);
+    hands.advance(10);
     assert_eq!(shard.now_ms(), START_MS + 410);
     let now = run(&hands, &node, &shard, 100, START_MS + 10);
     assert_eq!(
@@ -167,14 +167,17 @@ fn a_restart_goes_on_from_the_last_stamp_until_others_are_heard() {
 }
 
 #[test]
-fn a_new_leader_goes_on_from_what_the_last_one_stamped() {
-    let (first, second) = (Hands::at(START_MS + 450), Hands::at(START_MS - 450));
+fn a_new_leader_continues_from_the_last_stamp() {
+    let (first, second) = (
+        ManualClock::at(START_MS + 450),
+        ManualClock::at(START_MS - 450),
+    );
     let old = ShardTime::new(node(&first, 1));
     let new = ShardTime::new(node(&second, 1));
     let mut last = 0;
     for step in 0..20 {
         for hands in [&first, &second] {
-            hands.pass(50);
+            hands.advance(50);
         }
         let leader = if step < 10 { &old } else { &new };
         let stamp = leader.now_ms();
@@ -187,26 +190,26 @@ fn a_new_leader_goes_on_from_what_the_last_one_stamped() {
 
 #[test]
 fn after_some_silence_a_member_goes_by_its_own_clock() {
-    let hands = Hands::at(START_MS + HOUR_MS);
+    let hands = ManualClock::at(START_MS + HOUR_MS);
     let node = node(&hands, 2);
     let shard = ShardTime::new(node);
     shard.observe(START_MS);
-    hands.pass(4_000);
+    hands.advance(4_000);
     assert_eq!(shard.now_ms(), START_MS + 4_000);
-    hands.pass(4_000);
+    hands.advance(4_000);
     assert_eq!(shard.now_ms(), hands.wall_ms());
 }
 
 #[test]
-fn strangers_and_silent_nodes_do_not_count() {
-    let hands = Hands::at(START_MS);
+fn non_members_and_silent_nodes_are_ignored() {
+    let hands = ManualClock::at(START_MS);
     let node = node(&hands, 2);
     let shard = ShardTime::new(Arc::clone(&node));
-    node.heard(77, (START_MS - HOUR_MS) * MS);
-    node.heard(2, (START_MS - 2_000) * MS);
+    node.record_peer_clock(77, (START_MS - HOUR_MS) * MS);
+    node.record_peer_clock(2, (START_MS - 2_000) * MS);
     assert_eq!(shard.now_ms(), START_MS - 1_500);
     assert_eq!(node.ahead_of(2).unwrap(), 0);
-    hands.pass(2_600);
+    hands.advance(2_600);
     let (off, _) = node.ahead().unwrap_or((0, 0));
     assert_eq!(off, 0, "no peer remains to compare with");
     assert_eq!(node.ahead_of(2), None);

@@ -48,7 +48,7 @@ impl Group {
             voters.map(|(node, info)| (node.into(), info)).collect();
         match self.inner.raft.initialize(voters).await {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(RaftError::APIError(error)) => Err(self.refused(&error)),
+            Err(RaftError::APIError(error)) => Err(self.rejected(&error)),
             Err(RaftError::Fatal(error)) => Err(stopped(self.inner.id, &error)),
         }
     }
@@ -63,23 +63,23 @@ impl Group {
     }
 
     /// Returns whether the group is past its first incarnation.
-    pub(crate) fn is_reborn(&self) -> bool {
-        self.inner.address.is_reborn()
+    pub(crate) fn is_recovered(&self) -> bool {
+        self.inner.address.is_recovered()
     }
 
     /// Advances the purge of the log up to the current membership entry. Call it repeatedly until it returns true.
     ///
     /// # Errors
     /// `Stopped`.
-    pub(crate) async fn forget_earlier_members(&self) -> Result<bool, GroupError> {
+    pub(crate) async fn purge_earlier_memberships(&self) -> Result<bool, GroupError> {
         let metrics = self.metrics();
-        let said = *metrics.membership_config.log_id();
-        if metrics.purged >= said {
+        let membership_id = *metrics.membership_config.log_id();
+        if metrics.purged >= membership_id {
             return Ok(true);
         }
         let trigger = self.inner.raft.trigger();
-        let asked = if metrics.snapshot >= said {
-            trigger.purge_log(said.index().unwrap_or(0)).await
+        let triggered = if metrics.snapshot >= membership_id {
+            trigger.purge_log(membership_id.index().unwrap_or(0)).await
         } else {
             // A snapshot contains only durable state.
             let flushed = self.host().with(|machine| machine.store().flush());
@@ -88,7 +88,7 @@ impl Group {
             }
             trigger.snapshot().await
         };
-        asked.map_err(|error| stopped(self.inner.id, &error))?;
+        triggered.map_err(|error| stopped(self.inner.id, &error))?;
         Ok(false)
     }
 

@@ -31,8 +31,8 @@ use crate::payloads::Claim;
 use crate::replication::Network;
 use crate::replication::client::Clients;
 use crate::replication::commit_notices::Awaited;
+use crate::replication::lease_guard::LeaseGuard;
 use crate::replication::messages::ReplicaAddress;
-use crate::replication::pledge::Pledge;
 use crate::replication::repairs::Repairs;
 use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId};
@@ -60,21 +60,24 @@ struct Inner {
     silence_max: Duration,
     /// How long after a quorum's acknowledgement the leader serves reads without confirming its leadership.
     read_lease: Duration,
-    pledge: Pledge,
-    keeper: Mutex<Option<JoinHandle<()>>>,
+    lease_guard: LeaseGuard,
+    housekeeper: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Inner {
-    fn take_keeper(&self) -> Option<JoinHandle<()>> {
-        let mut keeper = self.keeper.lock().unwrap_or_else(PoisonError::into_inner);
-        keeper.take()
+    fn take_housekeeper(&self) -> Option<JoinHandle<()>> {
+        let mut housekeeper = self
+            .housekeeper
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        housekeeper.take()
     }
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        if let Some(keeper) = self.take_keeper() {
-            keeper.abort();
+        if let Some(housekeeper) = self.take_housekeeper() {
+            housekeeper.abort();
         }
         self.network.detach(self.address, &self.host);
         // openraft's core task holds its own handle and would otherwise run forever.
@@ -108,26 +111,26 @@ impl Group {
             group: id,
             reason: error.to_string(),
         })?;
-        let pledge = Pledge::of(vote, own, timing.pledge);
+        let lease_guard = LeaseGuard::of(vote, own, timing.lease_guard);
         let mut config = timing.raft_config(id);
-        config.enable_elect = !pledge.holds() && !network.repairs.is_running(address);
+        config.enable_elect = !lease_guard.is_active() && !network.repairs.is_running(address);
         let awaited = Awaited::default();
         let clients = Clients::new(Arc::clone(network), address, awaited.clone());
-        host.take_payloads_from(&network.payloads);
+        host.set_payloads(&network.payloads);
         let machine = StateMachine(Arc::clone(&host));
         let raft = Raft::new(own, Arc::new(config), clients, log, machine)
             .await
             .map_err(|error| stopped(id, &error))?;
-        network.attach(address, raft.clone(), Arc::clone(&host), pledge);
+        network.attach(address, raft.clone(), Arc::clone(&host), lease_guard);
         let repairs = (Arc::clone(&network.repairs), address);
-        let kept = keep(
+        let task = housekeeping(
             raft.clone(),
             Arc::clone(&host),
             timing.clone(),
-            pledge,
+            lease_guard,
             repairs,
         );
-        let keeper = tokio::spawn(kept);
+        let housekeeper = tokio::spawn(task);
         let inner = Inner {
             id,
             address,
@@ -138,8 +141,8 @@ impl Group {
             awaited,
             silence_max: Duration::from_millis(timing.election_timeout_min_ms),
             read_lease: timing.read_lease,
-            pledge,
-            keeper: Mutex::new(Some(keeper)),
+            lease_guard,
+            housekeeper: Mutex::new(Some(housekeeper)),
         };
         Ok(Self {
             inner: Arc::new(inner),
@@ -202,7 +205,10 @@ impl Group {
     /// followers does not step down.
     pub(crate) fn leads_quorum(&self, within: Duration) -> bool {
         let inner = &self.inner;
-        self.leads() && inner.network.hears_quorum(inner.address, Some(within))
+        self.leads()
+            && inner
+                .network
+                .has_quorum_contact(inner.address, Some(within))
     }
 
     /// Returns the leader known to this node.
@@ -219,19 +225,19 @@ impl Group {
     /// # Errors
     /// `NotLeader`, `Stopped`, `Deadline`. Unless `unsent`, the entry may still be committed.
     pub async fn write(&self, data: EntryData, deadline: Duration) -> Result<Vec<u8>, GroupError> {
-        let give_up = tokio::time::Instant::now() + deadline;
+        let expires_at = tokio::time::Instant::now() + deadline;
         let late = || GroupError::Deadline {
             group: self.inner.id,
             after: deadline,
         };
         loop {
             let write = self.inner.raft.client_write(data.clone());
-            let written = tokio::time::timeout_at(give_up, write).await;
+            let written = tokio::time::timeout_at(expires_at, write).await;
             match written.map_err(|_| late())? {
                 Ok(response) => return Ok(response.data.0),
                 Err(error) if lease_is_missing(&error) => {
                     tokio::time::sleep(LEASE_PAUSE).await;
-                    if tokio::time::Instant::now() >= give_up {
+                    if tokio::time::Instant::now() >= expires_at {
                         return Err(self.not_leader(&ForwardToLeader::empty(), true));
                     }
                 }
@@ -244,14 +250,14 @@ impl Group {
     ///
     /// # Errors
     /// See `Payloads::replicate`.
-    pub(crate) async fn place(
+    pub(crate) async fn replicate_payload(
         &self,
         payload: Bytes,
         deadline: Duration,
     ) -> Result<Claim, ProposeError> {
         let (voters, _) = self.members();
         let payloads = &self.inner.network.payloads;
-        payloads.place(&voters, payload, deadline).await
+        payloads.replicate(&voters, payload, deadline).await
     }
 
     /// Waits until all entries committed before this call are applied locally. Uses the read lease if it is valid, and
@@ -269,7 +275,7 @@ impl Group {
                 Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)))) => {
                     return Err(self.not_leader(&forward, true));
                 }
-                Ok(Err(RaftError::APIError(error))) => Err(self.refused(&error)),
+                Ok(Err(RaftError::APIError(error))) => Err(self.rejected(&error)),
                 Ok(Err(RaftError::Fatal(error))) => return Err(stopped(self.inner.id, &error)),
                 Err(_) => Err(GroupError::Deadline {
                     group: self.inner.id,
@@ -311,10 +317,10 @@ impl Group {
     /// Returns the time since the leader sent the last request that `node` acknowledged, or `None` if this node is not
     /// the leader or has no acknowledgement.
     #[must_use]
-    pub fn answered(&self, node: NodeId) -> Option<Duration> {
+    pub fn since_last_ack(&self, node: NodeId) -> Option<Duration> {
         let metrics = self.metrics();
-        let answered = (*metrics.heartbeat?.get(&self.replica_of(node)?)?)?;
-        Some(answered.elapsed())
+        let since_last_ack = (*metrics.heartbeat?.get(&self.replica_of(node)?)?)?;
+        Some(since_last_ack.elapsed())
     }
 
     /// Transfers leadership to `node` and waits until another node is the leader. The group accepts no entries during a
@@ -324,20 +330,20 @@ impl Group {
     /// `Refused` if the target is unresponsive or lagging, `Stopped`, or `Deadline` if this node is still the leader.
     pub async fn transfer(&self, node: NodeId, deadline: Duration) -> Result<(), GroupError> {
         let is_silent = |silence: Duration| silence > self.inner.silence_max;
-        if self.answered(node).is_none_or(is_silent) {
-            return Err(self.refused(&format!("node {node:016x} is not responding to the leader")));
+        if self.since_last_ack(node).is_none_or(is_silent) {
+            return Err(self.rejected(&format!("node {node:016x} is not responding to the leader")));
         }
         if self
             .lag(node)
             .is_none_or(|entries| entries > TRANSFER_LAG_MAX)
         {
-            return Err(self.refused(&format!("node {node:016x} is lagging behind the leader")));
+            return Err(self.rejected(&format!("node {node:016x} is lagging behind the leader")));
         }
         let Some(replica) = self.replica_of(node) else {
-            return Err(self.refused(&format!("node {node:016x} has no replica")));
+            return Err(self.rejected(&format!("node {node:016x} has no replica")));
         };
-        let asked = self.inner.raft.trigger().transfer_leader(replica).await;
-        asked.map_err(|error| stopped(self.inner.id, &error))?;
+        let triggered = self.inner.raft.trigger().transfer_leader(replica).await;
+        triggered.map_err(|error| stopped(self.inner.id, &error))?;
         let local = self.inner.local;
         let moved = self
             .inner
@@ -362,12 +368,12 @@ impl Group {
     /// # Errors
     /// `Stopped`.
     pub async fn elect(&self) -> Result<(), GroupError> {
-        self.inner.pledge.over().await;
+        self.inner.lease_guard.expired().await;
         if self.is_being_repaired() {
             return Ok(());
         }
-        let asked = self.inner.raft.trigger().elect(true).await;
-        asked.map_err(|error| stopped(self.inner.id, &error))
+        let triggered = self.inner.raft.trigger().elect(true).await;
+        triggered.map_err(|error| stopped(self.inner.id, &error))
     }
 
     /// Starts elections repeatedly until there is a leader. The other members of a new group open it slightly later,
@@ -393,7 +399,7 @@ impl Group {
 
     /// Returns the length of the local log, including uncommitted and purged entries.
     #[must_use]
-    pub fn held(&self) -> u64 {
+    pub fn log_length(&self) -> u64 {
         let last = self.metrics().last_log_index;
         last.map_or(0, |index| index + 1)
     }
@@ -413,10 +419,10 @@ impl Group {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(group = %self.inner.id, %error, "group did not stop cleanly");
         }
-        if let Some(keeper) = self.inner.take_keeper() {
-            keeper.abort();
+        if let Some(housekeeper) = self.inner.take_housekeeper() {
+            housekeeper.abort();
             // The task holds the state machine, and thus the store, until it ends.
-            let _ = keeper.await;
+            let _ = housekeeper.await;
         }
     }
 
@@ -440,7 +446,7 @@ impl Group {
         }
     }
 
-    fn refused(&self, error: &impl std::fmt::Display) -> GroupError {
+    fn rejected(&self, error: &impl std::fmt::Display) -> GroupError {
         GroupError::Refused {
             group: self.inner.id,
             reason: error.to_string(),
@@ -464,7 +470,7 @@ impl Group {
             RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
                 self.not_leader(forward, false)
             }
-            RaftError::APIError(other) => self.refused(other),
+            RaftError::APIError(other) => self.rejected(other),
             RaftError::Fatal(error) => stopped(self.inner.id, error),
         }
     }
@@ -494,14 +500,14 @@ fn stopped(group: GroupId, error: &Fatal<Config>) -> GroupError {
 
 /// Runs a group's housekeeping: enables elections after the lease guard, disables ticks for a single-member leader, and
 /// triggers snapshots by bytes applied.
-async fn keep(
+async fn housekeeping(
     raft: Raft,
     host: Arc<Host>,
     timing: Timing,
-    pledge: Pledge,
+    lease_guard: LeaseGuard,
     (repairs, address): (Arc<Repairs>, ReplicaAddress),
 ) {
-    pledge.over().await;
+    lease_guard.expired().await;
     raft.runtime_config().elect(!repairs.is_running(address));
     let mut metrics = raft.server_metrics();
     let mut ticking = true;

@@ -78,7 +78,7 @@ impl Opener {
         }
         let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
         if let Some(applied) = host.last_applied() {
-            let settled = log.give_way(applied).await;
+            let settled = log.drop_conflicting(applied).await;
             settled.map_err(|error| GroupError::Stopped {
                 group: id,
                 reason: error.to_string(),
@@ -114,7 +114,7 @@ impl Opener {
     /// `Stopped` if the log or the store has failed.
     pub(crate) async fn prepare(&self, address: ReplicaAddress) -> Result<(), GroupError> {
         let (id, repairs) = (address.group(), &self.network.repairs);
-        repairs.forget(id, Some(address));
+        repairs.clear(id, Some(address));
         let Some(discard) = repairs.pending_discard(address) else {
             return Ok(());
         };
@@ -131,7 +131,7 @@ impl Opener {
     }
 
     /// Starts the group's proposer.
-    pub(crate) fn propose_to<P>(&self, group: &Group, time: &Arc<ShardTime>) -> Proposer<P>
+    pub(crate) fn start_proposer<P>(&self, group: &Group, time: &Arc<ShardTime>) -> Proposer<P>
     where
         P: Protocol,
         CommitSpans: CommitObserver<P::Command>,
@@ -170,7 +170,7 @@ impl Opener {
 
     /// Returns whether the log has a vote, an entry or a purge marker for the group.
     #[must_use]
-    pub fn holds(&self, id: GroupId) -> bool {
+    pub fn has_log(&self, id: GroupId) -> bool {
         let state = self.log.group_state(number(id));
         state.last.is_some() || state.purged.is_some() || state.vote.is_some()
     }
@@ -182,14 +182,14 @@ impl Opener {
     pub async fn remove(&self, id: GroupId) -> Result<(), GroupError> {
         let (done, flushed) = oneshot::channel();
         let stopped = |reason: String| GroupError::Stopped { group: id, reason };
-        let forgotten = self.log.forget(
+        let removal = self.log.remove_group(
             number(id),
             Box::new(move |result| {
                 // The receiver is gone if the node is stopping.
                 let _ = done.send(result);
             }),
         );
-        forgotten.map_err(|error| stopped(error.to_string()))?;
+        removal.map_err(|error| stopped(error.to_string()))?;
         match flushed.await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(stopped(error.to_string())),

@@ -34,16 +34,16 @@ pub use pacing::Pacer;
 const DISK_POLL: Duration = Duration::from_millis(10);
 
 /// The outcomes of some commands, and the cost of their entry.
-type Answer<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
+type ProposalResult<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
 
 struct Proposal<P: Protocol> {
     commands: Vec<P::Command>,
     bytes: usize,
     /// The commands as an external payload that is already on a quorum. Such a proposal gets its own entry.
-    placed: Option<Claim>,
+    external: Option<Claim>,
     /// A slice has an entry of its own, so that its cost can be measured.
     is_slice: bool,
-    answer: oneshot::Sender<Answer<P>>,
+    reply: oneshot::Sender<ProposalResult<P>>,
 }
 
 /// Accepts proposals for one group. Clones share the queue.
@@ -125,7 +125,7 @@ impl<P: Protocol> Proposer<P> {
             // Boxed, to keep the future of every other proposal small.
             return Box::pin(self.propose_slice(kind, commands)).await;
         }
-        if commands.iter().any(P::is_of_client) {
+        if commands.iter().any(P::is_from_client) {
             self.pacer.note_client();
         }
         let (outcomes, cost) = self.enqueue(commands, false).await?;
@@ -151,7 +151,7 @@ impl<P: Protocol> Proposer<P> {
         self.pacer.run(kind, &self.meter, propose).await
     }
 
-    async fn enqueue(&self, commands: Vec<P::Command>, is_slice: bool) -> Answer<P> {
+    async fn enqueue(&self, commands: Vec<P::Command>, is_slice: bool) -> ProposalResult<P> {
         let bytes: usize = commands.iter().map(P::size).sum();
         let group = self.group.id();
         if bytes > self.limits.command_bytes_max {
@@ -161,7 +161,7 @@ impl<P: Protocol> Proposer<P> {
             });
         }
         if let Some(bytes) = self.memory.behind()
-            && commands.iter().any(P::is_of_client)
+            && commands.iter().any(P::is_from_client)
         {
             return Err(ProposeError::Behind {
                 group: group_name(group),
@@ -169,17 +169,17 @@ impl<P: Protocol> Proposer<P> {
                 retry_after_ms: self.limits.retry_after_ms,
             });
         }
-        let placed = match bytes >= self.limits.payload_bytes_min {
-            true => Some(self.place(&commands).await?),
+        let external = match bytes >= self.limits.payload_bytes_min {
+            true => Some(self.replicate_payload(&commands).await?),
             false => None,
         };
-        let (answer, answered) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         let proposal = Proposal {
             commands,
             bytes,
-            placed,
+            external,
             is_slice,
-            answer,
+            reply,
         };
         match self.queue.try_send(proposal) {
             Ok(()) => {}
@@ -191,11 +191,11 @@ impl<P: Protocol> Proposer<P> {
             }
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(closed(group)),
         }
-        answered.await.map_err(|_| closed(group))?
+        receiver.await.map_err(|_| closed(group))?
     }
 
     /// Stores the commands on a quorum as an external payload. Small proposals continue meanwhile.
-    async fn place(&self, commands: &[P::Command]) -> Result<Claim, ProposeError> {
+    async fn replicate_payload(&self, commands: &[P::Command]) -> Result<Claim, ProposeError> {
         if !self.group.leads() {
             return Err(ProposeError::NotLeader {
                 group: group_name(self.group.id()),
@@ -205,7 +205,7 @@ impl<P: Protocol> Proposer<P> {
         let encoded = P::encode_commands(commands);
         let payload = encoded.map_err(|reason| ProposeError::Unavailable { reason })?;
         let deadline = Duration::from_millis(self.limits.append_deadline_ms);
-        self.group.place(payload, deadline).await
+        self.group.replicate_payload(payload, deadline).await
     }
 }
 
@@ -253,7 +253,7 @@ fn take_batch<P: Protocol>(
         bytes += next.bytes;
         commands += next.commands.len();
         let is_full = bytes > limits.entry_bytes || commands > limits.entry_commands_max;
-        let is_alone = next.placed.is_some() || next.is_slice;
+        let is_alone = next.external.is_some() || next.is_slice;
         if (is_full || is_alone) && !batch.is_empty() {
             break;
         }
@@ -267,24 +267,24 @@ fn take_batch<P: Protocol>(
 
 async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Proposal<P>>) {
     let mut commands = Vec::new();
-    let mut answers = Vec::with_capacity(batch.len());
-    let mut placed = None;
+    let mut replies = Vec::with_capacity(batch.len());
+    let mut external = None;
     for proposal in batch {
-        placed = placed.or(proposal.placed);
-        answers.push((proposal.commands.len(), proposal.answer));
+        external = external.or(proposal.external);
+        replies.push((proposal.commands.len(), proposal.reply));
         commands.extend(proposal.commands);
     }
-    match write::<P>(parts, commands, placed).await {
+    match write::<P>(parts, commands, external).await {
         Ok((outcomes, cost)) => {
             let mut outcomes = outcomes.into_iter();
-            for (count, answer) in answers {
+            for (count, reply) in replies {
                 // A caller that stopped waiting retries with the same sequence number.
-                let _ = answer.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
+                let _ = reply.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
             }
         }
         Err(error) => {
-            for (_, answer) in answers {
-                let _ = answer.send(Err(error.clone()));
+            for (_, reply) in replies {
+                let _ = reply.send(Err(error.clone()));
             }
         }
     }
@@ -293,8 +293,8 @@ async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Propo
 async fn write<P: Protocol>(
     parts: &ProposerParts<P::Command>,
     commands: Vec<P::Command>,
-    placed: Option<Claim>,
-) -> Answer<P> {
+    external: Option<Claim>,
+) -> ProposalResult<P> {
     let group = parts.group.id();
     if let Err(error @ LogError::DiskFull { .. }) = parts.log.check_accepting() {
         return Err(ProposeError::Full {
@@ -310,7 +310,7 @@ async fn write<P: Protocol>(
         time_ms: parts.time.now_ms(),
         entropy,
     };
-    let data = match &placed {
+    let data = match &external {
         Some(claim) => Ok(claim
             .reference()
             .entry(&cluster::entry::encode_stamp(stamp))),
@@ -319,7 +319,7 @@ async fn write<P: Protocol>(
     let data = data.map_err(|reason| ProposeError::Unavailable { reason })?;
     let deadline = Duration::from_millis(parts.limits.append_deadline_ms);
     let written = parts.group.write(EntryData(data), deadline).await;
-    let answer = written.map_err(|error| propose_error(group, error))?;
+    let reply = written.map_err(|error| propose_error(group, error))?;
     let end = parts.clock.unix_nanos();
     parts
         .latencies
@@ -328,11 +328,11 @@ async fn write<P: Protocol>(
     if let Some(commands) = observed {
         parts.observer.committed(&commands, start, end);
     }
-    let outcomes = P::outcomes(&answer).map_err(|reason| ProposeError::Unavailable { reason })?;
+    let outcomes = P::outcomes(&reply).map_err(|reason| ProposeError::Unavailable { reason })?;
     if outcomes.len() != count {
         return Err(ProposeError::Unknown {
             reason: format!("{count} commands produced {} outcomes", outcomes.len()),
         });
     }
-    Ok((outcomes, P::cost(&answer)))
+    Ok((outcomes, P::cost(&reply)))
 }

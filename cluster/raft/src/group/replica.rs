@@ -13,9 +13,9 @@ use transport::{Incarnation, ShardId};
 use super::Group;
 use super::proposer::Proposer;
 use crate::errors::{GroupError, MachineError, ProposeError};
-use crate::state_machine::agreement::Standing;
+use crate::state_machine::agreement::AgreementStatus;
+use crate::state_machine::events::{EventBoard, ShardEvent, Topic, TopicSubscription};
 use crate::state_machine::load::Load;
-use crate::state_machine::news::{News, NewsBoard, Topic, TopicNews};
 use crate::state_machine::shard::ShardProtocol;
 use crate::state_machine::system::SystemProtocol;
 
@@ -43,10 +43,10 @@ pub struct LocalShard {
     /// Read access to the state.
     pub reader: Arc<dyn StateReader>,
     /// This replica's status in the comparison of state hashes.
-    pub standing: Arc<Standing>,
+    pub agreement_status: Arc<AgreementStatus>,
     /// The load counters.
     pub load: Arc<Load>,
-    pub(crate) news: Arc<NewsBoard>,
+    pub(crate) events: Arc<EventBoard>,
     /// Background tasks, aborted on drop.
     pub(crate) tasks: Vec<JoinHandle<()>>,
 }
@@ -62,14 +62,14 @@ impl Drop for LocalShard {
 impl LocalShard {
     /// Subscribes to all future events of the shard. Works on any replica.
     #[must_use]
-    pub fn subscribe(&self) -> broadcast::Receiver<News> {
-        self.news.subscribe()
+    pub fn subscribe(&self) -> broadcast::Receiver<ShardEvent> {
+        self.events.subscribe()
     }
 
     /// Subscribes to the future events of one topic. Works on any replica.
     #[must_use]
-    pub fn listen(&self, topic: Topic) -> TopicNews {
-        self.news.listen(topic)
+    pub fn listen(&self, topic: Topic) -> TopicSubscription {
+        self.events.listen(topic)
     }
 
     /// Waits until `units` entries are applied locally.

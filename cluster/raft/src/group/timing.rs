@@ -33,7 +33,7 @@ pub struct Timing {
     pub read_lease: Duration,
     /// How long a restarted replica that had a leader blocks elections. Must be at least the `read_lease` of every
     /// node.
-    pub pledge: Duration,
+    pub lease_guard: Duration,
     /// The number of applied bytes that triggers a snapshot and log compaction.
     pub snapshot_bytes: u64,
     /// The number of applied entries that triggers a snapshot and log compaction.
@@ -58,26 +58,26 @@ impl Timing {
     /// Returns the timing for a given round-trip time. Timeouts and failover time grow in proportion.
     #[must_use]
     pub fn for_round_trip(round_trip_ms: u64) -> Self {
-        let grown_ms = |ms: u64| ms * round_trip_ms / ROUND_TRIP_MS;
-        let grown = |ms| Duration::from_millis(grown_ms(ms));
-        let election_timeout_max_ms = grown_ms(350);
+        let scaled_ms = |ms: u64| ms * round_trip_ms / ROUND_TRIP_MS;
+        let scaled = |ms| Duration::from_millis(scaled_ms(ms));
+        let election_timeout_max_ms = scaled_ms(350);
         let read_lease = READ_LEASE_MAX.min(Duration::from_millis(election_timeout_max_ms));
         Self {
-            heartbeat_ms: grown_ms(60),
-            election_timeout_min_ms: grown_ms(200),
+            heartbeat_ms: scaled_ms(60),
+            election_timeout_min_ms: scaled_ms(200),
             election_timeout_max_ms,
             read_lease,
-            pledge: read_lease,
+            lease_guard: read_lease,
             snapshot_bytes: 16 << 20,
             snapshot_entries: 8192,
             keep_entries: 1024,
             snapshot_check: Duration::from_secs(5),
             network: NetworkTiming {
-                append_deadline: grown(500).max(Duration::from_millis(500)),
-                heartbeat_deadline: grown(150),
+                append_deadline: scaled(500).max(Duration::from_millis(500)),
+                heartbeat_deadline: scaled(150),
                 heartbeat_linger: Duration::from_millis(4),
-                quorum_silence: grown(150),
-                release_after: grown(400),
+                quorum_silence: scaled(150),
+                release_after: scaled(400),
                 commit_linger: Duration::from_millis(20),
                 chunk_deadline: Duration::from_secs(30),
                 appends_in_flight: 8,
@@ -140,9 +140,10 @@ mod tests {
         for round_trip_ms in [ROUND_TRIP_MS, 41, 137, ROUND_TRIP_MS_MAX] {
             let timing = Timing::for_round_trip(round_trip_ms);
             let config = timing.raft_config(GroupId(1));
-            let answer = Duration::from_millis(round_trip_ms) + timing.network.heartbeat_linger;
-            assert!(answer < Duration::from_millis(config.heartbeat_interval));
-            assert!(answer < timing.network.quorum_silence);
+            let response_time =
+                Duration::from_millis(round_trip_ms) + timing.network.heartbeat_linger;
+            assert!(response_time < Duration::from_millis(config.heartbeat_interval));
+            assert!(response_time < timing.network.quorum_silence);
             // The read lease is the same for every round-trip setting.
             assert_eq!(timing.read_lease, Timing::default().read_lease);
         }

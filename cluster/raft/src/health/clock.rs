@@ -6,27 +6,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clock::NodeTime;
-use crate::clock::clocks::Offset;
-use crate::heartbeat::ReportSoon;
-use crate::leadership::transfer::{self, Clocks};
+use crate::clock::peers::Offset;
+use crate::heartbeat::ReportTrigger;
+use crate::leadership::transfer::{self, ClockRequirement};
 use crate::routing::Router;
 
 /// The error code that a node logs when its clock is skewed.
 pub const CLOCK_WRONG: &str = "E-clock-wrong";
 
 /// The number of consecutive checks required to change the verdict.
-const LOOKS: u32 = 3;
+const CONFIRMATIONS: u32 = 3;
 
 /// Debounces skew measurements.
 #[derive(Debug, Default)]
-struct Judge {
+struct SkewDetector {
     is_wrong: bool,
     differing: u32,
 }
 
-impl Judge {
+impl SkewDetector {
     /// Records the measured skew `ahead` against the limit `most`. Returns true if the verdict changes.
-    fn look(&mut self, ahead: Offset, most: Offset) -> bool {
+    fn observe(&mut self, ahead: Offset, most: Offset) -> bool {
         // Hysteresis keeps a clock near the limit from flapping.
         let bound = if self.is_wrong { most / 2 } else { most };
         if (ahead.abs() > bound) == self.is_wrong {
@@ -34,7 +34,7 @@ impl Judge {
             return false;
         }
         self.differing += 1;
-        if self.differing < LOOKS {
+        if self.differing < CONFIRMATIONS {
             return false;
         }
         *self = Self {
@@ -46,28 +46,28 @@ impl Judge {
 }
 
 /// Monitors the clock until the node stops.
-pub(crate) async fn watch(router: Arc<Router>, time: Arc<NodeTime>, report: ReportSoon) {
+pub(crate) async fn watch(router: Arc<Router>, time: Arc<NodeTime>, report: ReportTrigger) {
     let every = Duration::from_millis(router.limits.report_ms);
-    let mut judge = Judge::default();
+    let mut detector = SkewDetector::default();
     loop {
         tokio::time::sleep(every).await;
         if let Some((ahead, most)) = time.ahead()
-            && judge.look(ahead, most)
+            && detector.observe(ahead, most)
         {
-            say(judge.is_wrong, ahead);
-            time.set_wrong(judge.is_wrong);
-            report.ring();
+            log_transition(detector.is_wrong, ahead);
+            time.set_wrong(detector.is_wrong);
+            report.trigger();
         }
-        if !judge.is_wrong {
+        if !detector.is_wrong {
             continue;
         }
-        for (group, to, error) in transfer::all(&router, Clocks::Required).await {
+        for (group, to, error) in transfer::all(&router, ClockRequirement::Required).await {
             tracing::debug!(group = %group.id(), to, %error, "leadership transfer failed; will retry");
         }
     }
 }
 
-fn say(is_wrong: bool, ahead: Offset) {
+fn log_transition(is_wrong: bool, ahead: Offset) {
     let ahead_ms = (ahead / 1_000_000) as i64;
     match is_wrong {
         true => tracing::error!(
@@ -86,19 +86,19 @@ mod tests {
 
     #[test]
     fn one_late_report_changes_nothing() {
-        let mut judge = Judge::default();
+        let mut detector = SkewDetector::default();
         for ahead in [0, 600, 0, 600, -600, 0, 600, 500] {
-            assert!(!judge.look(ahead, 500));
+            assert!(!detector.observe(ahead, 500));
         }
-        let looks = [600, -600, 600];
+        let samples = [600, -600, 600];
         assert_eq!(
-            looks.map(|ahead| judge.look(ahead, 500)),
+            samples.map(|ahead| detector.observe(ahead, 500)),
             [false, false, true]
         );
-        assert!(judge.is_wrong);
-        let looks = [300, -300, 260, 260, 249, -250, 251, 0, 0, 0];
-        let changes = looks.map(|ahead| judge.look(ahead, 500));
+        assert!(detector.is_wrong);
+        let samples = [300, -300, 260, 260, 249, -250, 251, 0, 0, 0];
+        let changes = samples.map(|ahead| detector.observe(ahead, 500));
         assert_eq!(changes.iter().position(|change| *change), Some(9));
-        assert!(!judge.is_wrong);
+        assert!(!detector.is_wrong);
     }
 }

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::heartbeat::ReportSoon;
-use crate::leadership::transfer::{self, Clocks};
+use crate::heartbeat::ReportTrigger;
+use crate::leadership::transfer::{self, ClockRequirement};
 use crate::log::Log;
 use crate::routing::Router;
 
-const EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Monitors the disk until the node stops.
-pub(crate) async fn watch(log: Log, router: Arc<Router>, report: ReportSoon) {
+pub(crate) async fn watch(log: Log, router: Arc<Router>, report: ReportTrigger) {
     let mut is_full = false;
     loop {
         log.measure_space();
@@ -22,20 +22,21 @@ pub(crate) async fn watch(log: Log, router: Arc<Router>, report: ReportSoon) {
                     tracing::error!(
                         "{reason}; this node rejects new work and transfers leadership to nodes with free space"
                     );
-                    report.ring();
+                    report.trigger();
                 }
                 is_full = true;
-                for (group, to, error) in transfer::all(&router, Clocks::Preferred).await {
+                for (group, to, error) in transfer::all(&router, ClockRequirement::Preferred).await
+                {
                     tracing::debug!(group = %group.id(), to, %error, "leadership transfer failed; will retry");
                 }
             }
             None if is_full => {
                 tracing::info!("the log's disk has free space again; this node accepts new work");
-                report.ring();
+                report.trigger();
                 is_full = false;
             }
             None => {}
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::errors::twice;
+use crate::errors::duplicate_node_message;
 use crate::fatal::Fatal;
 use crate::log::{Log, LogError};
 use crate::routing::Router;
 
-const EVERY: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Polls until a fatal error occurs or the node stops.
 pub(crate) async fn watch(log: Log, router: Arc<Router>, fatal: Arc<Fatal>) {
@@ -18,7 +18,7 @@ pub(crate) async fn watch(log: Log, router: Arc<Router>, fatal: Arc<Fatal>) {
             fatal.set(reason);
             return;
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
@@ -30,6 +30,6 @@ fn reason(log: &Log, router: &Router) -> Option<String> {
     if let Some(error) = locals.find_map(|local| local.group.host().failed_write()) {
         return Some(error);
     }
-    let other = router.board.twin()?;
-    Some(twice(router.endpoint.local, &other))
+    let other = router.board.duplicate()?;
+    Some(duplicate_node_message(router.endpoint.local, &other))
 }

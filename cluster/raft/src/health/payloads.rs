@@ -18,13 +18,13 @@ use crate::routing::Router;
 /// Collects payloads periodically until the node stops.
 pub(crate) async fn run(store: Arc<PayloadStore>, log: Log, router: Arc<Router>) {
     loop {
-        let look_ms = store.limits.look_ms;
+        let look_ms = store.limits.collect_interval_ms;
         tokio::time::sleep(Duration::from_millis(look_ms)).await;
-        look(&store, &log, &router).await;
+        collect_garbage(&store, &log, &router).await;
     }
 }
 
-async fn look(store: &Arc<PayloadStore>, log: &Log, router: &Router) {
+async fn collect_garbage(store: &Arc<PayloadStore>, log: &Log, router: &Router) {
     if store.statistics().count == 0 {
         return;
     }
@@ -32,10 +32,10 @@ async fn look(store: &Arc<PayloadStore>, log: &Log, router: &Router) {
     let locals = router.locals();
     let groups = locals.iter().map(|local| local.group.clone()).chain(system);
     for group in groups {
-        cut(log, &group, store.limits.named_bytes_max).await;
+        purge_if_large(log, &group, store.limits.referenced_bytes_max).await;
     }
-    let named = log.payloads();
-    let hashes: BTreeSet<[u8; 32]> = named.iter().map(|reference| reference.hash).collect();
+    let referenced = log.payloads();
+    let hashes: BTreeSet<[u8; 32]> = referenced.iter().map(|reference| reference.hash).collect();
     let store = Arc::clone(store);
     let swept = blocking::run(move || store.sweep(&hashes)).await;
     if let Err(error) | Ok(Err(error)) = swept {
@@ -44,10 +44,10 @@ async fn look(store: &Arc<PayloadStore>, log: &Log, router: &Router) {
 }
 
 /// Purges a log that refers to too many payload bytes. Entries before the snapshot only serve lagging followers.
-async fn cut(log: &Log, group: &Group, named_bytes_max: u64) {
+async fn purge_if_large(log: &Log, group: &Group, named_bytes_max: u64) {
     let GroupId(number) = group.id();
-    let named = log.payloads_of(log::GroupId(u64::from(number)));
-    let bytes: u64 = named.iter().map(|one| u64::from(one.length)).sum();
+    let referenced = log.payloads_of(log::GroupId(u64::from(number)));
+    let bytes: u64 = referenced.iter().map(|one| u64::from(one.length)).sum();
     if bytes <= named_bytes_max {
         return;
     }

@@ -27,41 +27,44 @@ pub struct Process {
     pub number: u64,
 }
 
-struct Heard<T> {
-    what: T,
+struct Received<T> {
+    message: T,
     at: Instant,
 }
 
 #[derive(Default)]
-struct Book {
-    seeking: BTreeMap<NodeId, Heard<Seeking>>,
-    reports: BTreeMap<NodeId, Heard<Report>>,
+struct BoardState {
+    seeking: BTreeMap<NodeId, Received<Seeking>>,
+    reports: BTreeMap<NodeId, Received<Report>>,
     /// From the last report of each node whose release sends it.
     health: BTreeMap<NodeId, Health>,
     cluster: Option<ClusterId>,
     /// The report of another process with this node's id.
-    twin: Option<Report>,
+    duplicate: Option<Report>,
     /// The latest notice that this node was removed.
     removal: Option<Removal>,
     /// Protocol versions seen on the bus that this node cannot decode.
-    strange: BTreeSet<u8>,
+    unsupported_versions: BTreeSet<u8>,
 }
 
-impl Book {
+impl BoardState {
     /// Returns the reports from this node's cluster that are newer than `silent_after`.
-    fn counting(&self, silent_after: Duration) -> impl Iterator<Item = &Heard<Report>> {
-        self.reports.values().filter(move |heard| {
-            Some(heard.what.cluster) == self.cluster && heard.at.elapsed() < silent_after
+    fn recent_member_reports(
+        &self,
+        silent_after: Duration,
+    ) -> impl Iterator<Item = &Received<Report>> {
+        self.reports.values().filter(move |received| {
+            Some(received.message.cluster) == self.cluster && received.at.elapsed() < silent_after
         })
     }
 }
 
 /// The latest heartbeat of every node.
 pub struct HeartbeatBoard {
-    book: Mutex<Book>,
-    heard: Notify,
-    asked: Notify,
-    began: Instant,
+    state: Mutex<BoardState>,
+    received: Notify,
+    report_requested: Notify,
+    started_at: Instant,
     silent_after: Duration,
     local: NodeId,
     own: Process,
@@ -77,10 +80,10 @@ impl HeartbeatBoard {
         own: Process,
     ) -> Self {
         Self {
-            book: Mutex::default(),
-            heard: Notify::new(),
-            asked: Notify::new(),
-            began: Instant::now(),
+            state: Mutex::default(),
+            received: Notify::new(),
+            report_requested: Notify::new(),
+            started_at: Instant::now(),
             silent_after,
             local,
             own,
@@ -88,63 +91,69 @@ impl HeartbeatBoard {
         }
     }
 
-    fn book(&self) -> MutexGuard<'_, Book> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, BoardState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn hear(&self, hello: Heartbeat, health: Option<Health>) {
+    pub(super) fn record(&self, heartbeat: Heartbeat, health: Option<Health>) {
         let at = Instant::now();
-        match &hello {
-            Heartbeat::Seeking(seeking) => self.time.heard(seeking.node, seeking.clock),
-            Heartbeat::Report(report) => self.time.heard(report.node, report.clock),
+        match &heartbeat {
+            Heartbeat::Seeking(seeking) => self.time.record_peer_clock(seeking.node, seeking.clock),
+            Heartbeat::Report(report) => self.time.record_peer_clock(report.node, report.clock),
             Heartbeat::Removal(_) => {}
         }
-        let is_question = match &hello {
+        let needs_report = match &heartbeat {
             Heartbeat::Seeking(_) => true,
             Heartbeat::Report(report) => !report.serving,
             Heartbeat::Removal(_) => false,
         };
-        let mut book = self.book();
-        match hello {
-            Heartbeat::Seeking(what) if what.node != self.local => {
-                book.reports.remove(&what.node);
-                book.seeking.insert(what.node, Heard { what, at });
+        let mut state = self.state();
+        match heartbeat {
+            Heartbeat::Seeking(message) if message.node != self.local => {
+                state.reports.remove(&message.node);
+                state.seeking.insert(message.node, Received { message, at });
             }
-            Heartbeat::Report(what) if what.node != self.local => {
-                book.seeking.remove(&what.node);
-                book.health.remove(&what.node);
-                book.health.extend(health.map(|health| (what.node, health)));
-                book.reports.insert(what.node, Heard { what, at });
+            Heartbeat::Report(message) if message.node != self.local => {
+                state.seeking.remove(&message.node);
+                state.health.remove(&message.node);
+                state
+                    .health
+                    .extend(health.map(|health| (message.node, health)));
+                state.reports.insert(message.node, Received { message, at });
             }
-            Heartbeat::Report(what) if self.is_twin(&what) => book.twin = Some(what),
-            Heartbeat::Removal(what) if what.node == self.local => book.removal = Some(what),
+            Heartbeat::Report(message) if self.is_duplicate(&message) => {
+                state.duplicate = Some(message)
+            }
+            Heartbeat::Removal(message) if message.node == self.local => {
+                state.removal = Some(message)
+            }
             _ => return,
         }
-        drop(book);
-        self.heard.notify_waiters();
-        if is_question {
-            self.asked.notify_one();
+        drop(state);
+        self.received.notify_waiters();
+        if needs_report {
+            self.report_requested.notify_one();
         }
     }
 
     /// Returns whether `report` comes from another process with this node's id. Delayed reports of earlier incarnations
     /// are ignored, so of two running processes the older one detects the newer.
-    fn is_twin(&self, report: &Report) -> bool {
+    fn is_duplicate(&self, report: &Report) -> bool {
         report.process != self.own.number && report.incarnation >= self.own.incarnation
     }
 
     /// Returns the name and address of another process with this node's id, if one was detected.
     #[must_use]
-    pub fn twin(&self) -> Option<String> {
-        let book = self.book();
-        let info = &book.twin.as_ref()?.info;
+    pub fn duplicate(&self) -> Option<String> {
+        let state = self.state();
+        let info = &state.duplicate.as_ref()?.info;
         Some(format!("`{}` at {}", info.name, info.http))
     }
 
     /// Returns the latest notice from the system leader that this node was removed.
     #[must_use]
     pub fn removal(&self) -> Option<Removal> {
-        self.book().removal
+        self.state().removal
     }
 
     /// Returns the identity of this process.
@@ -155,12 +164,12 @@ impl HeartbeatBoard {
 
     /// Returns the highest protocol version seen on the bus that this node cannot decode.
     #[must_use]
-    pub fn strange_version(&self) -> Option<u8> {
-        self.book().strange.last().copied()
+    pub fn unsupported_version(&self) -> Option<u8> {
+        self.state().unsupported_versions.last().copied()
     }
 
-    pub(super) fn note_strange(&self, version: u8) {
-        if self.book().strange.insert(version) {
+    pub(super) fn record_unsupported_version(&self, version: u8) {
+        if self.state().unsupported_versions.insert(version) {
             tracing::warn!(
                 version,
                 own = encoding::VERSION,
@@ -170,67 +179,68 @@ impl HeartbeatBoard {
     }
 
     /// Waits for a heartbeat from a node that is still starting and needs a prompt report.
-    pub async fn asked(&self) {
-        self.asked.notified().await;
+    pub async fn report_requested(&self) {
+        self.report_requested.notified().await;
     }
 
     /// Waits for the next heartbeat of any node, or until `at_most` has elapsed.
     pub async fn changed(&self, at_most: Duration) {
         // Callers check their condition again after a timeout too.
-        let _ = tokio::time::timeout(at_most, self.heard.notified()).await;
+        let _ = tokio::time::timeout(at_most, self.received.notified()).await;
     }
 
     /// Returns the nodes without a cluster that sent a heartbeat within `within`.
     #[must_use]
     pub fn seeking(&self, within: Duration) -> Vec<Seeking> {
-        let book = self.book();
-        let recent = book
+        let state = self.state();
+        let recent = state
             .seeking
             .values()
-            .filter(|heard| heard.at.elapsed() < within);
-        recent.map(|heard| heard.what.clone()).collect()
+            .filter(|received| received.at.elapsed() < within);
+        recent.map(|received| received.message.clone()).collect()
     }
 
     /// Returns the latest report of every other node.
     #[must_use]
     pub fn reports(&self) -> Vec<Report> {
-        let book = self.book();
-        book.reports
+        let state = self.state();
+        state
+            .reports
             .values()
-            .map(|heard| heard.what.clone())
+            .map(|received| received.message.clone())
             .collect()
     }
 
     /// Returns the reports of nodes that are not silent, from any cluster.
     #[must_use]
     pub fn recent_reports(&self) -> Vec<Report> {
-        let book = self.book();
-        let reports = book.reports.values();
-        let recent = reports.filter(|heard| heard.at.elapsed() < self.silent_after);
-        recent.map(|heard| heard.what.clone()).collect()
+        let state = self.state();
+        let reports = state.reports.values();
+        let recent = reports.filter(|received| received.at.elapsed() < self.silent_after);
+        recent.map(|received| received.message.clone()).collect()
     }
 
     /// Returns the health that `node` last reported.
     #[must_use]
     pub fn health(&self, node: NodeId) -> Option<Health> {
-        self.book().health.get(&node).cloned()
+        self.state().health.get(&node).cloned()
     }
 
     /// Returns the nodes that currently report as members of this node's cluster.
     #[must_use]
-    pub fn speakers(&self) -> Vec<NodeId> {
-        let book = self.book();
-        let reports = book.counting(self.silent_after);
-        reports.map(|heard| heard.what.node).collect()
+    pub fn reporting_nodes(&self) -> Vec<NodeId> {
+        let state = self.state();
+        let reports = state.recent_member_reports(self.silent_after);
+        reports.map(|received| received.message.node).collect()
     }
 
     /// Returns the nodes that report a skewed clock.
     #[must_use]
     pub fn wrong_clocks(&self) -> BTreeSet<NodeId> {
-        let book = self.book();
-        let reports = book.counting(self.silent_after);
-        let wrong = reports.filter(|heard| heard.what.wrong_clock);
-        wrong.map(|heard| heard.what.node).collect()
+        let state = self.state();
+        let reports = state.recent_member_reports(self.silent_after);
+        let wrong = reports.filter(|received| received.message.wrong_clock);
+        wrong.map(|received| received.message.node).collect()
     }
 
     /// Returns this node's view of the cluster's clocks.
@@ -242,26 +252,26 @@ impl HeartbeatBoard {
     /// Returns the time since the last report of `node`, or since this process started if there was none.
     #[must_use]
     pub fn silence(&self, node: NodeId) -> Duration {
-        let book = self.book();
-        match book.reports.get(&node) {
-            Some(heard) => heard.at.elapsed(),
-            None => self.began.elapsed(),
+        let state = self.state();
+        match state.reports.get(&node) {
+            Some(received) => received.at.elapsed(),
+            None => self.started_at.elapsed(),
         }
     }
 
     /// Returns false if `node` last reported a full disk.
     #[must_use]
-    pub fn has_room(&self, node: NodeId) -> bool {
-        let book = self.book();
-        let heard = book.reports.get(&node);
-        heard.is_none_or(|heard| !heard.what.full)
+    pub fn has_free_space(&self, node: NodeId) -> bool {
+        let state = self.state();
+        let received = state.reports.get(&node);
+        received.is_none_or(|received| !received.message.full)
     }
 
     /// Returns the applied entries and the log length that `node` last reported for `shard`.
     #[must_use]
     pub fn extent(&self, node: NodeId, shard: ShardId) -> Option<(u64, u64)> {
-        let book = self.book();
-        let report = &book.reports.get(&node)?.what;
+        let state = self.state();
+        let report = &state.reports.get(&node)?.message;
         let one = report.shards.iter().find(|one| one.shard == shard)?;
         Some((one.applied, one.held))
     }
@@ -269,8 +279,8 @@ impl HeartbeatBoard {
     /// Returns the bytes of an incoming snapshot that `node` last reported for `shard`.
     #[must_use]
     pub fn receiving(&self, node: NodeId, shard: ShardId) -> Option<u64> {
-        let book = self.book();
-        let report = &book.reports.get(&node)?.what;
+        let state = self.state();
+        let report = &state.reports.get(&node)?.message;
         report
             .shards
             .iter()
@@ -282,43 +292,53 @@ impl HeartbeatBoard {
     #[must_use]
     pub fn load_of(&self, shard: ShardId) -> u64 {
         let leader = self.leader_of(shard).map(|(.., node)| node);
-        let book = self.book();
-        let report = leader.and_then(|node| book.reports.get(&node));
-        let one = report.and_then(|heard| heard.what.shards.iter().find(|one| one.shard == shard));
+        let state = self.state();
+        let report = leader.and_then(|node| state.reports.get(&node));
+        let one = report.and_then(|received| {
+            received
+                .message
+                .shards
+                .iter()
+                .find(|one| one.shard == shard)
+        });
         one.map_or(0, |one| one.load)
     }
 
     /// Sets the cluster whose reports are used from now on.
     pub fn set_cluster(&self, cluster: ClusterId) {
-        self.book().cluster = Some(cluster);
+        self.state().cluster = Some(cluster);
     }
 
     /// Returns the leader of `shard` according to recent reports.
     #[must_use]
     pub fn leader_of(&self, shard: ShardId) -> Option<Leader> {
-        let book = self.book();
-        let all = book.counting(self.silent_after).flat_map(|heard| {
-            let led = heard.what.shards.iter().filter(|one| one.leads);
-            led.filter(|one| one.shard == shard)
-                .map(|one| (one.incarnation, one.term, heard.what.node))
-        });
+        let state = self.state();
+        let all = state
+            .recent_member_reports(self.silent_after)
+            .flat_map(|received| {
+                let led = received.message.shards.iter().filter(|one| one.leads);
+                led.filter(|one| one.shard == shard)
+                    .map(|one| (one.incarnation, one.term, received.message.node))
+            });
         all.max()
     }
 
     /// Returns the newest incarnation of the system group in recent reports.
     #[must_use]
     pub fn system_incarnation(&self) -> Incarnation {
-        let book = self.book();
-        let reports = book.counting(self.silent_after);
-        let all = reports.map(|heard| heard.what.system.incarnation);
+        let state = self.state();
+        let reports = state.recent_member_reports(self.silent_after);
+        let all = reports.map(|received| received.message.system.incarnation);
         all.max().unwrap_or(Incarnation(1))
     }
 
     /// Returns the number of entries that the system leader reports as applied.
     #[must_use]
     pub fn system_applied(&self) -> Option<u64> {
-        let book = self.book();
-        let reports = book.counting(self.silent_after).map(|heard| &heard.what);
+        let state = self.state();
+        let reports = state
+            .recent_member_reports(self.silent_after)
+            .map(|received| &received.message);
         let led = reports.filter(|report| report.system.leads);
         let last = led.max_by_key(|report| (report.system.incarnation, report.system.term));
         last.map(|report| report.system.applied)
@@ -327,8 +347,10 @@ impl HeartbeatBoard {
     /// Returns the leader of the system group according to recent reports.
     #[must_use]
     pub fn system_leader(&self) -> Option<Leader> {
-        let book = self.book();
-        let reports = book.counting(self.silent_after).map(|heard| &heard.what);
+        let state = self.state();
+        let reports = state
+            .recent_member_reports(self.silent_after)
+            .map(|received| &received.message);
         reports
             .filter(|report| report.system.leads)
             .map(|report| (report.system.incarnation, report.system.term, report.node))

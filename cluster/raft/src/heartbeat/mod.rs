@@ -22,28 +22,28 @@ pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, Syste
 
 /// Triggers an early status report from this node. Clones share the trigger.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ReportSoon(Arc<Notify>);
+pub(crate) struct ReportTrigger(Arc<Notify>);
 
-impl ReportSoon {
+impl ReportTrigger {
     /// Requests a report.
-    pub(crate) fn ring(&self) {
+    pub(crate) fn trigger(&self) {
         self.0.notify_one();
     }
 
     /// Waits until a report is requested.
-    pub(crate) async fn rung(&self) {
+    pub(crate) async fn triggered(&self) {
         self.0.notified().await;
     }
 }
 
 /// The heartbeat board and the task that updates it. Dropping it stops the task.
-pub struct Listening {
+pub struct HeartbeatListener {
     /// The received heartbeats.
     pub board: Arc<HeartbeatBoard>,
     task: JoinHandle<()>,
 }
 
-impl Drop for Listening {
+impl Drop for HeartbeatListener {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -58,20 +58,20 @@ pub async fn listen(
     silent_after: Duration,
     time: Arc<NodeTime>,
     own: Process,
-) -> Result<Listening, BusError> {
+) -> Result<HeartbeatListener, BusError> {
     let pattern = endpoint.subjects.hello().pattern();
     let bus = &endpoint.buses.control;
     let subscription = bus.subscribe(pattern, SubscribeOptions::default()).await?;
     let board = Arc::new(HeartbeatBoard::new(endpoint.local, silent_after, time, own));
     let task = tokio::spawn(receive(Arc::clone(&board), subscription));
-    Ok(Listening { board, task })
+    Ok(HeartbeatListener { board, task })
 }
 
 async fn receive(board: Arc<HeartbeatBoard>, mut subscription: Subscription) {
     while let Some(message) = subscription.receive().await {
         match decode(&message.payload) {
-            Ok((hello, health)) => board.hear(hello, health),
-            Err(encoding::WireError::Version { found }) => board.note_strange(found),
+            Ok((heartbeat, health)) => board.record(heartbeat, health),
+            Err(encoding::WireError::Version { found }) => board.record_unsupported_version(found),
             Err(error) => tracing::debug!(%error, "failed to decode a heartbeat"),
         }
     }
@@ -79,7 +79,7 @@ async fn receive(board: Arc<HeartbeatBoard>, mut subscription: Subscription) {
 
 fn decode(payload: &[u8]) -> Result<(Heartbeat, Option<Health>), encoding::WireError> {
     match encoding::decode(payload) {
-        Ok((hello, health)) => Ok((hello, Some(health))),
+        Ok((heartbeat, health)) => Ok((heartbeat, Some(health))),
         Err(_) => Ok((encoding::decode(payload)?, None)),
     }
 }
@@ -91,8 +91,8 @@ pub(crate) async fn report(endpoint: &Endpoint, report: Report, health: Health) 
 }
 
 /// Broadcasts a heartbeat, best effort.
-pub async fn tell(endpoint: &Endpoint, hello: &Heartbeat) {
-    publish(endpoint, encoding::encode(hello)).await;
+pub async fn broadcast(endpoint: &Endpoint, heartbeat: &Heartbeat) {
+    publish(endpoint, encoding::encode(heartbeat)).await;
 }
 
 async fn publish(endpoint: &Endpoint, payload: Bytes) {
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn health_is_optional_for_senders_and_receivers() {
-        let hello = Heartbeat::Removal(Removal {
+        let heartbeat = Heartbeat::Removal(Removal {
             node: 1,
             cluster: ClusterId([1; 16]),
             incarnation: Incarnation(1),
@@ -125,9 +125,9 @@ mod tests {
             damaged: vec![2],
             problems: Vec::new(),
         };
-        let with_health = encoding::encode(&(&hello, &health));
-        assert_eq!(encoding::decode(&with_health).as_ref(), Ok(&hello));
-        assert_eq!(decode(&with_health), Ok((hello.clone(), Some(health))));
-        assert_eq!(decode(&encoding::encode(&hello)), Ok((hello, None)));
+        let with_health = encoding::encode(&(&heartbeat, &health));
+        assert_eq!(encoding::decode(&with_health).as_ref(), Ok(&heartbeat));
+        assert_eq!(decode(&with_health), Ok((heartbeat.clone(), Some(health))));
+        assert_eq!(decode(&encoding::encode(&heartbeat)), Ok((heartbeat, None)));
     }
 }

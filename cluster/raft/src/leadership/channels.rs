@@ -40,7 +40,7 @@ pub(super) async fn run(
         parts,
         target,
         announced,
-        ready: Ready::default(),
+        buffer: ParcelBuffer::default(),
         next: 0,
         end: 0,
         acknowledged: 0,
@@ -48,20 +48,20 @@ pub(super) async fn run(
         at_unix_nanos: 0,
         own_cut: 0,
         target_cut: 0,
-        looks: true,
+        has_unannounced: true,
     };
     while pump.step().await.is_some() {}
 }
 
 /// A buffer of consecutive parcels.
 #[derive(Default)]
-struct Ready {
+struct ParcelBuffer {
     first: u64,
     parcels: Vec<Bytes>,
     bytes: usize,
 }
 
-impl Ready {
+impl ParcelBuffer {
     fn end(&self) -> u64 {
         self.first + self.parcels.len() as u64
     }
@@ -91,13 +91,13 @@ impl Ready {
             bytes <= CHANNEL_BATCH_BYTES
         });
         let count = fits.count().clamp(1, CHANNEL_BATCH_PARCELS);
-        let taken: Vec<Bytes> = self
+        let parcels: Vec<Bytes> = self
             .parcels
             .drain(..count.min(self.parcels.len()))
             .collect();
-        self.first = next + taken.len() as u64;
+        self.first = next + parcels.len() as u64;
         self.bytes = self.parcels.iter().map(Bytes::len).sum();
-        taken
+        parcels
     }
 }
 
@@ -105,7 +105,7 @@ struct Pump {
     parts: Arc<DriverParts>,
     target: Target,
     announced: mpsc::UnboundedReceiver<Announced>,
-    ready: Ready,
+    buffer: ParcelBuffer,
     /// The number of the next parcel to send, or 0 before the first announcement.
     next: u64,
     /// One after the last parcel that was announced.
@@ -119,30 +119,30 @@ struct Pump {
     /// The last cut that the target reported.
     target_cut: u64,
     /// Whether the store may have unannounced parcels. A new leader is only notified of a channel's first batch.
-    looks: bool,
+    has_unannounced: bool,
 }
 
 impl Pump {
     /// Performs one step. Returns `None` when leadership ends.
     async fn step(&mut self) -> Option<()> {
         while let Ok(announced) = self.announced.try_recv() {
-            self.hear(announced);
+            self.enqueue(announced);
         }
         if self.next < self.end {
             self.send().await;
             return Some(());
         }
-        if self.looks && self.next > 0 {
-            self.look();
+        if self.has_unannounced && self.next > 0 {
+            self.load_unannounced();
             return Some(());
         }
         match self.acknowledge_at {
             None => {
                 let announced = self.announced.recv().await?;
-                self.hear(announced);
+                self.enqueue(announced);
             }
             Some(at) => match tokio::time::timeout_at(at, self.announced.recv()).await {
-                Ok(announced) => self.hear(announced?),
+                Ok(announced) => self.enqueue(announced?),
                 Err(_) => self.acknowledge().await,
             },
         }
@@ -150,24 +150,24 @@ impl Pump {
     }
 
     /// Loads unannounced parcels from the store.
-    fn look(&mut self) {
+    fn load_unannounced(&mut self) {
         let (target, incarnation) = self.target;
         let reader = &*self.parts.reader;
         match query::channel(reader, target, incarnation, self.next, CHANNEL_BATCH_BYTES) {
             Ok(Some(batch)) => {
                 self.end = self.end.max(batch.first + batch.parcels.len() as u64);
-                self.ready
+                self.buffer
                     .add(batch, self.parts.limits.channel_memory_bytes);
             }
-            Ok(None) => self.looks = false,
+            Ok(None) => self.has_unannounced = false,
             Err(error) => {
                 log_unreadable(self.parts.shard, "a channel", &error);
-                self.looks = false;
+                self.has_unannounced = false;
             }
         }
     }
 
-    fn hear(&mut self, announced: Announced) {
+    fn enqueue(&mut self, announced: Announced) {
         let batch = announced.batch;
         if self.next == 0 {
             self.next = batch.first;
@@ -176,7 +176,7 @@ impl Pump {
         self.end = self.end.max(batch.first + batch.parcels.len() as u64);
         self.at_unix_nanos = announced.at_unix_nanos;
         self.own_cut = self.own_cut.max(batch.cut);
-        self.ready
+        self.buffer
             .add(batch, self.parts.limits.channel_memory_bytes);
     }
 
@@ -210,7 +210,7 @@ impl Pump {
             Ok(Ok((next, cut))) => {
                 self.target_cut = self.target_cut.max(cut);
                 self.trace(&traced.unwrap_or_default(), next);
-                self.taken(next);
+                self.delivered(next);
             }
             other => {
                 tracing::debug!(target = %self.target.0, ?other, "failed to deliver a channel batch; retrying");
@@ -225,9 +225,9 @@ impl Pump {
 
     /// Returns the next batch, from the buffer or the store.
     fn batch(&mut self) -> Option<Vec<Bytes>> {
-        let at_hand = self.ready.take(self.next);
-        if !at_hand.is_empty() {
-            return Some(at_hand);
+        let buffered = self.buffer.take(self.next);
+        if !buffered.is_empty() {
+            return Some(buffered);
         }
         let (target, incarnation) = self.target;
         let reader = &*self.parts.reader;
@@ -248,7 +248,7 @@ impl Pump {
     }
 
     /// Records that the target has all parcels before `next`.
-    fn taken(&mut self, next: u64) {
+    fn delivered(&mut self, next: u64) {
         self.next = next;
         if next > self.acknowledged + 1 && self.acknowledge_at.is_none() {
             let pause = Duration::from_millis(self.parts.limits.channel_acknowledge_ms);
@@ -300,25 +300,25 @@ mod tests {
     }
 
     #[test]
-    fn what_is_at_hand_is_sent_without_gaps() {
-        let mut ready = Ready::default();
-        ready.add(batch(5, 3), 1_000);
-        ready.add(batch(8, 2), 1_000);
-        ready.add(batch(20, 1), 1_000);
-        assert_eq!(ready.end(), 10);
-        assert_eq!(ready.take(6), batch(6, 4).parcels);
-        assert!(ready.take(10).is_empty());
+    fn buffered_parcels_are_sent_without_gaps() {
+        let mut buffer = ParcelBuffer::default();
+        buffer.add(batch(5, 3), 1_000);
+        buffer.add(batch(8, 2), 1_000);
+        buffer.add(batch(20, 1), 1_000);
+        assert_eq!(buffer.end(), 10);
+        assert_eq!(buffer.take(6), batch(6, 4).parcels);
+        assert!(buffer.take(10).is_empty());
     }
 
     #[test]
-    fn what_is_not_at_hand_is_left_to_the_store() {
-        let mut ready = Ready::default();
-        ready.add(batch(5, 3), 1_000);
-        assert!(ready.take(3).is_empty());
-        ready.add(batch(9, 1), 1_000);
-        assert_eq!(ready.take(9), batch(9, 1).parcels);
-        ready.add(batch(10, 50), 10);
-        ready.add(batch(60, 1), 10);
-        assert_eq!(ready.end(), 60);
+    fn unbuffered_parcels_are_left_to_the_store() {
+        let mut buffer = ParcelBuffer::default();
+        buffer.add(batch(5, 3), 1_000);
+        assert!(buffer.take(3).is_empty());
+        buffer.add(batch(9, 1), 1_000);
+        assert_eq!(buffer.take(9), batch(9, 1).parcels);
+        buffer.add(batch(10, 50), 10);
+        buffer.add(batch(60, 1), 10);
+        assert_eq!(buffer.end(), 60);
     }
 }

@@ -18,33 +18,33 @@ use super::DriverParts;
 /// Proposes checkpoints and verdicts while this node is the leader.
 pub(crate) async fn run(parts: Arc<DriverParts>) {
     let every = Duration::from_millis(parts.limits.checkpoint_ms);
-    let look = Duration::from_millis(parts.limits.agreement_look_ms);
+    let poll_interval = Duration::from_millis(parts.limits.agreement_poll_ms);
     // The unit up to which the state needs no further checkpoint.
     let mut hashed = parts.group.applied();
     let mut next = Instant::now() + every;
-    let mut open = Open::default();
+    let mut open = PendingCheckpoint::default();
     loop {
         let leads = parts.group.leads();
         if !leads {
             // The next leader decides a pending checkpoint.
-            open = Open::default();
+            open = PendingCheckpoint::default();
         }
-        match parts.standing.undecided().filter(|_| leads) {
+        match parts.agreement_status.undecided().filter(|_| leads) {
             Some(checkpoint) => {
                 let before = parts.group.applied();
                 if settle(&parts, checkpoint, &mut open).await && hashed == before {
                     hashed = own_unit(&parts, before);
                 }
-                tokio::time::sleep(look).await;
+                tokio::time::sleep(poll_interval).await;
             }
-            None => tokio::time::sleep_until(next.min(Instant::now() + LOOK_FOR_LEAD)).await,
+            None => tokio::time::sleep_until(next.min(Instant::now() + LEADERSHIP_POLL)).await,
         }
         if Instant::now() < next || open.is_awaited(&parts) {
             continue;
         }
         next = Instant::now() + every;
         let before = parts.group.applied();
-        if parts.group.leads() && !parts.standing.is_stopped() && before != hashed {
+        if parts.group.leads() && !parts.agreement_status.is_stopped() && before != hashed {
             // A failed proposal is retried at the next interval.
             let _ = parts.proposer.propose(vec![Command::Checkpoint]).await;
             hashed = own_unit(&parts, before);
@@ -60,17 +60,17 @@ fn own_unit(parts: &DriverParts, before: u64) -> u64 {
 }
 
 /// The maximum delay before a new leader picks up an undecided checkpoint.
-const LOOK_FOR_LEAD: Duration = Duration::from_secs(2);
+const LEADERSHIP_POLL: Duration = Duration::from_secs(2);
 
 /// The checkpoint whose hashes are being collected, and when collection started.
 #[derive(Default)]
-struct Open {
+struct PendingCheckpoint {
     checkpoint: Option<(u64, Instant)>,
     has_warned: bool,
-    is_given_up: bool,
+    is_abandoned: bool,
 }
 
-impl Open {
+impl PendingCheckpoint {
     fn since(&mut self, unit: u64) -> Instant {
         match self.checkpoint {
             Some((open, since)) if open == unit => since,
@@ -86,26 +86,30 @@ impl Open {
     }
 
     /// Warns once if the hashes differ and there is no majority yet.
-    fn warn(&mut self, shard: ShardId, said: &BTreeMap<NodeId, StateHash>) {
-        let hashes: BTreeSet<&StateHash> = said.values().collect();
+    fn warn(&mut self, shard: ShardId, reported_hashes: &BTreeMap<NodeId, StateHash>) {
+        let hashes: BTreeSet<&StateHash> = reported_hashes.values().collect();
         if hashes.len() > 1 && !self.has_warned {
             self.has_warned = true;
-            tracing::warn!(%shard, ?said, "replica state hashes differ; waiting for the remaining replicas");
+            tracing::warn!(%shard, ?reported_hashes, "replica state hashes differ; waiting for the remaining replicas");
         }
     }
 
     /// Returns whether this checkpoint blocks the next one. It does until it has a verdict or times out.
     fn is_awaited(&self, parts: &DriverParts) -> bool {
-        let (open, undecided) = (self.checkpoint, parts.standing.undecided());
+        let (open, undecided) = (self.checkpoint, parts.agreement_status.undecided());
         let is_same = open.map(|(unit, _)| unit) == undecided.map(|(unit, _)| unit);
-        open.is_some() && is_same && !self.is_given_up
+        open.is_some() && is_same && !self.is_abandoned
     }
 }
 
 /// Proposes a verdict if enough hashes are known. Returns whether it did.
-async fn settle(parts: &DriverParts, checkpoint: (u64, StateHash), open: &mut Open) -> bool {
+async fn settle(
+    parts: &DriverParts,
+    checkpoint: (u64, StateHash),
+    open: &mut PendingCheckpoint,
+) -> bool {
     let (unit, own) = checkpoint;
-    let said = said(parts, unit, own);
+    let said = reported_hashes(parts, unit, own);
     let (voters, _) = parts.group.members();
     let voters: BTreeSet<NodeId> = voters.into_iter().map(NodeId).collect();
     let is_late = open.since(unit).elapsed() >= Duration::from_millis(parts.limits.agreement_ms);
@@ -115,31 +119,35 @@ async fn settle(parts: &DriverParts, checkpoint: (u64, StateHash), open: &mut Op
     };
     let hash = match decide(&voters, &said, &lost) {
         Decision::Majority(hash) => Some(hash),
-        Decision::Impossible if parts.standing.is_stopped() => return false,
+        Decision::Impossible if parts.agreement_status.is_stopped() => return false,
         Decision::Impossible => None,
         Decision::Open => {
             open.warn(parts.shard, &said);
-            open.is_given_up = is_late;
+            open.is_abandoned = is_late;
             return false;
         }
     };
     let said = said.into_iter().take(VERDICT_REPLICAS_MAX).collect();
-    let verdict = Verdict { unit, hash, said };
+    let verdict = Verdict {
+        unit,
+        hash,
+        reported: said,
+    };
     parts.propose(Command::Agreed(verdict)).await;
     true
 }
 
 /// Returns the state hashes that the replicas have reported for `unit`.
-fn said(parts: &DriverParts, unit: u64, own: StateHash) -> BTreeMap<NodeId, StateHash> {
+fn reported_hashes(parts: &DriverParts, unit: u64, own: StateHash) -> BTreeMap<NodeId, StateHash> {
     let router = &parts.router;
-    let mut said = BTreeMap::from([(NodeId(router.endpoint.local), own)]);
+    let mut reported_hashes = BTreeMap::from([(NodeId(router.endpoint.local), own)]);
     for report in router.board.reports() {
         let of_shard = report.shards.iter().find(|one| one.shard == parts.shard);
         if let Some((at, hash)) = of_shard.and_then(|one| one.checkpoint)
             && at == unit
         {
-            said.insert(NodeId(report.node), hash);
+            reported_hashes.insert(NodeId(report.node), hash);
         }
     }
-    said
+    reported_hashes
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cluster::action::ServiceCall;
 use cluster::command::{EffectDone, EffectResult};
-use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::{BuiltIn, Command};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -50,10 +50,10 @@ async fn call_once(parts: &DriverParts, call: &ServiceCall) -> EffectResult {
     let start = parts.clock.unix_nanos();
     let (result, error) = match BuiltIn::of(call.service.name()) {
         Some(service) => {
-            let (word, error) = services::perform(parts, service, &dispatch_of(call)).await;
-            (result_of(word), error)
+            let (report, error) = services::perform(parts, service, &dispatch_of(call)).await;
+            (result_of(report), error)
         }
-        None => ask(parts, call).await,
+        None => call_external(parts, call).await,
     };
     if parts.spans.is_enabled() {
         let times = (start, parts.clock.unix_nanos());
@@ -81,16 +81,17 @@ fn dispatch_of(call: &ServiceCall) -> Dispatch {
     }
 }
 
-fn result_of(word: Word) -> EffectResult {
-    match word {
-        Word::Answer(Some(body)) => EffectResult::Answer(body),
-        Word::Error(ServiceError {
+fn result_of(report: RequestEvent) -> EffectResult {
+    match report {
+        RequestEvent::Answer(Some(body)) => EffectResult::Answer(body),
+        RequestEvent::Error(ServiceError {
             answer: Some(body), ..
         }) => EffectResult::Answer(body),
-        Word::Silence { reason, .. } => EffectResult::Unanswered { reason },
-        Word::Answer(None) | Word::Error(_) | Word::Working { .. } | Word::Progress { .. } => {
-            EffectResult::Acknowledged
-        }
+        RequestEvent::NoResponse { reason, .. } => EffectResult::Unanswered { reason },
+        RequestEvent::Answer(None)
+        | RequestEvent::Error(_)
+        | RequestEvent::Working { .. }
+        | RequestEvent::Progress { .. } => EffectResult::Acknowledged,
     }
 }
 
@@ -105,17 +106,17 @@ async fn record(parts: Arc<DriverParts>, call: ServiceCall, result: EffectResult
 }
 
 /// Calls a service on the bus. The string is the error for the span.
-async fn ask(parts: &DriverParts, call: &ServiceCall) -> (EffectResult, Option<String>) {
-    match ask_bus(parts, call).await {
+async fn call_external(parts: &DriverParts, call: &ServiceCall) -> (EffectResult, Option<String>) {
+    match request_on_bus(parts, call).await {
         Ok(result) => (result, None),
         Err(reason) => {
-            let why = Some(reason.clone());
-            (EffectResult::Unanswered { reason }, why)
+            let span_error = Some(reason.clone());
+            (EffectResult::Unanswered { reason }, span_error)
         }
     }
 }
 
-async fn ask_bus(parts: &DriverParts, call: &ServiceCall) -> Result<EffectResult, String> {
+async fn request_on_bus(parts: &DriverParts, call: &ServiceCall) -> Result<EffectResult, String> {
     let payload = to_json(&call.body)?;
     let endpoint = &parts.router.endpoint;
     let subject = endpoint.subjects.service(&call.service);
@@ -123,7 +124,7 @@ async fn ask_bus(parts: &DriverParts, call: &ServiceCall) -> Result<EffectResult
     let deadline = Duration::from_millis(parts.limits.service_deadline_ms);
     let bus = &endpoint.buses.traffic;
     match bus.request(subject, headers, payload, deadline).await {
-        Ok(answer) => read_answer(&answer),
+        Ok(reply) => read_reply(&reply),
         // A retry would be just as large.
         Err(error @ BusError::TooLarge { .. }) => Ok(EffectResult::TooLarge {
             reason: error.to_string(),
@@ -132,9 +133,9 @@ async fn ask_bus(parts: &DriverParts, call: &ServiceCall) -> Result<EffectResult
     }
 }
 
-fn read_answer(answer: &BusMessage) -> Result<EffectResult, String> {
-    if answer.payload.is_empty() {
+fn read_reply(reply: &BusMessage) -> Result<EffectResult, String> {
+    if reply.payload.is_empty() {
         return Ok(EffectResult::Acknowledged);
     }
-    Ok(EffectResult::Answer(from_json(&answer.payload)?))
+    Ok(EffectResult::Answer(from_json(&reply.payload)?))
 }

@@ -13,33 +13,33 @@ use transport::Incarnation;
 
 use crate::group::Group;
 use crate::group::proposer::Proposer;
-use crate::state_machine::agreement::Standing;
+use crate::state_machine::agreement::AgreementStatus;
 use crate::state_machine::host::Host;
 use crate::state_machine::shard::ShardProtocol;
 
 /// How long a new leader waits for its first entry to be applied before checking again.
-const LEAD_PATIENCE: Duration = Duration::from_millis(500);
-const LEAD_RETRY: Duration = Duration::from_millis(10);
-const LEAD_CHECK: Duration = Duration::from_secs(3600);
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_millis(500);
+const LEADERSHIP_RETRY: Duration = Duration::from_millis(10);
+const LEADERSHIP_CHECK: Duration = Duration::from_secs(3600);
 
 /// Proposes the start of `incarnation` until the shard's log has started it.
 pub(crate) async fn begin_incarnation(
     proposer: Proposer<ShardProtocol>,
-    standing: Arc<Standing>,
+    agreement_status: Arc<AgreementStatus>,
     incarnation: Incarnation,
 ) {
-    while standing.awaits_incarnation() {
-        let command = Command::BeginLife(incarnation);
+    while agreement_status.awaits_incarnation() {
+        let command = Command::BeginIncarnation(incarnation);
         if let Err(error) = proposer.propose(vec![command]).await {
             tracing::debug!(%error, "failed to start the shard's incarnation; retrying");
-            tokio::time::sleep(LEAD_RETRY).await;
+            tokio::time::sleep(LEADERSHIP_RETRY).await;
         }
     }
 }
 
 /// Forwards leadership changes to the state machine. Pending actions can only be derived once all committed entries are
 /// applied.
-pub(crate) async fn follow(group: Group, host: Arc<Host>) {
+pub(crate) async fn watch_leadership(group: Group, host: Arc<Host>) {
     let mut metrics = group.raft().server_metrics();
     let mut leading_term = None;
     loop {
@@ -52,7 +52,7 @@ pub(crate) async fn follow(group: Group, host: Arc<Host>) {
             if leading_term.take().is_some() && set_leading(&group, &host, false).await.is_err() {
                 return;
             }
-            if wanted.is_some() && group.linearise(LEAD_PATIENCE).await.is_ok() {
+            if wanted.is_some() && group.linearise(LEADERSHIP_TIMEOUT).await.is_ok() {
                 if set_leading(&group, &host, true).await.is_err() {
                     return;
                 }
@@ -61,7 +61,11 @@ pub(crate) async fn follow(group: Group, host: Arc<Host>) {
         }
         let behind = wanted != leading_term;
         let changed = tokio::time::timeout(
-            if behind { LEAD_RETRY } else { LEAD_CHECK },
+            if behind {
+                LEADERSHIP_RETRY
+            } else {
+                LEADERSHIP_CHECK
+            },
             metrics.changed(),
         );
         if matches!(changed.await, Ok(Err(_))) {

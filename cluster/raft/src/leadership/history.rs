@@ -11,24 +11,24 @@ use cluster::outcome::Pruned;
 use cluster::{Command, Outcome, query};
 use tokio::time::Instant;
 
-use super::{DriverParts, follow};
+use super::{DriverParts, settings};
 
 /// The percentage of the limit to prune down to, so that not every new step triggers pruning.
 const KEPT_PERCENT: u64 = 90;
 
 /// The backoff after history could not be pruned below the limit.
-const REST: Duration = Duration::from_secs(60);
+const BACKOFF: Duration = Duration::from_secs(60);
 
 /// Prunes history while this node is the leader. Returns immediately if there is no limit.
 pub(crate) async fn run(parts: Arc<DriverParts>) {
     if parts.limits.history_bytes_max == 0 {
         return;
     }
-    let look = Duration::from_millis(parts.limits.history_look_ms);
-    let mut rests_until = Instant::now();
+    let check_interval = Duration::from_millis(parts.limits.history_check_ms);
+    let mut backoff_until = Instant::now();
     loop {
-        tokio::time::sleep(look).await;
-        if !parts.group.leads() || Instant::now() < rests_until {
+        tokio::time::sleep(check_interval).await;
+        if !parts.group.leads() || Instant::now() < backoff_until {
             continue;
         }
         let part = part(&parts);
@@ -39,7 +39,7 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
                         shard = %parts.shard, bytes = size.bytes, part,
                         "history exceeds the shard's share of the size limit, and nothing more can be pruned"
                     );
-                    rests_until = Instant::now() + REST;
+                    backoff_until = Instant::now() + BACKOFF;
                 }
             }
             Ok(_) => {}
@@ -59,7 +59,7 @@ fn part(parts: &DriverParts) -> u64 {
 /// Prunes until the history is small enough. Returns false if nothing more can be pruned.
 async fn prune(parts: &DriverParts, part: u64) -> bool {
     let keep_bytes = part / 100 * KEPT_PERCENT;
-    let (mut steps, mut in_walk) = (0, 0);
+    let (mut steps, mut pruned_in_pass) = (0, 0);
     let mut from: Option<PruneFrom> = None;
     loop {
         let command = Command::Prune(Prune {
@@ -67,7 +67,7 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
             floor_steps: parts.limits.history_floor_steps,
             from: from.take(),
         });
-        let command = follow::background(parts, command);
+        let command = settings::background(parts, command);
         let pruned = match parts.proposer.propose(vec![command]).await {
             Ok(outcomes) => match outcomes.into_iter().next() {
                 Some(Outcome::Pruned(pruned)) => pruned,
@@ -78,7 +78,7 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
             Err(_) => return true,
         };
         steps += pruned.steps;
-        in_walk += pruned.steps;
+        pruned_in_pass += pruned.steps;
         match pruned {
             Pruned { history_bytes, .. } if history_bytes <= keep_bytes => {
                 tracing::info!(shard = %parts.shard, steps, history_bytes, "old history pruned");
@@ -88,7 +88,7 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
                 next: Some(next), ..
             } => from = Some(next),
             // A pass is complete and made progress, so start another.
-            Pruned { next: None, .. } if in_walk > 0 => in_walk = 0,
+            Pruned { next: None, .. } if pruned_in_pass > 0 => pruned_in_pass = 0,
             Pruned { next: None, .. } => return false,
         }
     }

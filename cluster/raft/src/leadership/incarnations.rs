@@ -1,4 +1,4 @@
-//! Announces a shard's new incarnation to another shard (`Meet`) and records the response (`Met`), retrying until it
+//! Announces a shard's new incarnation to another shard (`Handshake`) and records the response (`HandshakeAck`), retrying until it
 //! succeeds.
 
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
     let own = (parts.shard, parts.incarnation);
     loop {
         let target = (other, incarnation_of(&parts, other));
-        let meet = match cluster::shard::meeting(&*parts.reader, own, target) {
+        let meet = match cluster::shard::pending_handshake(&*parts.reader, own, target) {
             Ok(Some(meet)) => meet,
             Ok(None) => return,
             Err(error) => return log_unreadable(parts.shard, "incarnations", &error),
@@ -27,19 +27,19 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
             Ok(cut) => cut,
             Err(error) => return log_unreadable(parts.shard, "incarnations", &error),
         };
-        let asked = vec![Command::Cut(cut), Command::Meet(meet)];
-        let answer = parts.router.submit(other, asked, deadline).await;
-        match answer.as_deref() {
-            Ok([Outcome::Cut(cut), Outcome::Met(met)]) => {
-                if met.forgotten > 0 {
+        let commands = vec![Command::Cut(cut), Command::Handshake(meet)];
+        let response = parts.router.submit(other, commands, deadline).await;
+        match response.as_deref() {
+            Ok([Outcome::Cut(cut), Outcome::HandshakeAck(met)]) => {
+                if met.lost > 0 {
                     tracing::warn!(
                         shard = %parts.shard,
                         source = %other,
-                        messages = met.forgotten,
+                        messages = met.lost,
                         "messages accepted by the previous incarnation of this shard were lost"
                     );
                 }
-                let met = marked(*cut, Command::Met(met.clone()));
+                let met = marked(*cut, Command::HandshakeAck(met.clone()));
                 parts.propose_all(&met).await;
                 return;
             }

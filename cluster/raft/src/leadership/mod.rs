@@ -7,12 +7,12 @@ mod channels;
 pub(crate) mod checkpoints;
 mod effects;
 pub(crate) mod election;
-mod follow;
 pub(crate) mod history;
 mod incarnations;
 mod outbox;
 mod requests;
 mod services;
+mod settings;
 mod timers;
 pub(crate) mod transfer;
 
@@ -35,12 +35,12 @@ use crate::group::proposer::Proposer;
 use crate::latencies::Latencies;
 use crate::limits::DriverLimits;
 use crate::ports::Clock;
+use crate::ports::bus_permissions::BusPermissions;
 use crate::ports::http::HttpClient;
-use crate::ports::reach::Reach;
 use crate::routing::Router;
 use crate::spans;
 use crate::state_machine::activity::Activity;
-use crate::state_machine::agreement::Standing;
+use crate::state_machine::agreement::AgreementStatus;
 use crate::state_machine::shard::{DriverEvent, ShardProtocol};
 use channels::Announced;
 use requests::Requests;
@@ -66,13 +66,13 @@ pub struct DriverParts {
     /// The client for `Http` requests.
     pub http: Arc<dyn HttpClient>,
     /// The permissions of workers on the bus.
-    pub reach: Arc<dyn Reach>,
+    pub bus_permissions: Arc<dyn BusPermissions>,
     /// Shard time, for timers.
     pub time: Arc<ShardTime>,
     /// The sink for message spans.
     pub spans: Arc<dyn SpanSink>,
     /// This replica's status in the comparison of state hashes.
-    pub standing: Arc<Standing>,
+    pub agreement_status: Arc<AgreementStatus>,
     /// The worker statistics.
     pub activity: Arc<Activity>,
     /// The latency histograms.
@@ -112,34 +112,34 @@ fn log_unreadable(shard: ShardId, what: &str, error: &QueryError) {
 
 /// Processes a shard's driver events until its state machine is dropped.
 pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<DriverEvent>) {
-    let mut lead = None;
+    let mut leadership = None;
     while let Some(event) = events.recv().await {
         match event {
-            DriverEvent::Lead(owed) => {
-                tracing::debug!(shard = %parts.shard, owed = owed.len(), "shard driver started");
+            DriverEvent::BecameLeader(pending) => {
+                tracing::debug!(shard = %parts.shard, pending = pending.len(), "shard driver started");
                 let now = parts.clock.unix_nanos();
-                let begun = lead.insert(Leadership::start(&parts));
-                begun.take(owed, (now, now));
+                let started = leadership.insert(Leadership::start(&parts));
+                started.perform(pending, (now, now));
             }
             DriverEvent::Actions {
                 actions,
                 start_unix_nanos,
                 end_unix_nanos,
             } => {
-                if let Some(lead) = &mut lead {
-                    lead.take(actions, (start_unix_nanos, end_unix_nanos));
+                if let Some(leadership) = &mut leadership {
+                    leadership.perform(actions, (start_unix_nanos, end_unix_nanos));
                 }
             }
-            DriverEvent::Unlead => lead = None,
+            DriverEvent::LostLeadership => leadership = None,
         }
     }
 }
 
 /// Proposes `Continue` for queued work. Requests made during a proposal are coalesced.
-async fn go_on(parts: Arc<DriverParts>, more: Arc<Notify>) {
+async fn continue_queued_work(parts: Arc<DriverParts>, more: Arc<Notify>) {
     loop {
         more.notified().await;
-        let command = follow::background(&parts, Command::Continue);
+        let command = settings::background(&parts, Command::Continue);
         parts.propose(command).await;
     }
 }
@@ -149,7 +149,7 @@ struct Leadership {
     parts: Arc<DriverParts>,
     tasks: JoinSet<()>,
     timer: watch::Sender<Option<u64>>,
-    outputs: mpsc::UnboundedSender<cluster::action::OutputNews>,
+    outputs: mpsc::UnboundedSender<cluster::action::OutputEvent>,
     ordered: mpsc::UnboundedSender<cluster::action::ServiceCall>,
     requests: Requests,
     more: Arc<Notify>,
@@ -162,13 +162,13 @@ impl Leadership {
         let mut tasks = JoinSet::new();
         let (timer, due) = watch::channel(None);
         tasks.spawn(timers::run(Arc::clone(parts), due));
-        tasks.spawn(follow::run(Arc::clone(parts)));
+        tasks.spawn(settings::run(Arc::clone(parts)));
         let (outputs, emitted) = mpsc::unbounded_channel();
         tasks.spawn(outbox::run(Arc::clone(parts), emitted));
         let (ordered, in_order) = mpsc::unbounded_channel();
         tasks.spawn(effects::run_ordered(Arc::clone(parts), in_order));
         let more = Arc::new(Notify::new());
-        tasks.spawn(go_on(Arc::clone(parts), Arc::clone(&more)));
+        tasks.spawn(continue_queued_work(Arc::clone(parts), Arc::clone(&more)));
         Self {
             parts: Arc::clone(parts),
             tasks,
@@ -183,7 +183,7 @@ impl Leadership {
     }
 
     /// Starts the actions in order.
-    fn take(&mut self, actions: Vec<Action>, times: (u64, u64)) {
+    fn perform(&mut self, actions: Vec<Action>, times: (u64, u64)) {
         while self.tasks.try_join_next().is_some() {}
         self.parts.activity.note(&actions);
         for action in actions {
@@ -201,13 +201,13 @@ impl Leadership {
                     let calls = Arc::clone(&self.calls);
                     self.tasks.spawn(effects::perform(parts, calls, call));
                 }
-                Action::Ask(mut request) => {
+                Action::Dispatch(mut request) => {
                     // The service receives the flag in `traceparent`.
                     let is_sampled = spans::is_sampled(&request.stamp, &*self.parts.spans);
                     request.stamp.trace.set_sampled(is_sampled);
-                    self.requests.ask(request);
+                    self.requests.send(request);
                 }
-                Action::Forget(request) => self.requests.forget(request),
+                Action::AbandonRequest(request) => self.requests.abort(request),
                 Action::Continue => self.more.notify_one(),
                 Action::Output(output) => {
                     // The receiver lives as long as this leadership.
@@ -223,19 +223,19 @@ impl Leadership {
                         spans::settled(&settled, times, &*self.parts.spans);
                     }
                 }
-                Action::Began(stamp) => {
+                Action::StoryStarted(stamp) => {
                     if self.parts.spans.is_enabled() {
-                        spans::began(&stamp, times, &*self.parts.spans);
+                        spans::story_root(&stamp, times, &*self.parts.spans);
                     }
                 }
                 Action::RunEnded(_) | Action::Replied(_) => {}
-                Action::LeftOut { run, works } => {
-                    tracing::info!(%run, %works, "schedule skipped a run because the previous one is still running");
+                Action::Skipped { run, active } => {
+                    tracing::info!(%run, %active, "schedule skipped a run because the previous one is still running");
                 }
                 Action::Missed { first, last, count } => {
                     tracing::warn!(%first, %last, count, "schedule missed runs; start them with `troupe schedules backfill`");
                 }
-                Action::Meet(other) => {
+                Action::Handshake(other) => {
                     self.tasks
                         .spawn(incarnations::meet(Arc::clone(&self.parts), other));
                 }

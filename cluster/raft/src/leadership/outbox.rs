@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use cluster::action::OutputNews;
+use cluster::action::OutputEvent;
 use tokio::sync::mpsc;
 use transport::{BusError, Headers};
 
@@ -12,7 +12,10 @@ use super::DriverParts;
 use super::requests::to_json;
 
 /// Publishes outputs while this node is the leader.
-pub(super) async fn run(parts: Arc<DriverParts>, mut emitted: mpsc::UnboundedReceiver<OutputNews>) {
+pub(super) async fn run(
+    parts: Arc<DriverParts>,
+    mut emitted: mpsc::UnboundedReceiver<OutputEvent>,
+) {
     let endpoint = &parts.router.endpoint;
     while let Some(output) = emitted.recv().await {
         let payload = match to_json(&output.body) {

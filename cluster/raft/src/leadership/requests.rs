@@ -9,13 +9,13 @@ mod bus;
 mod http;
 mod listen;
 mod pace;
-mod reading;
+mod replies;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use cluster::dispatch::{Dispatch, Heard, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport};
 use cluster::{BuiltIn, Command, Outcome};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -24,12 +24,12 @@ use transport::MessageId;
 use super::{DriverParts, services};
 use crate::errors::ProposeError;
 use crate::spans;
-pub(super) use reading::{from_json, to_json};
+pub(super) use replies::{from_json, to_json};
 
 /// The service requests of one term of leadership. Dropping it aborts them.
 pub(super) struct Requests {
     parts: Arc<DriverParts>,
-    open: Arc<Open>,
+    pending: Arc<PendingRequests>,
     http: http::Attempts,
     /// `Bus` and `Log` have a queue each, so that an outage of the bus does not delay the log.
     bus: mpsc::UnboundedSender<Dispatch>,
@@ -38,27 +38,27 @@ pub(super) struct Requests {
 }
 
 /// The bus requests that are waiting for a report.
-struct Open {
+struct PendingRequests {
     listens: watch::Sender<bool>,
-    waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Sign>>>,
+    waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
 }
 
 /// A notification to a waiting attempt.
-enum Sign {
+enum Notification {
     /// A report arrived and is being recorded. Contains the error message, if it is an error.
-    Heard(Option<String>),
+    Reported(Option<String>),
     /// The request's subject has no subscribers.
-    Nobody,
+    NoSubscribers,
 }
 
 impl Requests {
     pub(super) fn start(parts: &Arc<DriverParts>) -> Self {
         let mut tasks = JoinSet::new();
-        let open = Arc::new(Open {
+        let pending = Arc::new(PendingRequests {
             listens: watch::Sender::new(false),
             waiting: Mutex::default(),
         });
-        tasks.spawn(listen::run(Arc::clone(parts), Arc::clone(&open)));
+        tasks.spawn(listen::run(Arc::clone(parts), Arc::clone(&pending)));
         let mut ordered = |service| {
             let (queue, queued) = mpsc::unbounded_channel();
             tasks.spawn(run_ordered(Arc::clone(parts), service, queued));
@@ -66,7 +66,7 @@ impl Requests {
         };
         Self {
             parts: Arc::clone(parts),
-            open,
+            pending,
             http: http::Attempts::new(parts.limits.service_calls_max),
             bus: ordered(BuiltIn::Bus),
             log: ordered(BuiltIn::Log),
@@ -75,7 +75,7 @@ impl Requests {
     }
 
     /// Starts an attempt of a request.
-    pub(super) fn ask(&mut self, request: Dispatch) {
+    pub(super) fn send(&mut self, request: Dispatch) {
         while self.tasks.try_join_next().is_some() {}
         let parts = Arc::clone(&self.parts);
         match BuiltIn::of(request.service.name()) {
@@ -86,45 +86,46 @@ impl Requests {
                 self.tasks.spawn(self.http.start(parts, request));
             }
             None => {
-                let signs = self.open.expect(request.stamp.id);
-                let open = Arc::clone(&self.open);
-                self.tasks.spawn(bus::ask(parts, open, signs, request));
+                let notifications = self.pending.subscribe(request.stamp.id);
+                let pending = Arc::clone(&self.pending);
+                self.tasks
+                    .spawn(bus::run(parts, pending, notifications, request));
             }
         }
     }
 
     /// Aborts a request that the shard no longer needs.
-    pub(super) fn forget(&mut self, request: MessageId) {
+    pub(super) fn abort(&mut self, request: MessageId) {
         #[cfg(feature = "mutants")]
         if self.parts.limits.sends_withdrawn {
             return;
         }
         self.http.abort(request);
-        self.open.lock().remove(&request);
+        self.pending.lock().remove(&request);
     }
 }
 
-impl Open {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<MessageId, mpsc::UnboundedSender<Sign>>> {
+impl PendingRequests {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Subscribes to a request's notifications, replacing any earlier attempt.
-    fn expect(&self, request: MessageId) -> mpsc::UnboundedReceiver<Sign> {
-        let (signs, told) = mpsc::unbounded_channel();
-        self.lock().insert(request, signs);
-        told
+    fn subscribe(&self, request: MessageId) -> mpsc::UnboundedReceiver<Notification> {
+        let (notifications, receiver) = mpsc::unbounded_channel();
+        self.lock().insert(request, notifications);
+        receiver
     }
 
-    fn tell(&self, request: MessageId, sign: Sign) {
+    fn notify(&self, request: MessageId, notification: Notification) {
         let mut waiting = self.lock();
-        let signs = match sign {
-            Sign::Heard(_) => waiting.remove(&request),
-            Sign::Nobody => waiting.get(&request).cloned(),
+        let notifications = match notification {
+            Notification::Reported(_) => waiting.remove(&request),
+            Notification::NoSubscribers => waiting.get(&request).cloned(),
         };
-        if let Some(signs) = signs {
+        if let Some(notifications) = notifications {
             // The attempt may have ended already.
-            let _ = signs.send(sign);
+            let _ = notifications.send(notification);
         }
     }
 }
@@ -138,33 +139,33 @@ async fn run_ordered(
 ) {
     let mut records = JoinSet::new();
     while let Some(request) = requests.recv().await {
-        let word = loop {
+        let report = loop {
             if let Err(rejection) = admission::admit(&parts, &request).await {
-                break rejection.word(&request);
+                break rejection.report(&request);
             }
-            let word = perform_once(&parts, service, &request).await;
+            let report = perform_once(&parts, service, &request).await;
             let is_over = parts.time.now_ms() >= request.until_ms;
-            if is_over || !matches!(word, Word::Silence { .. }) {
-                break Some(word);
+            if is_over || !matches!(report, RequestEvent::NoResponse { .. }) {
+                break Some(report);
             }
             // Later requests wait too, which preserves the order.
-            tokio::time::sleep(Duration::from_millis(parts.limits.service_look_ms)).await;
+            tokio::time::sleep(Duration::from_millis(parts.limits.service_retry_ms)).await;
         };
-        if let Some(word) = word {
+        if let Some(report) = report {
             let parts = Arc::clone(&parts);
             records.spawn(async move {
-                record(&parts, request.stamp.id, word).await;
+                record(&parts, request.stamp.id, report).await;
             });
         }
         while records.try_join_next().is_some() {}
     }
 }
 
-async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch) -> Word {
+async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch) -> RequestEvent {
     let start = parts.clock.unix_nanos();
-    let (word, error) = services::perform(parts, service, request).await;
+    let (report, error) = services::perform(parts, service, request).await;
     note_attempt(parts, request, start, error);
-    word
+    report
 }
 
 /// Records the metrics and the span of an attempt.
@@ -183,8 +184,11 @@ fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Opti
 }
 
 /// Commits a service's report. Returns whether the call was still open, or `None` if leadership was lost.
-async fn record(parts: &DriverParts, request: MessageId, word: Word) -> Option<bool> {
-    let command = Command::Heard(Heard { request, word });
+async fn record(parts: &DriverParts, request: MessageId, report: RequestEvent) -> Option<bool> {
+    let command = Command::ServiceReport(ServiceReport {
+        request,
+        event: report,
+    });
     loop {
         match parts.proposer.propose(vec![command.clone()]).await {
             Ok(outcomes) => {

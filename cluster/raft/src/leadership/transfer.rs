@@ -12,11 +12,11 @@ use crate::routing::Router;
 use crate::types::NodeId;
 
 /// The timeout of a leadership transfer.
-pub(crate) const PATIENCE: Duration = Duration::from_millis(1_000);
+pub(crate) const TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The requirement on the clock of the new leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Clocks {
+pub(crate) enum ClockRequirement {
     /// A correct clock is preferred.
     Preferred,
     /// A correct clock is required.
@@ -24,7 +24,10 @@ pub(crate) enum Clocks {
 }
 
 /// Transfers every leadership that has an eligible target. Returns the failed transfers.
-pub(crate) async fn all(router: &Router, clocks: Clocks) -> Vec<(Group, NodeId, GroupError)> {
+pub(crate) async fn all(
+    router: &Router,
+    clocks: ClockRequirement,
+) -> Vec<(Group, NodeId, GroupError)> {
     let locals = router.locals();
     let groups = locals.iter().map(|local| local.group.clone());
     let mut left: Vec<_> = join_all(groups.map(|group| one(router, group, clocks))).await;
@@ -38,28 +41,28 @@ pub(crate) async fn all(router: &Router, clocks: Clocks) -> Vec<(Group, NodeId, 
 pub(crate) async fn one(
     router: &Router,
     group: Group,
-    clocks: Clocks,
+    clocks: ClockRequirement,
 ) -> Option<(Group, NodeId, GroupError)> {
     if !group.leads() {
         return None;
     }
     let to = successor(router, &group, clocks)?;
-    match group.transfer(to, PATIENCE).await {
+    match group.transfer(to, TIMEOUT).await {
         Ok(()) => None,
         Err(error) => Some((group, to, error)),
     }
 }
 
 /// Chooses the next leader of a group.
-fn successor(router: &Router, group: &Group, clocks: Clocks) -> Option<NodeId> {
+fn successor(router: &Router, group: &Group, clocks: ClockRequirement) -> Option<NodeId> {
     let silent = Duration::from_millis(router.limits.silent_ms);
     let wrong = router.board.wrong_clocks();
     let (voters, _) = group.members();
     let others = voters.into_iter().filter(|node| {
         *node != router.endpoint.local
             && router.board.silence(*node) < silent
-            && router.board.has_room(*node)
-            && !(clocks == Clocks::Required && wrong.contains(node))
+            && router.board.has_free_space(*node)
+            && !(clocks == ClockRequirement::Required && wrong.contains(node))
     });
     let behind = |node: &NodeId| group.lag(*node).unwrap_or(u64::MAX);
     others.min_by_key(|node| (wrong.contains(node), behind(node)))

@@ -85,7 +85,7 @@ impl Cache {
         }
     }
 
-    pub(super) fn forget(&mut self, group: GroupId) {
+    pub(super) fn remove_group(&mut self, group: GroupId) {
         self.truncate_from(group, 0);
         self.runs.remove(&group);
     }

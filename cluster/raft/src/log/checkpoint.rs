@@ -13,7 +13,7 @@ use super::state::{Group, Marks};
 
 /// A group's state as of the last written record.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Written {
+pub(super) struct WrittenGroup {
     pub(super) marks: Marks,
     /// Index of the first entry.
     first: u64,
@@ -21,7 +21,7 @@ pub(super) struct Written {
     next: u64,
 }
 
-impl Written {
+impl WrittenGroup {
     pub(super) fn of(group: &Group) -> Self {
         Self {
             marks: group.marks.clone(),
@@ -61,7 +61,7 @@ struct StoredGroup {
 }
 
 /// Encodes the payload of a checkpoint.
-pub(super) fn encode(written: &BTreeMap<GroupId, Written>) -> Vec<u8> {
+pub(super) fn encode(written: &BTreeMap<GroupId, WrittenGroup>) -> Vec<u8> {
     let groups: Vec<StoredGroup> = written
         .iter()
         .map(|(group, written)| StoredGroup {

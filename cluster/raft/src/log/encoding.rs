@@ -133,7 +133,7 @@ pub fn decode_entry(index: u64, bytes: &Bytes) -> Result<Entry, EncodingError> {
 
 /// Returns the external payload that a stored entry refers to, if any.
 #[must_use]
-pub(super) fn named_payload(bytes: &[u8]) -> Option<Reference> {
+pub(super) fn referenced_payload(bytes: &[u8]) -> Option<Reference> {
     let (head, rest) = decode_front::<EntryHead>("a log entry", bytes).ok()?;
     match head.payload {
         PayloadRecord::Normal => Reference::read(&bytes[bytes.len() - rest..]),
@@ -244,8 +244,8 @@ fn membership(record: MembershipRecord) -> Result<Membership, EncodingError> {
     })
 }
 
-fn encode<T: Serialize>(value: &T, room_behind: usize) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(64 + room_behind);
+fn encode<T: Serialize>(value: &T, extra_capacity: usize) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(64 + extra_capacity);
     bytes.push(VERSION);
     postcard::to_extend(value, bytes).expect("numbers, text and lists always encode")
 }

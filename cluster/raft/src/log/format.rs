@@ -122,7 +122,7 @@ pub(super) enum Kind {
     /// Vote, purge and committed mark of all groups.
     Checkpoint = 8,
     /// Removes the group and all its data.
-    Forget = 9,
+    RemoveGroup = 9,
 }
 
 impl Kind {
@@ -136,7 +136,7 @@ impl Kind {
             6 => Self::Vote,
             7 => Self::Committed,
             8 => Self::Checkpoint,
-            9 => Self::Forget,
+            9 => Self::RemoveGroup,
             _ => return None,
         })
     }

@@ -79,7 +79,7 @@ impl<R: AsyncRuntime> GroupLog<R> {
     ///
     /// # Errors
     /// Fails if the log has failed.
-    pub async fn give_way(&mut self, applied: LogId) -> io::Result<()> {
+    pub async fn drop_conflicting(&mut self, applied: LogId) -> io::Result<()> {
         let log = self.log.group_state(self.group);
         let is_purged = log.purged.is_some_and(|(index, _)| index >= applied.index);
         if is_purged || log.last.is_none_or(|last| last < applied.index) {
@@ -120,10 +120,10 @@ impl<R: AsyncRuntime> GroupLog<R> {
             log_id: LogId::new(leader, last.map_or(0, |last| last.index + 1)),
             payload: Payload::Membership(membership),
         };
-        let (tell, flushed) = oneshot::channel();
+        let (sender, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
             // The entry is written even if the caller is gone.
-            let _ = tell.send(outcome);
+            let _ = sender.send(outcome);
         });
         let encoded = vec![encode_entry(&entry)];
         self.log
@@ -202,10 +202,10 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for GroupLog<R> {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (tell, flushed) = oneshot::channel();
+        let (sender, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
             // The vote is saved even if the caller is gone.
-            let _ = tell.send(outcome);
+            let _ = sender.send(outcome);
         });
         self.log.save_vote(self.group, encode_vote(vote), done)?;
         let outcome: Result<(), LogError> = flushed.await.unwrap_or(Err(LogError::Closed));

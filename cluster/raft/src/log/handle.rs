@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::config::{Completion, LogStatistics};
-use super::encoding::named_payload;
+use super::encoding::referenced_payload;
 use super::format::record_bytes;
 use super::index::Location;
 use super::state::{Group, Operation, Request, Shared, State};
@@ -172,15 +172,15 @@ impl Log {
     ///
     /// # Errors
     /// `Poisoned`, `Closed`.
-    pub fn forget(&self, group: GroupId, done: Completion) -> Result<(), LogError> {
+    pub fn remove_group(&self, group: GroupId, done: Completion) -> Result<(), LogError> {
         self.change(group, done, |state| {
             let dropped = match state.groups.remove(&group) {
                 Some(mut entry) => entry.index.truncate_from(0),
                 None => Default::default(),
             };
-            state.cache.forget(group);
+            state.cache.remove_group(group);
             state.committed_changed.remove(&group);
-            Operation::Forget { dropped }
+            Operation::RemoveGroup { dropped }
         })
     }
 
@@ -361,7 +361,7 @@ impl State {
         let index = &mut self.groups.entry(group).or_default().index;
         for (offset, entry) in (first..).zip(&entries) {
             index.push(Location::waiting(ticket, record_bytes(entry.len()) as u32));
-            index.name(offset, named_payload(entry));
+            index.set_reference(offset, referenced_payload(entry));
             self.cache.push(group, offset, entry.clone());
         }
         self.queue.push_back(Request {

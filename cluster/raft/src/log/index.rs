@@ -75,7 +75,7 @@ pub(super) struct GroupIndex {
     first: u64,
     slots: VecDeque<Location>,
     /// The external payloads that entries refer to, by index.
-    named: BTreeMap<u64, Reference>,
+    references: BTreeMap<u64, Reference>,
 }
 
 impl GroupIndex {
@@ -117,21 +117,21 @@ impl GroupIndex {
     }
 
     /// Sets or clears the external payload that the entry at `index` refers to.
-    pub(super) fn name(&mut self, index: u64, named: Option<Reference>) {
-        match named {
-            Some(reference) => drop(self.named.insert(index, reference)),
-            None => drop(self.named.remove(&index)),
+    pub(super) fn set_reference(&mut self, index: u64, references: Option<Reference>) {
+        match references {
+            Some(reference) => drop(self.references.insert(index, reference)),
+            None => drop(self.references.remove(&index)),
         }
     }
 
     /// Returns the referenced payloads in entry order.
     pub(super) fn payloads(&self) -> impl Iterator<Item = Reference> + '_ {
-        self.named.values().copied()
+        self.references.values().copied()
     }
 
     /// Drops the entries from `index` on.
     pub(super) fn truncate_from(&mut self, index: u64) -> Dropped {
-        drop(self.named.split_off(&index));
+        drop(self.references.split_off(&index));
         let kept = index.saturating_sub(self.first) as usize;
         let mut dropped = Dropped::default();
         if kept < self.slots.len() {
@@ -149,7 +149,7 @@ impl GroupIndex {
         if first <= self.first {
             return dropped;
         }
-        self.named = self.named.split_off(&first);
+        self.references = self.references.split_off(&first);
         let gone = ((first - self.first) as usize).min(self.slots.len());
         self.slots
             .drain(..gone)
@@ -166,11 +166,11 @@ impl GroupIndex {
         while self.slots.back().is_some_and(|slot| !slot.is_flushed()) {
             self.slots.pop_back();
         }
-        drop(self.named.split_off(&self.next()));
+        drop(self.references.split_off(&self.next()));
     }
 
     /// Inserts a location during replay, marking any gap as absent.
-    pub(super) fn place(&mut self, index: u64, location: Location) {
+    pub(super) fn insert(&mut self, index: u64, location: Location) {
         while index < self.first {
             self.slots.push_front(Location::ABSENT);
             self.first -= 1;

@@ -9,6 +9,7 @@
 
 mod cache;
 mod checkpoint;
+mod compaction;
 mod config;
 mod encoding;
 mod error;
@@ -18,7 +19,6 @@ mod handle;
 mod index;
 mod read;
 mod recovery;
-mod relief;
 mod replay;
 mod segments;
 mod state;

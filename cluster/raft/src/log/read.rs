@@ -20,7 +20,7 @@ const GAP_BYTES_MAX: u32 = 16 << 10;
 
 /// An entry's position on disk, with the file needed to read it.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct DiskEntry {
     pub(super) group: GroupId,
     pub(super) index: u64,
     pub(super) location: Location,
@@ -30,7 +30,7 @@ pub(super) struct Place {
 
 enum Source {
     Memory(u64, Bytes),
-    Disk(Place),
+    Disk(DiskEntry),
 }
 
 /// Entries with their indexes.
@@ -52,11 +52,11 @@ impl Log {
             let plan = self.plan_read(group, from, to, bytes_max);
             match fetch(&plan)? {
                 Ok(entries) => return Ok(entries),
-                Err(place) if self.is_still_at(&place) => {
+                Err(stored) if self.is_still_at(&stored) => {
                     return Err(LogError::corrupt(
-                        &segment_name(place.location.segment),
-                        place.location.offset as usize,
-                        format!("cannot read back entry {} of group {group}", place.index),
+                        &segment_name(stored.location.segment),
+                        stored.location.offset as usize,
+                        format!("cannot read back entry {} of group {group}", stored.index),
                     ));
                 }
                 // The entry was purged or moved during the read. Retry.
@@ -83,7 +83,7 @@ impl Log {
             if let Some(cached) = state.cache.get(group, index) {
                 plan.push(Source::Memory(index, cached));
             } else if let Some(segment) = state.segments.get(&location.segment) {
-                plan.push(Source::Disk(Place {
+                plan.push(Source::Disk(DiskEntry {
                     group,
                     index,
                     location,
@@ -98,33 +98,33 @@ impl Log {
         plan
     }
 
-    fn is_still_at(&self, place: &Place) -> bool {
+    fn is_still_at(&self, stored: &DiskEntry) -> bool {
         let state = self.shared.lock();
-        let entry = state.groups.get(&place.group);
-        entry.and_then(|entry| entry.index.get(place.index)) == Some(place.location)
+        let entry = state.groups.get(&stored.group);
+        entry.and_then(|entry| entry.index.get(stored.index)) == Some(stored.location)
     }
 }
 
 /// Reads one entry from disk. Returns `None` if the position no longer contains it.
-pub(super) fn read_location(place: &Place) -> Result<Option<Bytes>, LogError> {
-    let span = read_span(place, place.location.length)?;
-    Ok(entry_in(&span, place.location.offset, place))
+pub(super) fn read_location(stored: &DiskEntry) -> Result<Option<Bytes>, LogError> {
+    let span = read_span(stored, stored.location.length)?;
+    Ok(entry_in(&span, stored.location.offset, stored))
 }
 
 /// Executes a read plan. The inner error is the first position that does not contain its entry.
-fn fetch(plan: &[Source]) -> Result<Result<Entries, Place>, LogError> {
+fn fetch(plan: &[Source]) -> Result<Result<Entries, DiskEntry>, LogError> {
     let mut entries = Vec::with_capacity(plan.len());
     let mut span = Bytes::new();
     let mut span_at: Option<(u32, u32)> = None;
     for (number, source) in plan.iter().enumerate() {
-        let place = match source {
+        let stored = match source {
             Source::Memory(index, bytes) => {
                 entries.push((*index, bytes.clone()));
                 continue;
             }
-            Source::Disk(place) => place,
+            Source::Disk(stored) => stored,
         };
-        let location = place.location;
+        let location = stored.location;
         let in_span = span_at.filter(|(segment, start)| {
             *segment == location.segment
                 && *start <= location.offset
@@ -133,14 +133,14 @@ fn fetch(plan: &[Source]) -> Result<Result<Entries, Place>, LogError> {
         let start = match in_span {
             Some((_, start)) => start,
             None => {
-                span = read_span(place, span_bytes(&plan[number..]))?;
+                span = read_span(stored, span_bytes(&plan[number..]))?;
                 span_at = Some((location.segment, location.offset));
                 location.offset
             }
         };
-        match entry_in(&span, start, place) {
-            Some(bytes) => entries.push((place.index, bytes)),
-            None => return Ok(Err(place.clone())),
+        match entry_in(&span, start, stored) {
+            Some(bytes) => entries.push((stored.index, bytes)),
+            None => return Ok(Err(stored.clone())),
         }
     }
     Ok(Ok(entries))
@@ -148,15 +148,15 @@ fn fetch(plan: &[Source]) -> Result<Result<Entries, Place>, LogError> {
 
 /// Returns the size of a read that covers the first entry of `plan` and the nearby ones after it.
 fn span_bytes(plan: &[Source]) -> u32 {
-    let mut places = plan.iter().map_while(|source| match source {
-        Source::Disk(place) => Some(place.location),
+    let mut locations = plan.iter().map_while(|source| match source {
+        Source::Disk(stored) => Some(stored.location),
         Source::Memory(..) => None,
     });
-    let Some(first) = places.next() else {
+    let Some(first) = locations.next() else {
         return 0;
     };
     let mut end = first.offset + first.length;
-    for next in places {
+    for next in locations {
         let follows = next.segment == first.segment
             && next.offset >= end
             && next.offset - end <= GAP_BYTES_MAX
@@ -169,20 +169,20 @@ fn span_bytes(plan: &[Source]) -> u32 {
     end - first.offset
 }
 
-fn read_span(place: &Place, bytes: u32) -> Result<Bytes, LogError> {
+fn read_span(stored: &DiskEntry, bytes: u32) -> Result<Bytes, LogError> {
     let mut buffer = vec![0; bytes as usize];
-    place
+    stored
         .file
-        .read_at(u64::from(place.location.offset), &mut buffer)
-        .map_err(|cause| LogError::io("reading", &segment_name(place.location.segment), &cause))?;
+        .read_at(u64::from(stored.location.offset), &mut buffer)
+        .map_err(|cause| LogError::io("reading", &segment_name(stored.location.segment), &cause))?;
     Ok(Bytes::from(buffer))
 }
 
 /// Extracts an entry from `span`, which starts at offset `start` of its segment.
-fn entry_in(span: &Bytes, start: u32, place: &Place) -> Option<Bytes> {
-    let at = (place.location.offset - start) as usize;
-    let record = parse(span, at, place.seed)?;
+fn entry_in(span: &Bytes, start: u32, stored: &DiskEntry) -> Option<Bytes> {
+    let at = (stored.location.offset - start) as usize;
+    let record = parse(span, at, stored.seed)?;
     let is_entry = matches!(record.kind, Kind::Entry | Kind::Moved);
-    let is_this = record.group == place.group && record.index == place.index;
+    let is_this = record.group == stored.group && record.index == stored.index;
     (is_entry && is_this).then(|| span.slice(record.payload_start..record.end))
 }

@@ -8,14 +8,14 @@ use std::io;
 use std::sync::Arc;
 
 use super::LogError;
-use super::checkpoint::Written;
+use super::checkpoint::WrittenGroup;
+use super::compaction::Compaction;
 use super::config::LogConfig;
 use super::format::{
     BATCH_BYTES, BatchHead, HEADER_BYTES, HeaderFault, Kind, SegmentHeader, VERSION,
     find_later_batch, is_zero, parse, segment_name, segment_sequence, spare_name, spare_sequence,
 };
 use super::handle::Log;
-use super::relief::Relief;
 use super::replay::Replay;
 use super::segments::Need;
 use super::state::{ReadySegment, Shared, State};
@@ -23,7 +23,7 @@ use super::writer::{Active, LogWriter};
 use crate::ports::disk::{Disk, DiskFile};
 
 /// A segment file found on disk.
-struct Found {
+struct SegmentFile {
     name: String,
     file: Arc<dyn DiskFile>,
     header: SegmentHeader,
@@ -66,13 +66,17 @@ impl Log {
         for empty in &found[filled..] {
             scan.check_empty(empty)?;
         }
-        begin(disk, config, &names, found, filled, end, scan)
+        assemble(disk, config, &names, found, filled, end, scan)
     }
 }
 
 /// Returns all segments in order, with their headers validated.
-fn find_segments(disk: &dyn Disk, names: &[String], node: u64) -> Result<Vec<Found>, LogError> {
-    let mut found: Vec<Found> = Vec::new();
+fn find_segments(
+    disk: &dyn Disk,
+    names: &[String],
+    node: u64,
+) -> Result<Vec<SegmentFile>, LogError> {
+    let mut found: Vec<SegmentFile> = Vec::new();
     for name in names.iter().filter(|name| segment_sequence(name).is_some()) {
         let segment = open_segment(disk, name, node)?;
         let sequence = segment.header.sequence;
@@ -94,7 +98,7 @@ fn find_segments(disk: &dyn Disk, names: &[String], node: u64) -> Result<Vec<Fou
     Ok(found)
 }
 
-fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<Found, LogError> {
+fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<SegmentFile, LogError> {
     let failed = |cause: io::Error| LogError::io("reading", name, &cause);
     let file = disk.open(name).map_err(failed)?;
     let length = file.length_bytes().map_err(failed)?;
@@ -127,7 +131,7 @@ fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<Found, LogErro
         .filter(|record| record.kind == Kind::Batch)
         .and_then(|record| BatchHead::decode(record.payload(&start)))
         .filter(|head| head.mark == header.mark());
-    Ok(Found {
+    Ok(SegmentFile {
         name: name.to_owned(),
         file,
         header,
@@ -136,7 +140,7 @@ fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<Found, LogErro
 }
 
 /// Returns the number of segments that contain records. The remaining ones are unused or have a torn first write.
-fn count_filled(found: &[Found]) -> Result<usize, LogError> {
+fn count_filled(found: &[SegmentFile]) -> Result<usize, LogError> {
     let last = found.iter().rposition(|segment| segment.head.is_some());
     let filled = last.map_or(0, |last| last + 1);
     match found[..filled]
@@ -153,7 +157,7 @@ fn count_filled(found: &[Found]) -> Result<usize, LogError> {
 }
 
 /// Returns a segment's end offset as recorded by its successor.
-fn expected_end(filled: &[Found], number: usize) -> Result<Option<usize>, LogError> {
+fn expected_end(filled: &[SegmentFile], number: usize) -> Result<Option<usize>, LogError> {
     let Some(next) = filled.get(number + 1) else {
         return Ok(None);
     };
@@ -173,7 +177,7 @@ impl Scan {
     /// Replays a segment up to `expected_end` or its last intact record, and returns the end offset.
     fn read_segment(
         &mut self,
-        found: &Found,
+        found: &SegmentFile,
         expected_end: Option<usize>,
     ) -> Result<usize, LogError> {
         let header = &found.header;
@@ -222,7 +226,7 @@ impl Scan {
     }
 
     /// A segment without a first record must not have later ones.
-    fn check_empty(&self, found: &Found) -> Result<(), LogError> {
+    fn check_empty(&self, found: &SegmentFile) -> Result<(), LogError> {
         let buffer = read_whole(found)?;
         let last_batch = self.batch.unwrap_or(0) + 1;
         match find_later_batch(&buffer, HEADER_BYTES, &found.header, last_batch) {
@@ -235,7 +239,7 @@ impl Scan {
         }
     }
 
-    fn check_whole(&self, first: Option<&Found>) -> Result<(), LogError> {
+    fn check_whole(&self, first: Option<&SegmentFile>) -> Result<(), LogError> {
         let (Some(first), Some((group, index))) = (first, self.replay.first_hole()) else {
             return Ok(());
         };
@@ -247,7 +251,7 @@ impl Scan {
     }
 }
 
-fn read_whole(found: &Found) -> Result<Vec<u8>, LogError> {
+fn read_whole(found: &SegmentFile) -> Result<Vec<u8>, LogError> {
     let mut buffer = vec![0; found.header.segment_bytes as usize];
     found
         .file
@@ -258,7 +262,7 @@ fn read_whole(found: &Found) -> Result<Vec<u8>, LogError> {
 
 /// Makes everything before `end` durable and zeroes the remains of a torn write after it, so that they cannot be
 /// mistaken for new records. The last batch begins at `start`.
-fn settle(found: &Found, start: usize, end: usize) -> Result<(), LogError> {
+fn repair_tail(found: &SegmentFile, start: usize, end: usize) -> Result<(), LogError> {
     let failed = |cause: io::Error| LogError::io("repairing the end of", &found.name, &cause);
     // Rewrite the last batch. If its flush failed, the page cache considers it clean although it is not on disk, and
     // later flushes would skip it.
@@ -281,11 +285,11 @@ fn settle(found: &Found, start: usize, end: usize) -> Result<(), LogError> {
 }
 
 /// Assembles the log from the scan. Nothing is written before this point.
-fn begin(
+fn assemble(
     disk: Arc<dyn Disk>,
     config: LogConfig,
     names: &[String],
-    found: Vec<Found>,
+    found: Vec<SegmentFile>,
     filled: usize,
     end: usize,
     scan: Scan,
@@ -296,7 +300,7 @@ fn begin(
     state.groups = scan.replay.groups;
     disk.sync_directory()
         .map_err(|cause| LogError::io("flushing", "the log directory", &cause))?;
-    let fits = |segment: &Found| {
+    let fits = |segment: &SegmentFile| {
         segment.header.segment_bytes == config.limits.segment_bytes
             && segment.header.write_bytes_max == config.limits.write_bytes_max
     };
@@ -304,7 +308,7 @@ fn begin(
     let mut empty = found.split_off(filled);
     let mut active = None;
     if let Some(last) = found.last() {
-        settle(last, scan.batch_start, end)?;
+        repair_tail(last, scan.batch_start, end)?;
         active = Some(continue_segment(last, end, !fits(last)));
     }
     for segment in found {
@@ -314,10 +318,10 @@ fn begin(
     let kept = usize::from(empty.first().is_some_and(fits));
     // Go backwards, so that a crash cannot leave a gap in the sequence.
     for segment in empty.drain(kept..).rev() {
-        give_up_prepared(disk.as_ref(), &segment, &mut state)?;
+        retire_prepared(disk.as_ref(), &segment, &mut state)?;
     }
     for segment in empty {
-        settle(&segment, 0, HEADER_BYTES)?;
+        repair_tail(&segment, 0, HEADER_BYTES)?;
         let (file, header) = (segment.file, segment.header);
         state.files.ready = Some(ReadySegment { file, header });
     }
@@ -326,7 +330,11 @@ fn begin(
 }
 
 /// Turns an unneeded prepared segment into a spare and frees its sequence number.
-fn give_up_prepared(disk: &dyn Disk, segment: &Found, state: &mut State) -> Result<(), LogError> {
+fn retire_prepared(
+    disk: &dyn Disk,
+    segment: &SegmentFile,
+    state: &mut State,
+) -> Result<(), LogError> {
     let sequence = segment.header.sequence;
     let spare = spare_name(sequence);
     disk.rename(&segment.name, &spare)
@@ -337,7 +345,7 @@ fn give_up_prepared(disk: &dyn Disk, segment: &Found, state: &mut State) -> Resu
     Ok(())
 }
 
-fn continue_segment(segment: &Found, end: usize, outgrown: bool) -> Active {
+fn continue_segment(segment: &SegmentFile, end: usize, outgrown: bool) -> Active {
     Active {
         file: Arc::clone(&segment.file),
         header: segment.header,
@@ -358,7 +366,7 @@ fn finish(
     let written = state
         .groups
         .iter()
-        .map(|(group, entry)| (*group, Written::of(entry)))
+        .map(|(group, entry)| (*group, WrittenGroup::of(entry)))
         .collect();
     let shared = Arc::new(Shared::new(disk, config, state));
     let active = match active {
@@ -374,8 +382,8 @@ fn finish(
         active,
         batch,
         written,
-        keeps_files: true,
-        relief: Relief::default(),
+        maintains_files: true,
+        compaction: Compaction::default(),
         buffer: Vec::new(),
     };
     Ok((log, writer))
@@ -405,7 +413,7 @@ fn count_live(state: &mut State) {
     state.retire_dead_segments();
 }
 
-fn next_sequence(names: &[String], found: &[Found]) -> u32 {
+fn next_sequence(names: &[String], found: &[SegmentFile]) -> u32 {
     let segments = found.last().map_or(0, |last| last.header.sequence);
     let spares = names.iter().filter_map(|name| spare_sequence(name)).max();
     // Without segments, the spares show which numbers have been used.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::encoding::named_payload;
+use super::encoding::referenced_payload;
 use super::format::{Kind, Record};
 use super::index::Location;
 use super::state::Group;
@@ -35,7 +35,7 @@ impl Replay {
             offset: offset as u32,
             length: (record.end - offset) as u32,
         };
-        if record.kind == Kind::Forget {
+        if record.kind == Kind::RemoveGroup {
             self.groups.remove(&record.group);
             return Ok(());
         }
@@ -45,8 +45,12 @@ impl Replay {
         let group = self.groups.entry(record.group).or_default();
         match record.kind {
             Kind::Entry | Kind::Moved => {
-                let named = named_payload(payload);
-                group.place(record.index, location, (record.kind == Kind::Entry, named));
+                let reference = referenced_payload(payload);
+                group.insert(
+                    record.index,
+                    location,
+                    (record.kind == Kind::Entry, reference),
+                );
             }
             Kind::Truncate => drop(group.index.truncate_from(record.index)),
             Kind::Purge => group.purge(record.index, Bytes::copy_from_slice(payload)),
@@ -55,7 +59,7 @@ impl Replay {
                 let some = !payload.is_empty();
                 group.marks.committed = some.then(|| Bytes::copy_from_slice(payload));
             }
-            Kind::Batch | Kind::Checkpoint | Kind::Forget => {
+            Kind::Batch | Kind::Checkpoint | Kind::RemoveGroup => {
                 return Err("unexpected record type");
             }
         }
@@ -75,11 +79,11 @@ impl Replay {
 }
 
 impl Group {
-    fn place(
+    fn insert(
         &mut self,
         index: u64,
         location: Location,
-        (is_new, named): (bool, Option<Reference>),
+        (is_new, reference): (bool, Option<Reference>),
     ) {
         let purged = self.marks.purged.as_ref();
         if purged.is_some_and(|(purged, _)| index <= *purged) {
@@ -92,7 +96,7 @@ impl Group {
         if self.index.is_empty() && purged.is_none() {
             self.index.start_at(index);
         }
-        self.index.place(index, location);
-        self.index.name(index, named);
+        self.index.insert(index, location);
+        self.index.set_reference(index, reference);
     }
 }

@@ -105,12 +105,12 @@ impl Shared {
             };
             let name = segment_name(sequence);
             let spare = spare_name(sequence);
-            let taken = if keep {
+            let retired = if keep {
                 self.disk.rename(&name, &spare)
             } else {
                 self.disk.remove(&name)
             };
-            taken
+            retired
                 .and_then(|()| self.disk.sync_directory())
                 .map_err(|cause| LogError::io("retiring", &name, &cause))?;
             let mut state = self.lock();
@@ -169,7 +169,7 @@ impl Shared {
             }
         }
         if need == Need::Ahead {
-            self.check_room()?;
+            self.check_free_space()?;
         }
         let name = spare_name(sequence);
         // The first segment is needed immediately, so it is not zero-filled.
@@ -192,7 +192,7 @@ impl Shared {
         self.lock().files.spares.pop()
     }
 
-    fn check_room(&self) -> Result<(), LogError> {
+    fn check_free_space(&self) -> Result<(), LogError> {
         let needed_bytes = self.needed_bytes(false);
         match self.disk.free_bytes() {
             Ok(free_bytes) if free_bytes < needed_bytes => Err(LogError::DiskFull {

@@ -161,7 +161,7 @@ pub(super) enum Operation {
         dropped: Dropped,
     },
     Vote(Bytes),
-    Forget {
+    RemoveGroup {
         dropped: Dropped,
     },
 }
@@ -173,7 +173,7 @@ impl Operation {
             Self::Append { entries, .. } => {
                 entries.iter().map(|entry| record_bytes(entry.len())).sum()
             }
-            Self::Truncate { .. } | Self::Forget { .. } => record_bytes(0),
+            Self::Truncate { .. } | Self::RemoveGroup { .. } => record_bytes(0),
             Self::Purge { marker, .. } => record_bytes(marker.len()),
             Self::Vote(vote) => record_bytes(vote.len()),
         }
@@ -187,7 +187,7 @@ impl Operation {
         match self {
             Self::Truncate { dropped, .. }
             | Self::Purge { dropped, .. }
-            | Self::Forget { dropped } => Some(dropped),
+            | Self::RemoveGroup { dropped } => Some(dropped),
             Self::Append { .. } | Self::Vote(_) => None,
         }
     }

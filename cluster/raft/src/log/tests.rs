@@ -60,9 +60,9 @@ impl Outcome {
     }
 
     pub(super) fn done(&self) -> super::Completion {
-        let told = Arc::clone(&self.0);
+        let slot = Arc::clone(&self.0);
         Box::new(move |outcome| {
-            let before = told.lock().unwrap().replace(outcome);
+            let before = slot.lock().unwrap().replace(outcome);
             assert!(before.is_none(), "a request was completed twice");
         })
     }

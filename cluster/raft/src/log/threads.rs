@@ -27,14 +27,14 @@ impl Log {
     /// As for `open`, or `Io` if a thread cannot be started.
     pub fn start(disk: Arc<dyn Disk>, config: LogConfig) -> Result<(Self, LogThreads), LogError> {
         let (log, mut writer) = Self::open(disk, config)?;
-        writer.keeps_files = false;
+        writer.maintains_files = false;
         let mut threads = LogThreads {
             log: log.clone(),
             threads: Vec::new(),
         };
         let shared = Arc::clone(&log.shared);
         threads.spawn("raft-log-write", move || writer.run())?;
-        threads.spawn("raft-log-files", move || keep_files(&shared))?;
+        threads.spawn("raft-log-files", move || maintain_files(&shared))?;
         Ok((log, threads))
     }
 }
@@ -42,7 +42,7 @@ impl Log {
 impl LogThreads {
     /// Creates a handle without threads, for a writer that the caller drives. Closing it does not wait.
     #[must_use]
-    pub fn elsewhere(log: &Log) -> Self {
+    pub fn without_threads(log: &Log) -> Self {
         Self {
             log: log.clone(),
             threads: Vec::new(),
@@ -83,7 +83,7 @@ impl Drop for LogThreads {
     }
 }
 
-fn keep_files(shared: &Shared) {
+fn maintain_files(shared: &Shared) {
     loop {
         let mut state = shared.lock();
         loop {

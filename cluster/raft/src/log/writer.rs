@@ -10,13 +10,13 @@ use std::task::Poll;
 
 use bytes::Bytes;
 
-use super::checkpoint::{self, Written};
+use super::checkpoint::{self, WrittenGroup};
+use super::compaction::{Compaction, Move};
 use super::format::{
     BATCH_BYTES, BatchHead, HEADER_BYTES, Kind, SegmentHeader, frame, record_bytes, segment_name,
 };
 use super::index::Location;
 use super::read::read_location;
-use super::relief::{Move, Relief};
 use super::segments::Need;
 use super::state::{Operation, ReadySegment, Request, Segment, Shared};
 use super::{GroupId, LogError};
@@ -65,10 +65,10 @@ pub struct LogWriter {
     /// Number of the last batch.
     pub(super) batch: u64,
     /// All groups as of the last write.
-    pub(super) written: BTreeMap<GroupId, Written>,
+    pub(super) written: BTreeMap<GroupId, WrittenGroup>,
     /// Whether the writer also maintains the files, because there is no housekeeper.
-    pub(super) keeps_files: bool,
-    pub(super) relief: Relief,
+    pub(super) maintains_files: bool,
+    pub(super) compaction: Compaction,
     pub(super) buffer: Vec<u8>,
 }
 
@@ -108,7 +108,7 @@ impl LogWriter {
             return false;
         };
         self.commit(batch);
-        if self.keeps_files && self.shared.lock().needs_maintenance() {
+        if self.maintains_files && self.shared.lock().needs_maintenance() {
             // A failure is stored in `shortage` and rejects later appends.
             let _ = self.shared.maintain(Need::Ahead);
         }
@@ -138,7 +138,7 @@ impl LogWriter {
     /// Runs as a task until the log is closed and everything is written. Awaits `pause` before each batch, to simulate
     /// disk latency.
     pub async fn drive<F: Future<Output = ()>>(mut self, mut pause: impl FnMut() -> F) {
-        while self.wanted().await {
+        while self.wait_for_work().await {
             pause().await;
             while self.step() {
                 pause().await;
@@ -149,7 +149,7 @@ impl LogWriter {
     }
 
     /// Waits for a queued request. Returns false if the log is closed instead.
-    async fn wanted(&self) -> bool {
+    async fn wait_for_work(&self) -> bool {
         poll_fn(|context| {
             self.shared.waker.register(context.waker());
             let state = self.shared.lock();
@@ -173,7 +173,7 @@ impl LogWriter {
             return None;
         }
         let moves = self
-            .relief
+            .compaction
             .take(&state, limits, self.active.header.sequence);
         let mut batch = Batch::default();
         let mut bytes = 0;
@@ -207,12 +207,12 @@ impl LogWriter {
     fn read_moves(&mut self, moves: Vec<Move>) -> Vec<(Move, Bytes)> {
         let mut read = Vec::with_capacity(moves.len());
         for moved in moves {
-            match read_location(&moved.place) {
+            match read_location(&moved.source) {
                 Ok(Some(bytes)) => read.push((moved, bytes)),
                 outcome => {
-                    let file = segment_name(moved.place.location.segment);
+                    let file = segment_name(moved.source.location.segment);
                     tracing::error!(%file, ?outcome, "compaction cannot read a live entry");
-                    self.relief.give_up(moved.place.location.segment);
+                    self.compaction.abandon(moved.source.location.segment);
                 }
             }
         }
@@ -221,21 +221,21 @@ impl LogWriter {
 
     fn commit(&mut self, batch: Batch) {
         let bytes = batch.record_bytes();
-        let room = (self.active.header.segment_bytes - self.active.end) as usize;
-        if (bytes > room || self.active.outgrown)
+        let free_bytes = (self.active.header.segment_bytes - self.active.end) as usize;
+        if (bytes > free_bytes || self.active.outgrown)
             && !self.active.fresh
             && let Err(error) = self.begin_next_segment()
         {
-            self.refuse(batch, &error);
+            self.reject(batch, &error);
             return;
         }
-        let placed = self.encode(&batch);
+        let batch_locations = self.encode(&batch);
         if let Err(error) = self.write() {
             self.fail(batch, &error);
             return;
         }
-        self.settle(&batch, placed);
-        self.relief.paused = false;
+        self.settle(&batch, batch_locations);
+        self.compaction.paused = false;
         complete(batch.requests, &Ok(()));
     }
 
@@ -260,7 +260,7 @@ impl LogWriter {
     }
 
     /// Encodes the batch into the buffer and returns the future location of each entry.
-    fn encode(&mut self, batch: &Batch) -> Placed {
+    fn encode(&mut self, batch: &Batch) -> BatchLocations {
         let header = self.active.header;
         let seed = header.seed();
         self.batch += 1;
@@ -295,23 +295,23 @@ impl LogWriter {
                 &checkpoint,
             );
         }
-        let mut placed = Placed::default();
+        let mut batch_locations = BatchLocations::default();
         // Moves come first, because a later record of this batch may drop their entries.
         for (moved, bytes) in &batch.moves {
-            let (group, index) = (moved.place.group, moved.place.index);
-            placed
+            let (group, index) = (moved.source.group, moved.source.index);
+            batch_locations
                 .moves
                 .push(self.frame_entry(Kind::Moved, group, index, bytes));
         }
         for request in &batch.requests {
-            self.frame_request(request, &mut placed.entries);
+            self.frame_request(request, &mut batch_locations.entries);
         }
         for (group, mark) in &batch.committed {
             let payload = mark.as_deref().unwrap_or_default();
             frame(&mut self.buffer, seed, Kind::Committed, *group, 0, payload);
             self.written.entry(*group).or_default().marks.committed = mark.clone();
         }
-        placed
+        batch_locations
     }
 
     fn frame_entry(&mut self, kind: Kind, group: GroupId, index: u64, bytes: &[u8]) -> Location {
@@ -349,8 +349,8 @@ impl LogWriter {
                 frame(&mut self.buffer, seed, Kind::Vote, group, 0, vote);
                 self.written.entry(group).or_default().marks.vote = Some(vote.clone());
             }
-            Operation::Forget { .. } => {
-                frame(&mut self.buffer, seed, Kind::Forget, group, 0, &[]);
+            Operation::RemoveGroup { .. } => {
+                frame(&mut self.buffer, seed, Kind::RemoveGroup, group, 0, &[]);
                 self.written.remove(&group);
             }
         }
@@ -384,9 +384,9 @@ impl LogWriter {
     }
 
     /// Publishes a flushed batch: sets the entries' locations and frees the dropped records.
-    fn settle(&mut self, batch: &Batch, placed: Placed) {
+    fn settle(&mut self, batch: &Batch, batch_locations: BatchLocations) {
         let mut state = self.shared.lock();
-        let mut locations = placed.entries.into_iter();
+        let mut locations = batch_locations.entries.into_iter();
         for request in &batch.requests {
             if let Operation::Append {
                 first,
@@ -395,7 +395,7 @@ impl LogWriter {
             } = &request.operation
             {
                 for (index, location) in (*first..).zip(locations.by_ref().take(entries.len())) {
-                    state.place_entry(request.group, index, *ticket, location);
+                    state.locate_entry(request.group, index, *ticket, location);
                 }
                 state.statistics.entries += entries.len() as u64;
             }
@@ -405,8 +405,8 @@ impl LogWriter {
                 }
             }
         }
-        for ((moved, _), location) in batch.moves.iter().zip(placed.moves) {
-            state.place_moved(moved, location);
+        for ((moved, _), location) in batch.moves.iter().zip(batch_locations.moves) {
+            state.locate_moved(moved, location);
         }
         state.statistics.flushes += 1;
         state.statistics.requests += batch.requests.len() as u64;
@@ -431,18 +431,18 @@ impl LogWriter {
     }
 
     /// Fails a batch for which no new segment could be created, along with the queued appends that depend on it.
-    fn refuse(&mut self, batch: Batch, error: &LogError) {
-        self.relief.paused = true;
-        let mut refused = batch.requests;
+    fn reject(&mut self, batch: Batch, error: &LogError) {
+        self.compaction.paused = true;
+        let mut rejected = batch.requests;
         let mut state = self.shared.lock();
         for request in std::mem::take(&mut state.queue) {
             if request.operation.is_append() {
-                refused.push(request);
+                rejected.push(request);
             } else {
                 state.queue.push_back(request);
             }
         }
-        for request in refused
+        for request in rejected
             .iter()
             .filter(|request| request.operation.is_append())
         {
@@ -453,7 +453,7 @@ impl LogWriter {
             }
         }
         drop(state);
-        complete(refused, &Err(error.clone()));
+        complete(rejected, &Err(error.clone()));
     }
 
     /// Poisons the log after a failed write or flush.
@@ -473,7 +473,7 @@ impl LogWriter {
 
 /// The locations of a batch's entries, in order.
 #[derive(Default)]
-struct Placed {
+struct BatchLocations {
     moves: Vec<Location>,
     entries: Vec<Location>,
 }

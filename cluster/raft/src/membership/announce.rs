@@ -10,7 +10,7 @@ use cluster::{SystemCommand, SystemOutcome, SystemState};
 use crate::routing::Router;
 use crate::types::{NodeId, NodeInfo};
 
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Retries until the member record is up to date.
 pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantics) {
@@ -34,7 +34,7 @@ pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantic
                 tracing::debug!(%error, "failed to update this node's member record; retrying")
             }
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 

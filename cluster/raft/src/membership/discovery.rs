@@ -11,12 +11,12 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use transport::ClusterId;
 
-use crate::errors::{ProposeError, twice};
+use crate::errors::{ProposeError, duplicate_node_message};
 use crate::heartbeat::{self, Heartbeat, HeartbeatBoard, Report, Seeking};
 use crate::limits::ClusterLimits;
 use crate::ports::Entropy;
 use crate::progress::Progress;
-use crate::records::identity::{IdentityError, Keeper};
+use crate::records::identity::{IdentityError, IdentityStore};
 use crate::rpc::{self, Endpoint, Request, Response, encoding};
 use crate::types::{NodeId, NodeInfo, Proposal};
 
@@ -73,8 +73,8 @@ pub enum BootstrapError {
     #[error("{0}; start the Troupe version that the other nodes run")]
     Refused(String),
     /// Another process runs under this node's id.
-    #[error("{}", twice(*node, other))]
-    Twice {
+    #[error("{}", duplicate_node_message(*node, other))]
+    DuplicateNode {
         /// The id.
         node: NodeId,
         /// The other process's name and address.
@@ -94,9 +94,9 @@ pub enum BootstrapError {
 
 /// The result of discovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Found {
+pub enum Discovered {
     /// This node forms the cluster.
-    Begin(Proposal),
+    Form(Proposal),
     /// This node is a founding member of a cluster that another node formed.
     Promised(ClusterId),
     /// A cluster exists, and this node must join it.
@@ -105,8 +105,8 @@ pub enum Found {
 
 /// Handles a proposal: promises this node to it, unless it is already a member or promised to another proposal.
 #[must_use]
-pub(crate) fn promise(keeper: &Keeper, proposal: &Proposal) -> Response {
-    let answer = keeper.change(|identity| {
+pub(crate) fn promise(identity_store: &IdentityStore, proposal: &Proposal) -> Response {
+    let response = identity_store.change(|identity| {
         if let Some(cluster) = identity.cluster {
             return Response::Member(cluster);
         }
@@ -123,7 +123,7 @@ pub(crate) fn promise(keeper: &Keeper, proposal: &Proposal) -> Response {
             }
         }
     });
-    answer.unwrap_or_else(|error| {
+    response.unwrap_or_else(|error| {
         Response::Failed(ProposeError::Unavailable {
             reason: error.to_string(),
         })
@@ -137,7 +137,7 @@ pub struct Bootstrap<'a> {
     /// The heartbeats of other nodes.
     pub board: &'a HeartbeatBoard,
     /// This node's identity.
-    pub keeper: &'a Keeper,
+    pub identity_store: &'a IdentityStore,
     /// This node's name and address.
     pub info: &'a NodeInfo,
     /// The condition for forming a new cluster.
@@ -151,29 +151,29 @@ pub struct Bootstrap<'a> {
 }
 
 /// How long a proposer waits for promises before it abandons its proposal.
-const PROMISE_PATIENCE: Duration = Duration::from_secs(5);
+const PROMISE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Bootstrap<'_> {
     /// Runs until a cluster is found or formed.
     ///
     /// # Errors
     /// See [`BootstrapError`].
-    pub async fn find(&self) -> Result<Found, BootstrapError> {
+    pub async fn find(&self) -> Result<Discovered, BootstrapError> {
         if self.discovery == Discovery::Alone {
-            return Ok(Found::Begin(self.propose(&BTreeMap::new())?));
+            return Ok(Discovered::Form(self.propose(&BTreeMap::new())?));
         }
-        self.forget_own_proposal()?;
-        let began = Instant::now();
+        self.abandon_own_proposal()?;
+        let started_at = Instant::now();
         loop {
-            self.say_that_it_seeks().await;
-            self.say_what_is_missing();
-            if let Some(found) = self.look_for_members()? {
+            self.broadcast_seeking().await;
+            self.report_progress();
+            if let Some(found) = self.find_existing()? {
                 return Ok(found);
             }
             check_version(self.board)?;
-            self.look_for_release()?;
-            if let Some(others) = self.partners(began.elapsed())
-                && let Some(found) = self.try_to_begin(&others).await?
+            self.check_released()?;
+            if let Some(others) = self.partners(started_at.elapsed())
+                && let Some(found) = self.try_to_form(&others).await?
             {
                 return Ok(found);
             }
@@ -182,23 +182,23 @@ impl Bootstrap<'_> {
         }
     }
 
-    fn say_what_is_missing(&self) {
+    fn report_progress(&self) {
         if let Some(member) = self.board.recent_reports().first() {
             self.progress.wait_for(format!(
                 "waiting to join the cluster {}, whose node `{}` is starting",
                 member.cluster, member.info.name
             ));
         } else if let Discovery::Expect(expected) = self.discovery {
-            let heard = self.board.seeking(RECENT).len();
+            let seen = self.board.seeking(RECENT).len();
             self.progress.wait_for(format!(
                 "looking for a cluster on the bus; found {} of the {expected} nodes needed to form one",
-                heard + 1
+                seen + 1
             ));
         }
     }
 
-    async fn say_that_it_seeks(&self) {
-        let identity = self.keeper.get();
+    async fn broadcast_seeking(&self) {
+        let identity = self.identity_store.get();
         let promise = identity.promise.as_ref();
         let seeking = Seeking {
             node: identity.node,
@@ -207,12 +207,12 @@ impl Bootstrap<'_> {
             promise: promise.map(|one| (one.proposer, one.round, one.cluster)),
             clock: self.board.time().wall(),
         };
-        heartbeat::tell(self.endpoint, &Heartbeat::Seeking(seeking)).await;
+        heartbeat::broadcast(self.endpoint, &Heartbeat::Seeking(seeking)).await;
     }
 
     /// Abandons this node's own proposal. One from before a crash was never executed, or this node would be a member.
-    fn forget_own_proposal(&self) -> Result<(), BootstrapError> {
-        self.keeper.change(|identity| {
+    fn abandon_own_proposal(&self) -> Result<(), BootstrapError> {
+        self.identity_store.change(|identity| {
             let node = identity.node;
             let own = |proposal: &Proposal| proposal.proposer == node;
             if identity.promise.as_ref().is_some_and(own) {
@@ -223,32 +223,33 @@ impl Bootstrap<'_> {
     }
 
     /// Checks the heartbeats for a cluster that this node can enter.
-    fn look_for_members(&self) -> Result<Option<Found>, BootstrapError> {
+    fn find_existing(&self) -> Result<Option<Discovered>, BootstrapError> {
         let reports = self.board.reports();
-        let promise = self.keeper.get().promise;
+        let promise = self.identity_store.get().promise;
         let begun = |report: &&Report| {
             promise
                 .as_ref()
                 .is_some_and(|promise| promise.cluster == report.cluster)
         };
         if let Some(report) = reports.iter().find(begun) {
-            return Ok(Some(Found::Promised(report.cluster)));
+            return Ok(Some(Discovered::Promised(report.cluster)));
         }
         let recent = self.board.recent_reports();
         let Some(report) = recent.iter().find(|report| report.serving) else {
             return Ok(None);
         };
         // This node is promised to a proposer, which will either release it or form its cluster.
-        if promise.is_some_and(|promise| !left(&promise, &reports)) {
+        if promise.is_some_and(|promise| !is_void(&promise, &reports)) {
             return Ok(None);
         }
-        self.keeper.change(|identity| identity.promise = None)?;
-        Ok(Some(Found::Join(report.cluster)))
+        self.identity_store
+            .change(|identity| identity.promise = None)?;
+        Ok(Some(Discovered::Join(report.cluster)))
     }
 
     /// Drops this node's promise if the proposer has abandoned the proposal.
-    fn look_for_release(&self) -> Result<(), BootstrapError> {
-        let Some(promise) = self.keeper.get().promise else {
+    fn check_released(&self) -> Result<(), BootstrapError> {
+        let Some(promise) = self.identity_store.get().promise else {
             return Ok(());
         };
         let seeking = self.board.seeking(RECENT);
@@ -259,14 +260,15 @@ impl Bootstrap<'_> {
                 && holds != Some((promise.proposer, promise.round))
         });
         if released {
-            self.keeper.change(|identity| identity.promise = None)?;
+            self.identity_store
+                .change(|identity| identity.promise = None)?;
         }
         Ok(())
     }
 
     /// Returns the other founding members, if this node should propose a cluster now.
     fn partners(&self, searched: Duration) -> Option<BTreeMap<NodeId, NodeInfo>> {
-        let identity = self.keeper.get();
+        let identity = self.identity_store.get();
         let Discovery::Expect(expected) = self.discovery else {
             return None;
         };
@@ -290,20 +292,25 @@ impl Bootstrap<'_> {
     }
 
     /// Proposes a cluster with `others` and collects their promises. Returns `None` if the proposal is abandoned.
-    async fn try_to_begin(
+    async fn try_to_form(
         &self,
         others: &BTreeMap<NodeId, NodeInfo>,
-    ) -> Result<Option<Found>, BootstrapError> {
+    ) -> Result<Option<Discovered>, BootstrapError> {
         let proposal = self.propose(others)?;
         tracing::info!(cluster = %proposal.cluster, members = proposal.members.len(), "proposing to form a cluster");
-        let give_up = Instant::now() + PROMISE_PATIENCE;
+        let expires_at = Instant::now() + PROMISE_TIMEOUT;
         let mut missing: Vec<NodeId> = others.keys().copied().collect();
         while !missing.is_empty() {
-            let answers = join_all(missing.iter().map(|node| self.ask(*node, &proposal))).await;
+            let responses = join_all(
+                missing
+                    .iter()
+                    .map(|node| self.request_promise(*node, &proposal)),
+            )
+            .await;
             let mut refused = false;
             let mut still_missing = Vec::new();
-            for (node, answer) in missing.iter().zip(answers) {
-                match answer {
+            for (node, response) in missing.iter().zip(responses) {
+                match response {
                     Some(Response::Promised) => {}
                     Some(Response::PromisedElsewhere(other)) => {
                         refused |= other < proposal.proposer;
@@ -314,22 +321,24 @@ impl Bootstrap<'_> {
                 }
             }
             missing = still_missing;
-            if refused || Instant::now() > give_up {
-                self.forget_own_proposal()?;
+            if refused || Instant::now() > expires_at {
+                self.abandon_own_proposal()?;
                 return Ok(None);
             }
             if !missing.is_empty() {
-                self.say_that_it_seeks().await;
+                self.broadcast_seeking().await;
                 tokio::time::sleep(Duration::from_millis(self.limits.hello_ms)).await;
             }
         }
-        Ok(Some(Found::Begin(proposal)))
+        Ok(Some(Discovered::Form(proposal)))
     }
 
-    async fn ask(&self, node: NodeId, proposal: &Proposal) -> Option<Response> {
+    async fn request_promise(&self, node: NodeId, proposal: &Proposal) -> Option<Response> {
         let request = Request::Promise(proposal.clone());
         let deadline = Duration::from_millis(self.limits.request_ms);
-        rpc::ask(self.endpoint, node, &request, deadline).await.ok()
+        rpc::call(self.endpoint, node, &request, deadline)
+            .await
+            .ok()
     }
 
     /// Makes a proposal and promises this node to it.
@@ -337,7 +346,7 @@ impl Bootstrap<'_> {
         let mut cluster = [0; 16];
         self.entropy.fill(&mut cluster);
         let info = self.info.clone();
-        Ok(self.keeper.change(|identity| {
+        Ok(self.identity_store.change(|identity| {
             identity.rounds += 1;
             let mut members = others.clone();
             members.insert(identity.node, info);
@@ -357,7 +366,7 @@ impl Bootstrap<'_> {
 const RECENT: Duration = Duration::from_secs(1);
 
 /// Returns whether the proposer has joined another cluster, which voids its proposal.
-fn left(promise: &Proposal, reports: &[Report]) -> bool {
+fn is_void(promise: &Proposal, reports: &[Report]) -> bool {
     let own = |report: &&Report| report.node == promise.proposer;
     reports
         .iter()
@@ -379,7 +388,7 @@ fn largest_odd(nodes: usize) -> usize {
 /// # Errors
 /// `Version`.
 pub fn check_version(board: &HeartbeatBoard) -> Result<(), BootstrapError> {
-    match board.strange_version() {
+    match board.unsupported_version() {
         Some(found) => Err(BootstrapError::Version { found }),
         None => Ok(()),
     }

@@ -12,21 +12,21 @@ use cluster::{SystemState, codes};
 use tokio::time::Instant;
 use transport::{ClusterId, ClusterName};
 
-use super::discovery::{Bootstrap, BootstrapError, Discovery, Found, check_version};
+use super::discovery::{Bootstrap, BootstrapError, Discovered, Discovery, check_version};
 use super::rivals;
 use crate::errors::ProposeError;
 use crate::group::Group;
 use crate::progress::Progress;
-use crate::records::identity::Keeper;
+use crate::records::identity::IdentityStore;
 use crate::routing::{REMOVED, Router};
 use crate::rpc::{self, Endpoint, Request, Response};
 use crate::types::{NodeInfo, Proposal};
 
 /// The way in which this node becomes a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Entrance {
+pub(crate) enum JoinMode {
     /// It forms the cluster.
-    Begin(Proposal),
+    Form(Proposal),
     /// It is a member already.
     Member,
     /// It must ask to join.
@@ -35,13 +35,13 @@ pub(crate) enum Entrance {
 
 /// Fails if another process already responds under this node's id. If the check is inconclusive, for example after a
 /// lost connection, heartbeats detect the duplicate later.
-pub(crate) async fn refuse_twin(endpoint: &Endpoint) -> Result<(), BootstrapError> {
+pub(crate) async fn check_no_duplicate(endpoint: &Endpoint) -> Result<(), BootstrapError> {
     let node = endpoint.local;
     for _ in 0..WHO_TRIES {
-        match rpc::ask(endpoint, node, &Request::Who, WHO_DEADLINE).await {
-            Ok(Response::Here(info)) => {
+        match rpc::call(endpoint, node, &Request::Identify, WHO_DEADLINE).await {
+            Ok(Response::Identity(info)) => {
                 let other = format!("`{}` at {}", info.name, info.http);
-                return Err(BootstrapError::Twice { node, other });
+                return Err(BootstrapError::DuplicateNode { node, other });
             }
             Err(ProposeError::Unavailable { .. }) => return Ok(()),
             other => tracing::debug!(
@@ -61,14 +61,14 @@ const WHO_DEADLINE: Duration = Duration::from_millis(200);
 pub(crate) async fn enter(
     search: &Bootstrap<'_>,
     has_system: bool,
-) -> Result<Entrance, BootstrapError> {
-    let keeper = search.keeper;
-    let identity = keeper.get();
+) -> Result<JoinMode, BootstrapError> {
+    let identity_store = search.identity_store;
+    let identity = identity_store.get();
     if let Some(cluster) = identity.cluster {
         // The node may have stopped after it found its cluster but before it was admitted.
         return Ok(match has_system {
-            true => Entrance::Member,
-            false => Entrance::Join(cluster),
+            true => JoinMode::Member,
+            false => JoinMode::Join(cluster),
         });
     }
     let own = identity
@@ -78,18 +78,18 @@ pub(crate) async fn enter(
         && has_system
     {
         // The node formed the cluster and crashed before recording that.
-        keeper.change(|identity| identity.cluster = Some(proposal.cluster))?;
-        return Ok(Entrance::Member);
+        identity_store.change(|identity| identity.cluster = Some(proposal.cluster))?;
+        return Ok(JoinMode::Member);
     }
     match search.find().await? {
-        Found::Begin(proposal) => Ok(Entrance::Begin(proposal)),
-        Found::Promised(cluster) => {
-            keeper.change(|identity| identity.cluster = Some(cluster))?;
-            Ok(Entrance::Member)
+        Discovered::Form(proposal) => Ok(JoinMode::Form(proposal)),
+        Discovered::Promised(cluster) => {
+            identity_store.change(|identity| identity.cluster = Some(cluster))?;
+            Ok(JoinMode::Member)
         }
-        Found::Join(cluster) => {
-            keeper.change(|identity| identity.cluster = Some(cluster))?;
-            Ok(Entrance::Join(cluster))
+        Discovered::Join(cluster) => {
+            identity_store.change(|identity| identity.cluster = Some(cluster))?;
+            Ok(JoinMode::Join(cluster))
         }
     }
 }
@@ -97,8 +97,8 @@ pub(crate) async fn enter(
 /// The state of a node that is entering its cluster.
 pub(crate) struct Joining<'a> {
     pub(crate) router: &'a Router,
-    pub(crate) keeper: &'a Keeper,
-    pub(crate) entrance: &'a Entrance,
+    pub(crate) identity_store: &'a IdentityStore,
+    pub(crate) join_mode: &'a JoinMode,
     /// The configured cluster name.
     pub(crate) cluster: &'a ClusterName,
     /// This node's name and address.
@@ -114,20 +114,20 @@ impl Joining<'_> {
     /// Waits until the system state lists this node, sending join requests if necessary.
     pub(crate) async fn finish(&self) -> Result<(), BootstrapError> {
         let mut states = self.router.states.clone();
-        let mut asked = None;
-        let began = Instant::now();
+        let mut requested_at = None;
+        let started_at = Instant::now();
         loop {
             let state = Arc::clone(&states.borrow_and_update());
-            if self.is_member(&state, began)? {
+            if self.is_member(&state, started_at)? {
                 return Ok(());
             }
-            self.say_what_is_missing(&state);
-            let is_due = asked.is_none_or(|at: Instant| at.elapsed() > JOIN_AGAIN);
-            if let Entrance::Join(cluster) = self.entrance
+            self.report_progress(&state);
+            let is_due = requested_at.is_none_or(|at: Instant| at.elapsed() > JOIN_RETRY);
+            if let JoinMode::Join(cluster) = self.join_mode
                 && is_due
             {
-                asked = Some(Instant::now());
-                self.ask(*cluster).await?;
+                requested_at = Some(Instant::now());
+                self.request_join(*cluster).await?;
             }
             // Check again after a timeout too.
             let _ = tokio::time::timeout(MEMBER_PAUSE, states.changed()).await;
@@ -135,21 +135,21 @@ impl Joining<'_> {
     }
 
     /// Returns whether this node is a current member. Fails if it conflicts with other nodes on the bus.
-    fn is_member(&self, state: &SystemState, began: Instant) -> Result<bool, BootstrapError> {
+    fn is_member(&self, state: &SystemState, started_at: Instant) -> Result<bool, BootstrapError> {
         let router = self.router;
         let node = router.endpoint.local;
-        let own = self.keeper.cluster();
+        let own = self.identity_store.cluster();
         let mut is_member = false;
         if let Some(own) = own {
             router.board.set_cluster(own);
             let is_known = state.members.contains_key(&transport::NodeId(node));
-            let is_current = is_known && self.is_at_home(began) && !router.is_removed();
+            let is_current = is_known && self.is_caught_up(started_at) && !router.is_removed();
             // Check for rivals last, so that every report counted above has been checked.
             is_member = rivals::awaited(router, own, is_current)?.is_none() && is_current;
         }
         check_version(&router.board)?;
-        if let Some(other) = router.board.twin() {
-            return Err(BootstrapError::Twice { node, other });
+        if let Some(other) = router.board.duplicate() {
+            return Err(BootstrapError::DuplicateNode { node, other });
         }
         self.check_cluster_name(&state.name)?;
         self.check_semantics(state)?;
@@ -187,7 +187,7 @@ impl Joining<'_> {
 
     /// Returns whether this node's system state is confirmed by a live leader rather than only by its disk. A sole
     /// voter listens for a while first, in case it is on the wrong bus.
-    fn is_at_home(&self, began: Instant) -> bool {
+    fn is_caught_up(&self, started_at: Instant) -> bool {
         let router = self.router;
         let Some(system) = router.system() else {
             return false;
@@ -201,11 +201,11 @@ impl Joining<'_> {
             return false;
         }
         let (voters, _) = system.group.members();
-        let needs_nobody = voters.len() == 1 && voters.contains(&router.endpoint.local);
-        let listened = began.elapsed() >= Duration::from_millis(router.limits.discovery_ms);
+        let is_sole_voter = voters.len() == 1 && voters.contains(&router.endpoint.local);
+        let listened = started_at.elapsed() >= Duration::from_millis(router.limits.discovery_ms);
         match self.discovery {
             Discovery::Alone => true,
-            Discovery::Expect(_) if needs_nobody => listened,
+            Discovery::Expect(_) if is_sole_voter => listened,
             // Raft's stored leader predates the restart, so use a current report. The local shard map must be as new as
             // that leader's.
             Discovery::Expect(_) if system.group.leads() => true,
@@ -216,17 +216,17 @@ impl Joining<'_> {
         }
     }
 
-    fn say_what_is_missing(&self, state: &SystemState) {
+    fn report_progress(&self, state: &SystemState) {
         let local = transport::NodeId(self.router.endpoint.local);
-        let own = self.keeper.cluster();
+        let own = self.identity_store.cluster();
         if let Some(Ok(Some(other))) = own.map(|own| rivals::awaited(self.router, own, false)) {
-            let what = format!(
+            let description = format!(
                 "waiting for the empty cluster {other}, which has the same name, to dissolve"
             );
-            return self.progress.wait_for(what);
+            return self.progress.wait_for(description);
         }
-        let what = match (self.entrance, self.router.system()) {
-            (Entrance::Join(cluster), _) => {
+        let description = match (self.join_mode, self.router.system()) {
+            (JoinMode::Join(cluster), _) => {
                 format!("waiting to be admitted to the cluster {cluster}")
             }
             _ if self.router.is_removed() => REMOVED.to_owned(),
@@ -239,11 +239,11 @@ impl Joining<'_> {
             (_, Some(system)) => missing_voters(self.router, &system.group, state),
             (_, None) => "opening the system group".to_owned(),
         };
-        self.progress.wait_for(what);
+        self.progress.wait_for(description);
     }
 
     /// Asks the serving members to admit this node. A missing response is not an error.
-    async fn ask(&self, cluster: ClusterId) -> Result<(), BootstrapError> {
+    async fn request_join(&self, cluster: ClusterId) -> Result<(), BootstrapError> {
         let router = self.router;
         let member = Member {
             id: transport::NodeId(router.endpoint.local),
@@ -257,7 +257,7 @@ impl Joining<'_> {
         let mut members = router.board.reports();
         members.retain(|one| one.serving && one.cluster == cluster);
         for report in members {
-            match rpc::ask(&router.endpoint, report.node, &request, deadline).await {
+            match rpc::call(&router.endpoint, report.node, &request, deadline).await {
                 Ok(Response::Joined) => return Ok(()),
                 Ok(Response::Failed(ProposeError::Unavailable { reason }))
                     if reason.starts_with(codes::SEMANTICS) =>
@@ -278,16 +278,16 @@ impl Joining<'_> {
     }
 }
 
-const JOIN_AGAIN: Duration = Duration::from_secs(2);
+const JOIN_RETRY: Duration = Duration::from_secs(2);
 const MEMBER_PAUSE: Duration = Duration::from_millis(20);
 
 /// Describes which voters the system group lacks for a quorum.
 fn missing_voters(router: &Router, group: &Group, state: &SystemState) -> String {
     let (voters, _) = group.members();
-    let (heard, silent): (BTreeSet<u64>, BTreeSet<u64>) =
-        voters.iter().partition(|node| router.is_heard(**node));
+    let (reachable, silent): (BTreeSet<u64>, BTreeSet<u64>) =
+        voters.iter().partition(|node| router.is_reachable(**node));
     let needed = voters.len() / 2 + 1;
-    if heard.len() >= needed {
+    if reachable.len() >= needed {
         return "the system group is electing a leader, or this node is catching up with it"
             .to_owned();
     }
@@ -301,7 +301,7 @@ fn missing_voters(router: &Router, group: &Group, state: &SystemState) -> String
     let silent: Vec<String> = silent.iter().map(name).collect();
     format!(
         "the system group has no quorum: {} of the {needed} required voters are reachable; unreachable: {}",
-        heard.len(),
+        reachable.len(),
         silent.join(", ")
     )
 }

@@ -11,7 +11,7 @@ use transport::ClusterId;
 
 use super::discovery::BootstrapError;
 use crate::fatal::Fatal;
-use crate::records::identity::Keeper;
+use crate::records::identity::IdentityStore;
 use crate::routing::Router;
 
 /// The code with which a node ends after its empty cluster has dissolved. Its next start joins the other cluster.
@@ -43,11 +43,18 @@ pub(super) fn awaited(
 }
 
 /// Stops a serving node if its cluster must yield to another.
-pub(crate) async fn watch(router: Arc<Router>, keeper: Arc<Keeper>, fatal: Arc<Fatal>) {
+pub(crate) async fn watch(
+    router: Arc<Router>,
+    identity_store: Arc<IdentityStore>,
+    fatal: Arc<Fatal>,
+) {
     let every = Duration::from_millis(router.limits.report_ms);
     while !router.weight().has_data {
-        if let Some(found) = keeper.cluster().and_then(|own| stronger(&router, own)) {
-            let left = keeper.change(|identity| identity.dissolve());
+        if let Some(found) = identity_store
+            .cluster()
+            .and_then(|own| stronger(&router, own))
+        {
+            let left = identity_store.change(|identity| identity.dissolve());
             let reason = match left {
                 Ok(()) => format!(
                     "{DISSOLVED}: this node's cluster is empty, and the nodes of the cluster {found} with the same \
@@ -66,7 +73,7 @@ pub(crate) async fn watch(router: Arc<Router>, keeper: Arc<Keeper>, fatal: Arc<F
 fn stronger(router: &Router, own: ClusterId) -> Option<ClusterId> {
     let system = router.system()?.group;
     // An entry that is not applied yet could be a deploy.
-    if system.applied() < system.held() || system.is_being_repaired() {
+    if system.applied() < system.log_length() || system.is_being_repaired() {
         return None;
     }
     let weight = router.weight();

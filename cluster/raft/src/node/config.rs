@@ -2,7 +2,7 @@
 
 use transport::ClusterName;
 
-use super::beginning::Beginning;
+use super::startup::Startup;
 use crate::group::timing::Timing;
 use crate::latencies::Latencies;
 use crate::limits::{
@@ -26,7 +26,7 @@ pub struct Config {
     /// The parameters of a cluster that this node forms.
     pub founding: Founding,
     /// Receives the startup progress.
-    pub beginning: Beginning,
+    pub startup: Startup,
     /// The latency histograms.
     pub latencies: Latencies,
     /// Raft's timeouts.
@@ -61,7 +61,7 @@ impl Config {
             discovery,
             recover_system: false,
             founding,
-            beginning: Beginning::default(),
+            startup: Startup::default(),
             latencies: Latencies::default(),
             timing: Timing::default(),
             log_limits: LogLimits::default(),
@@ -74,7 +74,7 @@ impl Config {
     }
 
     /// Adjusts the timeouts to the given round-trip time between nodes.
-    pub fn reach(&mut self, round_trip_ms: u64) {
+    pub fn set_round_trip(&mut self, round_trip_ms: u64) {
         self.timing = Timing::for_round_trip(round_trip_ms);
         // A request to a leader also waits for the leader's own round trip.
         let first_try_ms = &mut self.cluster_limits.first_try_ms;

@@ -3,7 +3,6 @@
 //! Acknowledged commands are flushed on a quorum. A node that lost its log never votes under its old id. A graceful
 //! stop transfers leadership first.
 
-pub mod beginning;
 mod config;
 mod error;
 mod parts;
@@ -11,6 +10,7 @@ mod ports;
 mod prepare;
 mod requests;
 mod start;
+pub mod startup;
 mod tasks;
 
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::placement::Place;
+use cluster::placement::Placement;
 use cluster::query::{self, HistorySize, QueryError};
-use cluster::record::Census;
+use cluster::record::InstanceCounts;
 use cluster::store::{StateRead, StateReader};
 use cluster::system::MemberState;
 use cluster::{Command, Outcome, SystemCommand, SystemOutcome, SystemState};
@@ -32,7 +32,7 @@ use transport::{Address, ClusterId, Incarnation, Namespace, ShardId, Subjects};
 use crate::backup::{Backup, HoldError};
 use crate::errors::ProposeError;
 use crate::latencies::Latencies;
-use crate::leadership::transfer::{self, Clocks};
+use crate::leadership::transfer::{self, ClockRequirement};
 use crate::log::LogStatistics;
 use crate::payloads::PayloadStatistics;
 use crate::placement;
@@ -42,8 +42,8 @@ use crate::replication::repairs::RepairStatistics;
 use crate::routing::Router;
 use crate::rpc::CallHandler;
 use crate::state_machine::activity::WorkerActivity;
+use crate::state_machine::events::{ShardEvent, Topic, TopicSubscription};
 use crate::state_machine::memory::MemoryStatistics;
-use crate::state_machine::news::{News, Topic, TopicNews};
 use crate::status::{ProblemSource, ReplicaStatus, Status};
 use crate::types::{NodeId, Problem};
 pub use config::Config;
@@ -114,19 +114,19 @@ impl Groups {
     /// Returns this node's incarnation, which is part of every gateway sequence number.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
-        self.inner.parts.keeper.incarnation()
+        self.inner.parts.identity_store.incarnation()
     }
 
     /// Returns the id of this node's cluster.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterId> {
-        self.inner.parts.keeper.cluster()
+        self.inner.parts.identity_store.cluster()
     }
 
     /// Returns the wall clock in Unix milliseconds, clamped to the trusted range, for message stamps.
     #[must_use]
     pub fn wall_ms(&self) -> u64 {
-        self.router().board.time().believed_ms()
+        self.router().board.time().trusted_ms()
     }
 
     /// Returns the cluster's bus subjects.
@@ -227,14 +227,14 @@ impl Groups {
 
     /// Subscribes to the events of a local shard replica. Subscribe before proposing the command that causes the event.
     #[must_use]
-    pub fn subscribe(&self, shard: ShardId) -> Option<broadcast::Receiver<News>> {
+    pub fn subscribe(&self, shard: ShardId) -> Option<broadcast::Receiver<ShardEvent>> {
         let local = self.router().local(shard)?;
         Some(local.subscribe())
     }
 
     /// Subscribes to one topic of a local shard replica's events.
     #[must_use]
-    pub fn listen(&self, shard: ShardId, topic: Topic) -> Option<TopicNews> {
+    pub fn listen(&self, shard: ShardId, topic: Topic) -> Option<TopicSubscription> {
         let local = self.router().local(shard)?;
         Some(local.listen(topic))
     }
@@ -316,12 +316,12 @@ impl Groups {
 
     /// Returns the instance counts by name in the shards that this node leads. Shards without counts are skipped.
     #[must_use]
-    pub fn census(&self) -> BTreeMap<Address, Census> {
-        let mut all = BTreeMap::<Address, Census>::new();
+    pub fn instance_counts(&self) -> BTreeMap<Address, InstanceCounts> {
+        let mut all = BTreeMap::<Address, InstanceCounts>::new();
         for local in self.router().led() {
-            let counted = query::census(&*local.reader, None, None);
-            for (name, census) in counted.ok().flatten().unwrap_or_default() {
-                all.entry(name).or_default().add(&census);
+            let counted = query::instance_counts(&*local.reader, None, None);
+            for (name, instance_counts) in counted.ok().flatten().unwrap_or_default() {
+                all.entry(name).or_default().add(&instance_counts);
             }
         }
         all
@@ -396,7 +396,7 @@ impl Groups {
 
     /// Computes placements that balance replicas and leaders by count and by load.
     #[must_use]
-    pub fn even_by_load(&self) -> Vec<(ShardId, Place)> {
+    pub fn even_by_load(&self) -> Vec<(ShardId, Placement)> {
         placement::even_by_load(&self.inner.parts.overview)
     }
 
@@ -443,9 +443,9 @@ impl Groups {
         Box::pin(async move {
             let parts = &self.inner.parts;
             let unavailable = |reason: String| ProposeError::Unavailable { reason };
-            let begun = parts.system.go_on_alone(&parts.replicas.info).await;
-            begun.map_err(|error| unavailable(error.to_string()))?;
-            let led = system_recovery::await_leadership(&parts.router, LEADERSHIP_PATIENCE).await;
+            let recovered = parts.system.recover(&parts.replicas.info).await;
+            recovered.map_err(|error| unavailable(error.to_string()))?;
+            let led = system_recovery::await_leadership(&parts.router, LEADERSHIP_TIMEOUT).await;
             self.report_soon();
             led.map_err(|error| unavailable(error.to_string()))
         })
@@ -464,7 +464,7 @@ impl Groups {
                     hint: router.leader_of(shard),
                 });
             };
-            let done = local.group.transfer(to, transfer::PATIENCE).await;
+            let done = local.group.transfer(to, transfer::TIMEOUT).await;
             done.map_err(|error| ProposeError::Unavailable {
                 reason: error.to_string(),
             })
@@ -472,9 +472,11 @@ impl Groups {
     }
 
     /// Transfers every leadership that another node can take.
-    pub fn hand_over(&self) -> BoxFuture<'_, ()> {
+    pub fn transfer_all(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            for (group, to, error) in transfer::all(self.router(), Clocks::Preferred).await {
+            for (group, to, error) in
+                transfer::all(self.router(), ClockRequirement::Preferred).await
+            {
                 tracing::warn!(group = %group.id(), to, %error, "failed to transfer leadership");
             }
         })
@@ -512,7 +514,7 @@ impl Groups {
     /// Transfers leadership, stops all groups, and flushes their state.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            self.hand_over().await;
+            self.transfer_all().await;
             let running = self
                 .inner
                 .running
@@ -532,7 +534,7 @@ impl Groups {
         &'a self,
         program: &'a str,
     ) -> BoxFuture<'a, Result<Backup, HoldError>> {
-        Box::pin(self.inner.parts.backups.begin(program))
+        Box::pin(self.inner.parts.backups.start(program))
     }
 
     /// Resumes a backup that this node started. `offset` must be the start of a group's section.
@@ -551,10 +553,10 @@ impl Groups {
 
     /// Triggers an immediate status report to all nodes.
     pub fn report_soon(&self) {
-        self.inner.parts.reporter.soon.ring();
+        self.inner.parts.reporter.trigger.trigger();
     }
 }
 
 const READY_PAUSE: Duration = Duration::from_millis(2);
 /// The time allowed for a recovered system group to elect its only member.
-const LEADERSHIP_PATIENCE: Duration = Duration::from_secs(10);
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(10);

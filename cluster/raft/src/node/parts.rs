@@ -14,8 +14,8 @@ use crate::backup::{Backups, Holds};
 use crate::fatal::Fatal;
 use crate::group::opener::Opener;
 use crate::group::replica::OpenReplicas;
-use crate::heartbeat::ReportSoon;
-use crate::records::identity::Keeper;
+use crate::heartbeat::ReportTrigger;
+use crate::records::identity::IdentityStore;
 use crate::records::incarnations::Incarnations;
 use crate::records::quarantine::Quarantine;
 use crate::replicas::Replicas;
@@ -30,7 +30,7 @@ use crate::status::Overview;
 /// The parts of a node.
 pub(super) struct Parts {
     /// This node's identity.
-    pub(super) keeper: Arc<Keeper>,
+    pub(super) identity_store: Arc<IdentityStore>,
     /// Opens groups, and owns the log, network and memory budget that they share.
     pub(super) opener: Arc<Opener>,
     pub(super) router: Arc<Router>,
@@ -50,7 +50,7 @@ pub(super) fn router(
     prepared: &Prepared,
     states: watch::Receiver<Arc<SystemState>>,
 ) -> Arc<Router> {
-    let board = Arc::clone(&prepared.listening.board);
+    let board = Arc::clone(&prepared.heartbeats.board);
     board.time().follow(states.clone());
     Arc::new(Router {
         endpoint: Arc::clone(&prepared.network.endpoint),
@@ -105,12 +105,12 @@ impl Parts {
             time: Arc::clone(router.board.time()),
             states,
         };
-        let soon = ReportSoon::default();
+        let soon = ReportTrigger::default();
         let reporter = Reporter {
-            keeper: Arc::clone(&prepared.keeper),
+            identity_store: Arc::clone(&prepared.identity_store),
             info: config.info.clone(),
             overview: Arc::clone(&overview),
-            soon: soon.clone(),
+            trigger: soon.clone(),
             serving: AtomicBool::new(false),
         };
         let replicas = Arc::new(Replicas {
@@ -126,7 +126,7 @@ impl Parts {
             unwanted: Mutex::default(),
         });
         Ok(Self {
-            keeper: Arc::clone(&prepared.keeper),
+            identity_store: Arc::clone(&prepared.identity_store),
             opener,
             router,
             backups,
@@ -167,7 +167,7 @@ fn replica_opener(
         engine: Arc::clone(&ports.engine),
         apply: Arc::clone(&ports.apply),
         http: Arc::clone(&ports.http),
-        reach: Arc::clone(&ports.reach),
+        bus_permissions: Arc::clone(&ports.bus_permissions),
         time: Arc::clone(router.board.time()),
         router: Arc::clone(router),
         limits: Arc::new(config.driver_limits.clone()),

@@ -6,9 +6,9 @@ use cluster::engine::Engine;
 use cluster::store::StoreProvider;
 use transport::span::SpanSink;
 
+use crate::ports::bus_permissions::BusPermissions;
 use crate::ports::disk::Disk;
 use crate::ports::http::HttpClient;
-use crate::ports::reach::Reach;
 use crate::ports::{Clock, Entropy};
 use crate::rpc::Buses;
 use crate::state_machine::apply_threads::ApplyThreads;
@@ -39,7 +39,7 @@ pub struct Ports {
     /// The client for workers' HTTP requests.
     pub http: Arc<dyn HttpClient>,
     /// The permissions of workers on the bus.
-    pub reach: Arc<dyn Reach>,
+    pub bus_permissions: Arc<dyn BusPermissions>,
     /// The sink for message spans.
     pub spans: Arc<dyn SpanSink>,
 }

@@ -12,13 +12,13 @@ use super::config::Config;
 use super::error::StartError;
 use super::ports::Ports;
 use crate::clock::NodeTime;
-use crate::heartbeat::{self, Listening, Process};
+use crate::heartbeat::{self, HeartbeatListener, Process};
 use crate::log::{Log, LogConfig, LogThreads};
 use crate::membership::discovery::Discovery;
 use crate::membership::join;
 use crate::payloads::{PayloadStore, Payloads};
 use crate::ports::blocking;
-use crate::records::identity::{Identity, IdentityError, IdentityFile, Keeper};
+use crate::records::identity::{Identity, IdentityError, IdentityFile, IdentityStore};
 use crate::records::incarnations::Incarnations;
 use crate::replication::Network;
 use crate::replication::repairs::Repairs;
@@ -29,10 +29,10 @@ use crate::types::NodeId;
 
 /// The components that exist before the node has a cluster.
 pub(super) struct Prepared {
-    pub(super) keeper: Arc<Keeper>,
+    pub(super) identity_store: Arc<IdentityStore>,
     pub(super) network: Arc<Network>,
     pub(super) log: Log,
-    pub(super) listening: Listening,
+    pub(super) heartbeats: HeartbeatListener,
     pub(super) threads: LogThreads,
     pub(super) server: Server,
 }
@@ -41,8 +41,8 @@ pub(super) struct Prepared {
 pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, StartError> {
     let file = IdentityFile::new(Arc::clone(&ports.identity_disk));
     let identity = identify(config, ports, &file)?;
-    let keeper = Keeper::new(file, identity);
-    let identity = keeper.change(|identity| {
+    let identity_store = IdentityStore::new(file, identity);
+    let identity = identity_store.change(|identity| {
         identity.incarnation += 1;
         identity.clone()
     })?;
@@ -56,7 +56,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let apply = Arc::clone(&ports.apply);
     let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
     let (log, threads) = opened.map_err(|error| StartError::System(error.to_string()))??;
-    keeper.change(|identity| identity.log_used = true)?;
+    identity_store.change(|identity| identity.log_used = true)?;
     let network = connect(config, ports, identity.node).await?;
     let silent_after = Duration::from_millis(config.cluster_limits.silent_ms);
     let clock = Arc::clone(&ports.clock);
@@ -65,14 +65,14 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         incarnation: identity.incarnation,
         number: ports.entropy.number(),
     };
-    let listening = heartbeat::listen(&network.endpoint, silent_after, time, own).await?;
+    let heartbeats = heartbeat::listen(&network.endpoint, silent_after, time, own).await?;
     let server = server::serve(&network).await?;
     Ok(Prepared {
-        keeper,
+        identity_store,
         network,
         log,
         threads,
-        listening,
+        heartbeats,
         server,
     })
 }
@@ -99,7 +99,7 @@ async fn connect(
         subjects: Subjects::new(&config.cluster),
         buses: ports.buses.clone(),
     });
-    join::refuse_twin(&endpoint).await?;
+    join::check_no_duplicate(&endpoint).await?;
     let payloads = Payloads {
         store: payloads,
         endpoint: Arc::clone(&endpoint),

@@ -11,28 +11,28 @@ use crate::backup::Holds;
 use crate::errors::ProposeError;
 use crate::membership::discovery;
 use crate::payloads::Payloads;
-use crate::records::identity::Keeper;
+use crate::records::identity::IdentityStore;
 use crate::routing::Router;
-use crate::rpc::{CallHandler, Request, Requests, Response};
+use crate::rpc::{CallHandler, Request, Response, RpcHandler};
 use crate::types::NodeInfo;
 
 /// The dependencies of the request handler.
-pub(crate) struct Answers {
+pub(crate) struct RequestHandler {
     pub(crate) router: Arc<Router>,
-    pub(crate) keeper: Arc<Keeper>,
+    pub(crate) identity_store: Arc<IdentityStore>,
     pub(crate) handler: Arc<OnceLock<Arc<dyn CallHandler>>>,
     pub(crate) holds: Arc<Holds>,
     pub(crate) payloads: Arc<Payloads>,
     pub(crate) info: NodeInfo,
 }
 
-impl Requests for Answers {
-    fn answer(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
+impl RpcHandler for RequestHandler {
+    fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
         async move { self.respond(request).await.unwrap_or_else(Response::Failed) }.boxed()
     }
 }
 
-impl Answers {
+impl RequestHandler {
     async fn respond(&self, request: Request) -> Result<Response, ProposeError> {
         match request {
             Request::Propose { shard, commands } => {
@@ -48,16 +48,16 @@ impl Answers {
                 Ok(Response::ReadIndex(units))
             }
             Request::Join { member, cluster } => self.join(member, cluster).await,
-            Request::Who => Ok(Response::Here(self.info.clone())),
-            Request::Promise(proposal) => Ok(discovery::promise(&self.keeper, &proposal)),
+            Request::Identify => Ok(Response::Identity(self.info.clone())),
+            Request::Promise(proposal) => Ok(discovery::promise(&self.identity_store, &proposal)),
             Request::Call(call) => match self.handler.get() {
-                Some(handler) => Ok(Response::Answer(handler.answer(call).await)),
+                Some(handler) => Ok(Response::CallResult(handler.handle(call).await)),
                 None => Err(ProposeError::Unavailable {
                     reason: "the node is starting".to_owned(),
                 }),
             },
             Request::Hold(request) => {
-                let held = self.holds.answer(request).await;
+                let held = self.holds.handle(request).await;
                 held.map(Response::Held)
                     .map_err(|error| ProposeError::Unavailable {
                         reason: error.to_string(),
@@ -65,8 +65,8 @@ impl Answers {
             }
             request @ (Request::HasPayload(_)
             | Request::PutPayload { .. }
-            | Request::GetPayload(_)) => self.payloads.answer(request).await,
-            Request::Piece(_) | Request::Rest { .. } => Err(ProposeError::Unavailable {
+            | Request::GetPayload(_)) => self.payloads.handle(request).await,
+            Request::Piece(_) | Request::FetchPiece { .. } => Err(ProposeError::Unavailable {
                 reason: "received a piece instead of a complete request".to_owned(),
             }),
         }
@@ -77,7 +77,7 @@ impl Answers {
         member: cluster::system::Member,
         cluster: ClusterId,
     ) -> Result<Response, ProposeError> {
-        match self.keeper.cluster() {
+        match self.identity_store.cluster() {
             Some(own) if own != cluster => return Ok(Response::Member(own)),
             Some(_) => {}
             None => {
@@ -97,7 +97,7 @@ impl Answers {
                 tracing::info!(%node, "node joined");
                 Ok(Response::Joined)
             }
-            Some(SystemOutcome::Refused(refusal)) => Err(ProposeError::Unavailable {
+            Some(SystemOutcome::Rejected(refusal)) => Err(ProposeError::Unavailable {
                 reason: format!("{}: {}", refusal.code, refusal.message),
             }),
             None => Err(ProposeError::Unknown {

@@ -15,11 +15,11 @@ use super::error::StartError;
 use super::parts::{self, Parts};
 use super::ports::Ports;
 use super::prepare::prepare;
-use super::requests::Answers;
+use super::requests::RequestHandler;
 use super::tasks::{Running, Tasks};
 use crate::membership::announce;
 use crate::membership::discovery::{Bootstrap, Discovery};
-use crate::membership::join::{self, Entrance, Joining};
+use crate::membership::join::{self, JoinMode, Joining};
 use crate::placement;
 use crate::replicas::{report, system_recovery};
 use crate::rpc::{self, CallHandler};
@@ -31,28 +31,28 @@ pub(super) async fn start(
     ports: &Ports,
     handler: &Arc<OnceLock<Arc<dyn CallHandler>>>,
 ) -> Result<(Parts, Running), StartError> {
-    let progress = &config.beginning.progress;
+    let progress = &config.startup.progress;
     progress.wait_for("reading the log".to_owned());
     let prepared = prepare(&config, ports).await?;
-    let (told, states) = watch::channel(Arc::new(SystemState::default()));
+    let (state_sender, states) = watch::channel(Arc::new(SystemState::default()));
     let router = parts::router(&config, &prepared, states);
     let backups = parts::backups(ports, &prepared, &router);
-    let answers = Arc::new(Answers {
+    let request_handler = Arc::new(RequestHandler {
         holds: Arc::clone(&backups.holds),
         payloads: Arc::clone(&prepared.network.payloads),
         router: Arc::clone(&router),
-        keeper: Arc::clone(&prepared.keeper),
+        identity_store: Arc::clone(&prepared.identity_store),
         handler: Arc::clone(handler),
         info: config.info.clone(),
     });
-    let requests = rpc::serve(&router.endpoint, answers).await?;
-    let parts = Parts::new(&config, ports, &prepared, backups, told)?;
-    config.beginning.know(&parts.overview, &parts.opener.memory);
+    let requests = rpc::serve(&router.endpoint, request_handler).await?;
+    let parts = Parts::new(&config, ports, &prepared, backups, state_sender)?;
+    config.startup.attach(&parts.overview, &parts.opener.memory);
     let mut running = Running {
         tasks: Tasks::default(),
         requests,
         _server: prepared.server,
-        _listening: prepared.listening,
+        _heartbeats: prepared.heartbeats,
         threads: prepared.threads,
     };
     match serve(&config, ports, &parts, &mut running.tasks).await {
@@ -72,47 +72,47 @@ async fn serve(
     parts: &Parts,
     tasks: &mut Tasks,
 ) -> Result<(), StartError> {
-    let entrance = enter(config, ports, parts).await?;
-    if let Some(cluster) = parts.keeper.cluster() {
+    let join_mode = enter(config, ports, parts).await?;
+    if let Some(cluster) = parts.identity_store.cluster() {
         parts.router.board.set_cluster(cluster);
     }
     match config.recover_system {
-        true => parts.system.go_on_alone(&config.info).await?,
+        true => parts.system.recover(&config.info).await?,
         false if config.discovery == Discovery::Alone => parts.system.open().await?,
         false => parts.system.open_or_rebuild(&parts.router).await?,
     }
-    begin(config, parts, &entrance).await?;
-    take_part(config, parts, &entrance, tasks).await
+    form_cluster(config, parts, &join_mode).await?;
+    participate(config, parts, &join_mode, tasks).await
 }
 
 /// Becomes a member, opens the replicas, and starts the background tasks.
-async fn take_part(
+async fn participate(
     config: &Config,
     parts: &Parts,
-    entrance: &Entrance,
+    join_mode: &JoinMode,
     tasks: &mut Tasks,
 ) -> Result<(), StartError> {
     let router = &parts.router;
-    let (keeper, founding) = (&parts.keeper, &config.founding);
+    let (identity_store, founding) = (&parts.identity_store, &config.founding);
     tasks.spawn(system_recovery::follow(
         Arc::clone(&parts.system),
         Arc::clone(router),
     ));
     tasks.spawn(placement::run(
         Arc::clone(&parts.overview),
-        Arc::clone(keeper),
+        Arc::clone(identity_store),
         founding.clone(),
     ));
-    tasks.spawn(report::tell_all(Arc::clone(&parts.reporter)));
+    tasks.spawn(report::run(Arc::clone(&parts.reporter)));
     let joining = Joining {
         router,
-        keeper,
-        entrance,
+        identity_store,
+        join_mode,
         cluster: &config.cluster,
         info: &config.info,
         discovery: config.discovery,
         semantics: founding.semantics,
-        progress: &config.beginning.progress,
+        progress: &config.startup.progress,
     };
     joining.finish().await?;
     parts.replicas.reconcile().await;
@@ -124,43 +124,47 @@ async fn take_part(
 }
 
 /// Determines how this node becomes a member.
-async fn enter(config: &Config, ports: &Ports, parts: &Parts) -> Result<Entrance, StartError> {
+async fn enter(config: &Config, ports: &Ports, parts: &Parts) -> Result<JoinMode, StartError> {
     let search = Bootstrap {
         endpoint: &parts.router.endpoint,
         board: &parts.router.board,
-        keeper: &parts.keeper,
+        identity_store: &parts.identity_store,
         info: &config.info,
         discovery: config.discovery,
         limits: &config.cluster_limits,
         entropy: &*ports.entropy,
-        progress: &config.beginning.progress,
+        progress: &config.startup.progress,
     };
-    Ok(join::enter(&search, parts.opener.holds(SYSTEM)).await?)
+    Ok(join::enter(&search, parts.opener.has_log(SYSTEM)).await?)
 }
 
 /// Initialises the system group if this node forms the cluster.
-async fn begin(config: &Config, parts: &Parts, entrance: &Entrance) -> Result<(), StartError> {
-    let (Entrance::Begin(proposal), Some(system)) = (entrance, parts.router.system()) else {
+async fn form_cluster(
+    config: &Config,
+    parts: &Parts,
+    join_mode: &JoinMode,
+) -> Result<(), StartError> {
+    let (JoinMode::Form(proposal), Some(system)) = (join_mode, parts.router.system()) else {
         return Ok(());
     };
     system.group.initialise(proposal.members.clone()).await?;
-    let keeper = &parts.keeper;
-    keeper.change(|identity| identity.cluster = Some(proposal.cluster))?;
+    let identity_store = &parts.identity_store;
+    identity_store.change(|identity| identity.cluster = Some(proposal.cluster))?;
     // The other founding members open the group when they receive this report.
-    parts.reporter.tell().await;
+    parts.reporter.broadcast().await;
     if proposal.members.len() > 1 {
         system.group.elect_soon().await;
     }
     // Continue as soon as there is a leader. If it is another node, its placement controller initialises the cluster.
-    let end = Instant::now() + ALONE_PATIENCE;
+    let end = Instant::now() + FIRST_ELECTION_TIMEOUT;
     while system.group.leader().is_none() && Instant::now() < end {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     if system.group.leads() {
-        placement::found(&parts.router, keeper, &config.founding).await;
+        placement::initialise_cluster(&parts.router, identity_store, &config.founding).await;
     }
     Ok(())
 }
 
 /// How long startup waits for the first election before leaving the rest to the placement controller.
-const ALONE_PATIENCE: Duration = Duration::from_millis(500);
+const FIRST_ELECTION_TIMEOUT: Duration = Duration::from_millis(500);

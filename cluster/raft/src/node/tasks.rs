@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 use super::parts::Parts;
 use crate::group::Group;
 use crate::health;
-use crate::heartbeat::Listening;
+use crate::heartbeat::HeartbeatListener;
 use crate::log::LogThreads;
 use crate::membership::rivals;
 use crate::placement::moves;
@@ -16,14 +16,14 @@ use crate::ports::blocking;
 use crate::replicas::{quarantine, reconcile};
 use crate::replication::server::Server;
 use crate::routing::Router;
-use crate::rpc::Serving;
+use crate::rpc::RpcServer;
 
 /// The resources of a running node, in drop order.
 pub(super) struct Running {
     pub(super) tasks: Tasks,
-    pub(super) requests: Serving,
+    pub(super) requests: RpcServer,
     pub(super) _server: Server,
-    pub(super) _listening: Listening,
+    pub(super) _heartbeats: HeartbeatListener,
     pub(super) threads: LogThreads,
 }
 
@@ -56,7 +56,7 @@ impl Tasks {
 
     /// Spawns the monitors and reconcilers of a serving node.
     pub(super) fn watch(&mut self, parts: &Parts) {
-        let report = &parts.reporter.soon;
+        let report = &parts.reporter.trigger;
         let router = || Arc::clone(&parts.router);
         let log = || parts.opener.log.clone();
         let clock = Arc::clone(parts.router.board.time());
@@ -67,7 +67,11 @@ impl Tasks {
         self.spawn(reconcile::run(Arc::clone(&parts.replicas)));
         self.spawn(health::disk_space::watch(log(), router(), report.clone()));
         self.spawn(health::fatal::watch(log(), router(), Arc::clone(&fatal)));
-        self.spawn(rivals::watch(router(), Arc::clone(&parts.keeper), fatal));
+        self.spawn(rivals::watch(
+            router(),
+            Arc::clone(&parts.identity_store),
+            fatal,
+        ));
         self.spawn(health::payloads::run(payloads, log(), router()));
         self.spawn(moves::run(router()));
         self.spawn(health::removal::watch(router()));

@@ -6,9 +6,9 @@
 //! `health::payloads` removes the others.
 
 mod claims;
-mod placing;
 mod store;
+mod transfer;
 
-pub use placing::Payloads;
 pub(crate) use store::Claim;
 pub use store::{PayloadError, PayloadStatistics, PayloadStore};
+pub use transfer::Payloads;

@@ -14,14 +14,14 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::claims::Claims;
-use crate::limits::{PAYLOADS_PLACING_MAX, PayloadLimits};
+use crate::limits::{PAYLOADS_REPLICATING_MAX, PayloadLimits};
 use crate::ports::disk::{Disk, Fill};
 use crate::types::{NodeId, Reference};
 
 /// The name prefix of a complete file, followed by the hash.
-const WHOLE: &str = "payload-";
+const COMPLETE_PREFIX: &str = "payload-";
 /// The name prefix of a file being written, followed by a counter.
-const BEGUN: &str = "begun-";
+const PARTIAL_PREFIX: &str = "begun-";
 
 /// An error from storing or reading a payload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -70,7 +70,7 @@ pub struct PayloadStatistics {
 }
 
 /// The metadata of a stored payload.
-struct Held {
+struct StoredPayload {
     length: u32,
     /// The last time that the payload was known to be needed.
     unneeded_since: Instant,
@@ -81,16 +81,16 @@ pub struct PayloadStore {
     disk: Arc<dyn Disk>,
     free_bytes_min: u64,
     pub(crate) limits: PayloadLimits,
-    held: Mutex<BTreeMap<[u8; 32], Held>>,
+    held: Mutex<BTreeMap<[u8; 32], StoredPayload>>,
     /// Changed only while `held` is locked.
     claims: Claims,
     /// Limits concurrent replications, to bound memory.
-    pub(super) placing: Semaphore,
+    pub(super) replicating: Semaphore,
     /// Serializes the transfers to each node, so that a later one can skip a payload that was just sent.
     lanes: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
     /// The payloads that other nodes have confirmed, and when.
-    elsewhere: Mutex<BTreeMap<([u8; 32], NodeId), Instant>>,
-    begun: AtomicU64,
+    confirmations: Mutex<BTreeMap<([u8; 32], NodeId), Instant>>,
+    partial: AtomicU64,
     removed: AtomicU64,
     pub(super) fetched: AtomicU64,
 }
@@ -107,14 +107,14 @@ impl PayloadStore {
     ) -> io::Result<Arc<Self>> {
         let mut held = BTreeMap::new();
         for name in disk.list()? {
-            let hash = name.strip_prefix(WHOLE).and_then(read_hash);
+            let hash = name.strip_prefix(COMPLETE_PREFIX).and_then(read_hash);
             match hash {
                 Some(hash) => {
                     let length = disk.open(&name)?.length_bytes()?;
                     let length = u32::try_from(length).unwrap_or(u32::MAX);
-                    held.insert(hash, Held::now(length));
+                    held.insert(hash, StoredPayload::now(length));
                 }
-                None if name.starts_with(BEGUN) => disk.remove(&name)?,
+                None if name.starts_with(PARTIAL_PREFIX) => disk.remove(&name)?,
                 None => {}
             }
         }
@@ -125,10 +125,10 @@ impl PayloadStore {
             limits,
             held: Mutex::new(held),
             claims: Claims::default(),
-            placing: Semaphore::new(PAYLOADS_PLACING_MAX),
+            replicating: Semaphore::new(PAYLOADS_REPLICATING_MAX),
             lanes: Mutex::default(),
-            elsewhere: Mutex::default(),
-            begun: AtomicU64::new(0),
+            confirmations: Mutex::default(),
+            partial: AtomicU64::new(0),
             removed: AtomicU64::new(0),
             fetched: AtomicU64::new(0),
         }))
@@ -142,20 +142,23 @@ impl PayloadStore {
         if self.has(reference) {
             return Ok(());
         }
-        self.check_room(bytes.len() as u64)?;
-        let begun = format!("{BEGUN}{}", self.begun.fetch_add(1, Ordering::Relaxed));
-        let written = self.write(&begun, bytes);
+        self.check_free_space(bytes.len() as u64)?;
+        let partial = format!(
+            "{PARTIAL_PREFIX}{}",
+            self.partial.fetch_add(1, Ordering::Relaxed)
+        );
+        let written = self.write(&partial, bytes);
         if written.is_err() {
             // Best effort: the first error is the one to report.
-            let _ = self.disk.remove(&begun);
+            let _ = self.disk.remove(&partial);
         }
         written?;
-        let renamed = self.disk.rename(&begun, &file_name(reference.hash));
+        let renamed = self.disk.rename(&partial, &file_name(reference.hash));
         renamed
             .and_then(|()| self.disk.sync_directory())
             .map_err(PayloadError::io("naming"))?;
         self.lock()
-            .insert(reference.hash, Held::now(reference.length));
+            .insert(reference.hash, StoredPayload::now(reference.length));
         Ok(())
     }
 
@@ -202,7 +205,7 @@ impl PayloadStore {
     }
 
     /// Releases a claim and restarts the payload's grace period.
-    fn let_go(&self, reference: Reference) {
+    fn release(&self, reference: Reference) {
         let mut held = self.lock();
         if let Some(one) = held.get_mut(&reference.hash) {
             one.unneeded_since = Instant::now();
@@ -225,7 +228,7 @@ impl PayloadStore {
             .open(&name)
             .and_then(|file| file.read_at(0, &mut bytes));
         match read {
-            Ok(()) if reference.names(&bytes) => return Ok(Some(Bytes::from(bytes))),
+            Ok(()) if reference.matches(&bytes) => return Ok(Some(Bytes::from(bytes))),
             Ok(()) => {}
             Err(error) if is_missing(&error) => {}
             Err(error) => return Err(PayloadError::io("reading")(error)),
@@ -242,13 +245,13 @@ impl PayloadStore {
     ///
     /// # Errors
     /// Stops at the first I/O error.
-    pub fn sweep(&self, named: &BTreeSet<[u8; 32]>) -> io::Result<u64> {
+    pub fn sweep(&self, referenced: &BTreeSet<[u8; 32]>) -> io::Result<u64> {
         let grace = Duration::from_millis(self.limits.grace_ms);
         let mut removed = 0;
-        for hash in self.unneeded(named, grace) {
+        for hash in self.unneeded(referenced, grace) {
             // Hold the lock during removal, so that no caller is told that the payload exists.
             let mut held = self.lock();
-            let stays = |one: &Held| one.unneeded_since.elapsed() < grace;
+            let stays = |one: &StoredPayload| one.unneeded_since.elapsed() < grace;
             if held.get(&hash).is_none_or(stays) || self.claims.has(&hash) {
                 continue;
             }
@@ -262,11 +265,11 @@ impl PayloadStore {
     }
 
     /// Returns the payloads whose grace period has ended, and restarts it for the referenced ones.
-    fn unneeded(&self, named: &BTreeSet<[u8; 32]>, grace: Duration) -> Vec<[u8; 32]> {
+    fn unneeded(&self, referenced: &BTreeSet<[u8; 32]>, grace: Duration) -> Vec<[u8; 32]> {
         let mut held = self.lock();
         let mut unneeded = Vec::new();
         for (hash, one) in &mut *held {
-            if named.contains(hash) {
+            if referenced.contains(hash) {
                 one.unneeded_since = Instant::now();
             } else if one.unneeded_since.elapsed() >= grace {
                 unneeded.push(*hash);
@@ -276,23 +279,23 @@ impl PayloadStore {
     }
 
     /// Records that `node` confirmed a payload.
-    pub(super) fn note_elsewhere(&self, node: NodeId, reference: Reference) {
+    pub(super) fn record_confirmation(&self, node: NodeId, reference: Reference) {
         let now = Instant::now();
-        let mut elsewhere = self.lock_elsewhere();
-        elsewhere.retain(|_, at| self.is_recent(*at));
-        elsewhere.insert((reference.hash, node), now);
+        let mut confirmations = self.lock_confirmations();
+        confirmations.retain(|_, at| self.is_recent(*at));
+        confirmations.insert((reference.hash, node), now);
     }
 
     /// Returns whether `node` confirmed the payload so recently that it still has it.
-    pub(super) fn is_elsewhere(&self, node: NodeId, reference: Reference) -> bool {
-        let elsewhere = self.lock_elsewhere();
-        let said = elsewhere.get(&(reference.hash, node));
-        said.is_some_and(|at| self.is_recent(*at))
+    pub(super) fn is_confirmed(&self, node: NodeId, reference: Reference) -> bool {
+        let confirmations = self.lock_confirmations();
+        let confirmed_at = confirmations.get(&(reference.hash, node));
+        confirmed_at.is_some_and(|at| self.is_recent(*at))
     }
 
     /// Discards all confirmations of `node`.
-    pub(super) fn forget_elsewhere(&self, node: NodeId) {
-        self.lock_elsewhere().retain(|(_, at), _| *at != node);
+    pub(super) fn clear_confirmations(&self, node: NodeId) {
+        self.lock_confirmations().retain(|(_, at), _| *at != node);
     }
 
     /// A confirmation is trusted for a quarter of the grace period.
@@ -306,8 +309,8 @@ impl PayloadStore {
         Arc::clone(lanes.entry(node).or_default())
     }
 
-    fn lock_elsewhere(&self) -> MutexGuard<'_, BTreeMap<([u8; 32], NodeId), Instant>> {
-        self.elsewhere
+    fn lock_confirmations(&self) -> MutexGuard<'_, BTreeMap<([u8; 32], NodeId), Instant>> {
+        self.confirmations
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
@@ -324,7 +327,7 @@ impl PayloadStore {
         }
     }
 
-    fn check_room(&self, bytes: u64) -> Result<(), PayloadError> {
+    fn check_free_space(&self, bytes: u64) -> Result<(), PayloadError> {
         let free = self
             .disk
             .free_bytes()
@@ -342,7 +345,7 @@ impl PayloadStore {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], Held>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], StoredPayload>> {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -368,11 +371,11 @@ impl fmt::Debug for Claim {
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        self.store.let_go(self.reference);
+        self.store.release(self.reference);
     }
 }
 
-impl Held {
+impl StoredPayload {
     fn now(length: u32) -> Self {
         Self {
             length,
@@ -389,7 +392,7 @@ fn is_missing(error: &io::Error) -> bool {
 }
 
 fn file_name(hash: [u8; 32]) -> String {
-    format!("{WHOLE}{}", Reference { hash, length: 0 })
+    format!("{COMPLETE_PREFIX}{}", Reference { hash, length: 0 })
 }
 
 fn read_hash(text: &str) -> Option<[u8; 32]> {

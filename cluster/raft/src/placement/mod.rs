@@ -10,7 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::placement::{self, Health, Move, Place, ShardView, Signs, View, Wish};
+use cluster::placement::{
+    self, Health, HealthSignals, Move, Placement, PlacementReason, ShardView, View,
+};
 use cluster::system::{Initialise, Member, MemberState, Semantics, SystemSettings};
 use cluster::{SystemCommand, SystemState};
 use tokio::time::Instant;
@@ -18,7 +20,7 @@ use transport::{NodeId, ShardId};
 
 use crate::errors::GroupError;
 use crate::group::Group;
-use crate::records::identity::Keeper;
+use crate::records::identity::IdentityStore;
 use crate::routing::Router;
 use crate::status::Overview;
 use crate::types::{NodeInfo, ReplicaId, info_of};
@@ -37,17 +39,28 @@ pub struct Founding {
 }
 
 /// Runs the controller until the node stops. It acts only while this node leads the system group.
-pub(crate) async fn run(overview: Arc<Overview>, keeper: Arc<Keeper>, founding: Founding) {
+pub(crate) async fn run(
+    overview: Arc<Overview>,
+    identity_store: Arc<IdentityStore>,
+    founding: Founding,
+) {
     let mut states = overview.router.states.clone();
     let every = Duration::from_millis(overview.router.limits.placement_ms);
-    let mut began: BTreeMap<ShardId, (Move, Instant)> = BTreeMap::new();
+    let mut move_starts: BTreeMap<ShardId, (Move, Instant)> = BTreeMap::new();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
         match overview.router.system() {
             Some(system) if system.group.leads() => {
-                step(&overview, &keeper, &founding, &state, &mut began).await;
+                step(
+                    &overview,
+                    &identity_store,
+                    &founding,
+                    &state,
+                    &mut move_starts,
+                )
+                .await;
             }
-            _ => began.clear(),
+            _ => move_starts.clear(),
         }
         tokio::time::sleep(every).await;
     }
@@ -55,24 +68,24 @@ pub(crate) async fn run(overview: Arc<Overview>, keeper: Arc<Keeper>, founding: 
 
 async fn step(
     overview: &Overview,
-    keeper: &Keeper,
+    identity_store: &IdentityStore,
     founding: &Founding,
     state: &SystemState,
-    began: &mut BTreeMap<ShardId, (Move, Instant)>,
+    move_starts: &mut BTreeMap<ShardId, (Move, Instant)>,
 ) {
     let Some(system) = overview.router.system() else {
         return;
     };
     if state.cluster.is_none() {
-        found(&overview.router, keeper, founding).await;
+        initialise_cluster(&overview.router, identity_store, founding).await;
         return;
     }
-    overview.router.tell_removed(state).await;
+    overview.router.notify_removed(state).await;
     let health = health(overview, state);
-    if let Err(error) = keep_members(&system.group, state, &health).await {
+    if let Err(error) = maintain_members(&system.group, state, &health).await {
         tracing::debug!(%error, "failed to change the system group's membership; will retry");
     }
-    let mut commands = given_up(overview, state, &health, began);
+    let mut commands = abandoned_moves(overview, state, &health, move_starts);
     let view = view(overview, state, health);
     commands.extend(reached(&view));
     commands.extend(supported_by_all(state));
@@ -93,8 +106,12 @@ fn supported_by_all(state: &SystemState) -> Option<SystemCommand> {
 }
 
 /// Initialises the cluster from the proposal that its founding members promised.
-pub(crate) async fn found(router: &Router, keeper: &Keeper, founding: &Founding) {
-    let Some(proposal) = keeper.get().promise else {
+pub(crate) async fn initialise_cluster(
+    router: &Router,
+    identity_store: &IdentityStore,
+    founding: &Founding,
+) {
+    let Some(proposal) = identity_store.get().promise else {
         return;
     };
     let members = proposal.members.iter().map(|(id, info)| Member {
@@ -126,11 +143,14 @@ fn health(overview: &Overview, state: &SystemState) -> BTreeMap<NodeId, Health> 
         let board = &overview.router.board;
         let (silence, is_full) = match member.id.0 == overview.router.endpoint.local {
             true => (Duration::ZERO, overview.log.shortage().is_some()),
-            false => (board.silence(member.id.0), !board.has_room(member.id.0)),
+            false => (
+                board.silence(member.id.0),
+                !board.has_free_space(member.id.0),
+            ),
         };
-        Health::from(Signs {
-            is_silent: silence >= silent_after,
-            is_given_up: silence >= gone_after,
+        Health::from(HealthSignals {
+            is_unreachable: silence >= silent_after,
+            is_lost: silence >= gone_after,
             is_draining: member.state == MemberState::Draining,
             is_full,
         })
@@ -143,7 +163,7 @@ fn health(overview: &Overview, state: &SystemState) -> BTreeMap<NodeId, Health> 
 }
 
 /// Adds every member to the system group, and keeps 1, 3 or 5 of them as voters.
-async fn keep_members(
+async fn maintain_members(
     group: &Group,
     state: &SystemState,
     health: &BTreeMap<NodeId, Health>,
@@ -166,15 +186,15 @@ async fn keep_members(
         let wanted = wanted.into_iter().map(ReplicaId::from);
         return group.change_voters(wanted.collect(), true).await;
     }
-    let strangers: BTreeSet<ReplicaId> = nodes
+    let removed: BTreeSet<ReplicaId> = nodes
         .into_iter()
         .filter(|id| !voters.contains(id) && !state.members.contains_key(&NodeId(*id)))
         .map(ReplicaId::from)
         .collect();
-    if strangers.is_empty() {
+    if removed.is_empty() {
         return Ok(());
     }
-    group.remove(strangers).await
+    group.remove(removed).await
 }
 
 /// Adds a member to the system group as a learner.
@@ -183,38 +203,38 @@ async fn keep_members(
 /// a member that replayed them could conclude that it is the only voter.
 async fn add_member(group: &Group, member: ReplicaId, info: NodeInfo) -> Result<(), GroupError> {
     let (_, nodes) = group.members();
-    if nodes.len() == 1 && group.is_reborn() && !group.forget_earlier_members().await? {
+    if nodes.len() == 1 && group.is_recovered() && !group.purge_earlier_memberships().await? {
         return Ok(());
     }
     group.add_learner(member, info).await
 }
 
 /// Returns commands that end the moves that have timed out or whose target is silent.
-fn given_up(
+fn abandoned_moves(
     overview: &Overview,
     state: &SystemState,
     health: &BTreeMap<NodeId, Health>,
-    began: &mut BTreeMap<ShardId, (Move, Instant)>,
+    move_starts: &mut BTreeMap<ShardId, (Move, Instant)>,
 ) -> Vec<SystemCommand> {
     let deadline = Duration::from_millis(overview.router.limits.move_deadline_ms);
     let now = Instant::now();
-    began.retain(|shard, (step, _)| {
-        let under_way = state.shards.get(shard).and_then(|one| one.step);
-        under_way == Some(*step)
+    move_starts.retain(|shard, (step, _)| {
+        let in_progress = state.shards.get(shard).and_then(|one| one.step);
+        in_progress == Some(*step)
     });
     let mut commands = Vec::new();
     for (shard, assignment) in &state.shards {
         let Some(step) = assignment.step else {
             continue;
         };
-        let (_, since) = began.entry(*shard).or_insert((step, now));
+        let (_, since) = move_starts.entry(*shard).or_insert((step, now));
         let to = match step {
-            Move::AddReplica { node, .. } | Move::TransferLead { to: node, .. } => Some(node),
+            Move::AddReplica { node, .. } | Move::TransferLeadership { to: node, .. } => Some(node),
             Move::RemoveReplica { .. } => None,
         };
         let is_there = |node: NodeId| {
             let health = health.get(&node);
-            health.is_some_and(|health| !matches!(health, Health::Silent | Health::Gone))
+            health.is_some_and(|health| !matches!(health, Health::Unreachable | Health::Gone))
         };
         let is_silent = to.is_some_and(|node| !is_there(node));
         if is_silent || now.duration_since(*since) > deadline {
@@ -245,7 +265,7 @@ fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health
             .into_iter()
             .map(NodeId)
             .collect(),
-        place: assignment.place.clone(),
+        placement: assignment.placement.clone(),
     });
     View {
         nodes,
@@ -256,32 +276,34 @@ fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health
 }
 
 /// Computes placements that balance replicas and leaders by count and by load.
-pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Place)> {
+pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Placement)> {
     let state = Arc::clone(&overview.router.states.borrow());
     let view = view(overview, &state, health(overview, &state));
     let loads = state.shards.keys();
     let loads = loads.map(|shard| (*shard, overview.router.load_of(*shard)));
-    placement::even_by_load(&view, &loads.collect())
+    placement::balance_by_load(&view, &loads.collect())
 }
 
 /// Returns a command that clears the rebalance placements that have been reached.
 fn reached(view: &View) -> Option<SystemCommand> {
     let is_reached = |shard: &&ShardView| {
-        let place = shard.place.as_ref();
-        place.is_some_and(|place| place.wish == Wish::Rebalance && place.is_reached(shard))
+        let place = shard.placement.as_ref();
+        place.is_some_and(|place| {
+            place.reason == PlacementReason::Rebalance && place.is_reached(shard)
+        })
     };
     let reached = view.shards.iter().filter(is_reached);
-    let forgotten: Vec<_> = reached.map(|shard| (shard.shard, None)).collect();
-    (!forgotten.is_empty()).then_some(SystemCommand::Place(forgotten))
+    let cleared: Vec<_> = reached.map(|shard| (shard.shard, None)).collect();
+    (!cleared.is_empty()).then_some(SystemCommand::SetPlacements(cleared))
 }
 
 fn next_moves(overview: &Overview, state: &SystemState, view: &View) -> Vec<SystemCommand> {
-    let under_way = state.shards.values().filter(|one| one.step.is_some());
+    let in_progress = state.shards.values().filter(|one| one.step.is_some());
     let free = overview
         .router
         .limits
         .moves_max
-        .saturating_sub(under_way.count());
+        .saturating_sub(in_progress.count());
     let all_created = state.shards.values().all(|one| one.created);
     if free == 0 || !all_created {
         return Vec::new();

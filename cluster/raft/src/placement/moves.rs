@@ -17,7 +17,7 @@ use transport::ShardId;
 use crate::errors::GroupError;
 use crate::group::Group;
 use crate::group::replica::LocalShard;
-use crate::leadership::transfer::{self, Clocks};
+use crate::leadership::transfer::{self, ClockRequirement};
 use crate::operation::{Operation, OperationKind};
 use crate::routing::Router;
 use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
@@ -25,7 +25,7 @@ use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 /// Executes the moves that the system state lists for shards led by this node.
 pub(crate) async fn run(router: Arc<Router>) {
     let mut states = router.states.clone();
-    let mut told = Told::default();
+    let mut logged = LoggedFailures::default();
     let mut spans = MoveSpans::default();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
@@ -34,7 +34,7 @@ pub(crate) async fn run(router: Arc<Router>) {
             let Some(local) = router.local(*shard) else {
                 continue;
             };
-            let known = Known {
+            let known = LocalAssignment {
                 state: &state,
                 shard: *shard,
                 assignment,
@@ -42,7 +42,7 @@ pub(crate) async fn run(router: Arc<Router>) {
             match assignment.step {
                 Some(step) if local.group.leads() => {
                     let span = spans.span(router.endpoint.local, step);
-                    let executing = carry_out(&router, &local, (known, step), &mut told);
+                    let executing = execute(&router, &local, (known, step), &mut logged);
                     let result = executing.instrument(span).await;
                     spans.record(step, &result);
                 }
@@ -64,7 +64,7 @@ const SOON: Duration = Duration::from_millis(20);
 const LATER: Duration = Duration::from_secs(2);
 
 /// The timeout of one leadership transfer.
-const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
+const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The move that this node is executing for each shard, with its span until the move has succeeded. One span covers all
 /// attempts of a move.
@@ -78,8 +78,8 @@ impl MoveSpans {
             Move::AddReplica { node, .. } => ("add_replica", local, Some(node.0)),
             Move::RemoveReplica { node, .. } => ("remove_replica", node.0, None),
             // The previous leader has recorded the transfer to this node.
-            Move::TransferLead { to, .. } if to.0 == local => return Span::none(),
-            Move::TransferLead { to, .. } => ("transfer_leadership", local, Some(to.0)),
+            Move::TransferLeadership { to, .. } if to.0 == local => return Span::none(),
+            Move::TransferLeadership { to, .. } => ("transfer_leadership", local, Some(to.0)),
         };
         let (_, operation) = self.0.entry(step.shard()).or_insert_with(|| {
             let operation = Operation::start(OperationKind::ShardMove)
@@ -99,7 +99,7 @@ impl MoveSpans {
                 .0
                 .get_mut(&step.shard())
                 .and_then(|(_, operation)| operation.take()),
-            Err(_) if matches!(step, Move::TransferLead { .. }) => self
+            Err(_) if matches!(step, Move::TransferLeadership { .. }) => self
                 .0
                 .remove(&step.shard())
                 .and_then(|(_, operation)| operation),
@@ -133,30 +133,30 @@ impl MoveSpans {
 /// The last logged transfer failure of each shard. The controller retries a transfer repeatedly, and each cause is
 /// logged only once.
 #[derive(Default)]
-struct Told(BTreeMap<ShardId, (Move, String)>);
+struct LoggedFailures(BTreeMap<ShardId, (Move, String)>);
 
-impl Told {
+impl LoggedFailures {
     /// Records a failure and returns whether it differs from the shard's previous one.
-    fn is_news(&mut self, step: Move, error: &str) -> bool {
+    fn is_new(&mut self, step: Move, error: &str) -> bool {
         let now = (step, error.to_owned());
         self.0.insert(step.shard(), now.clone()) != Some(now)
     }
 
     /// Clears the shard's last failure.
-    fn forget(&mut self, step: Move) {
+    fn clear(&mut self, step: Move) {
         self.0.remove(&step.shard());
     }
 }
 
 /// A shard's assignment in this node's copy of the system state.
 #[derive(Clone, Copy)]
-struct Known<'a> {
+struct LocalAssignment<'a> {
     state: &'a SystemState,
     shard: ShardId,
     assignment: &'a ShardAssignment,
 }
 
-impl Known<'_> {
+impl LocalAssignment<'_> {
     /// Returns the id of the replica that `node` has or is being given.
     fn replica(self, node: NodeId) -> ReplicaId {
         let number = self
@@ -178,7 +178,7 @@ impl Known<'_> {
 
 /// Returns whether the local assignment is still current. A shard leader's system state may lag, and repeating an old
 /// step would undo later ones.
-async fn is_wanted(router: &Router, known: Known<'_>) -> bool {
+async fn is_current(router: &Router, known: LocalAssignment<'_>) -> bool {
     let deadline = Duration::from_millis(router.limits.request_ms);
     let version = match router.system_version(deadline).await {
         Ok(version) => version,
@@ -195,7 +195,7 @@ async fn is_wanted(router: &Router, known: Known<'_>) -> bool {
     let Some(assignment) = state.shards.get(&known.shard) else {
         return false;
     };
-    let now = Known {
+    let now = LocalAssignment {
         state: &state,
         assignment,
         ..known
@@ -206,11 +206,11 @@ async fn is_wanted(router: &Router, known: Known<'_>) -> bool {
 }
 
 /// Makes one attempt at a move. Returns whether the move is complete.
-async fn carry_out(
+async fn execute(
     router: &Router,
     local: &LocalShard,
-    (known, step): (Known<'_>, Move),
-    told: &mut Told,
+    (known, step): (LocalAssignment<'_>, Move),
+    logged: &mut LoggedFailures,
 ) -> Result<bool, GroupError> {
     let group = &local.group;
     let done = match step {
@@ -219,18 +219,18 @@ async fn carry_out(
             add(router, group, known, (known.replica(node.0), info)).await
         }
         Move::RemoveReplica { node, .. } => remove(router, group, known, node.0).await,
-        Move::TransferLead { to, .. } => transfer(router, group, to.0).await,
+        Move::TransferLeadership { to, .. } => transfer(router, group, to.0).await,
     };
     match &done {
         Ok(true) => {
             tracing::info!(move_ = %step, "moved");
-            told.forget(step);
+            logged.clear(step);
             record(router, step, true).await;
         }
         Ok(false) => {}
-        Err(error) if matches!(step, Move::TransferLead { .. }) => {
+        Err(error) if matches!(step, Move::TransferLeadership { .. }) => {
             // Ending the move lets the controller choose again.
-            match told.is_news(step, &error.to_string()) {
+            match logged.is_new(step, &error.to_string()) {
                 true => tracing::info!(move_ = %step, %error, "leadership transfer failed"),
                 false => tracing::debug!(move_ = %step, %error, "leadership transfer failed again"),
             }
@@ -245,14 +245,14 @@ async fn carry_out(
 async fn add(
     router: &Router,
     group: &Group,
-    known: Known<'_>,
+    known: LocalAssignment<'_>,
     (replica, info): (ReplicaId, NodeInfo),
 ) -> Result<bool, GroupError> {
     let (voters, replicas) = group.replicas();
     if voters.contains(&replica) {
         return Ok(true);
     }
-    if !is_wanted(router, known).await {
+    if !is_current(router, known).await {
         return Ok(false);
     }
     if !replicas.is_subset(&known.replicas()) {
@@ -263,8 +263,8 @@ async fn add(
     if !replicas.contains(&replica) {
         group.add_learner(replica, info).await?;
     }
-    let patience = Duration::from_millis(router.limits.request_ms);
-    let end = Instant::now() + patience;
+    let timeout = Duration::from_millis(router.limits.request_ms);
+    let end = Instant::now() + timeout;
     let behind_max = router.limits.caught_up_entries;
     while group
         .lag(replica.node())
@@ -282,9 +282,9 @@ async fn add(
 }
 
 /// Removes the replicas that an abandoned move left behind.
-async fn clean_up(router: &Router, group: &Group, known: Known<'_>) {
+async fn clean_up(router: &Router, group: &Group, known: LocalAssignment<'_>) {
     let (_, replicas) = group.replicas();
-    if replicas.is_subset(&known.replicas()) || !is_wanted(router, known).await {
+    if replicas.is_subset(&known.replicas()) || !is_current(router, known).await {
         return;
     }
     if let Err(error) = drop_others(group, known).await {
@@ -293,31 +293,31 @@ async fn clean_up(router: &Router, group: &Group, known: Known<'_>) {
 }
 
 /// Removes the replicas that are not in the shard map, unless no voter would remain.
-async fn drop_others(group: &Group, known: Known<'_>) -> Result<(), GroupError> {
+async fn drop_others(group: &Group, known: LocalAssignment<'_>) -> Result<(), GroupError> {
     let (voters, replicas) = group.replicas();
-    let named = known.replicas();
-    match voters.is_disjoint(&named) {
+    let assigned = known.replicas();
+    match voters.is_disjoint(&assigned) {
         true => Ok(()),
-        false => group.remove(&replicas - &named).await,
+        false => group.remove(&replicas - &assigned).await,
     }
 }
 
 async fn remove(
     router: &Router,
     group: &Group,
-    known: Known<'_>,
+    known: LocalAssignment<'_>,
     node: NodeId,
 ) -> Result<bool, GroupError> {
     let (voters, replicas) = group.replicas();
     let is_there = |replica: &&ReplicaId| replica.node() == node;
     let left: BTreeSet<ReplicaId> = replicas.iter().filter(is_there).copied().collect();
-    if !left.is_empty() && !is_wanted(router, known).await {
+    if !left.is_empty() && !is_current(router, known).await {
         return Ok(false);
     }
     if node == router.endpoint.local && voters.len() > 1 {
         // A leader that removes itself keeps leading until it learns of the commit, possibly alongside a new leader.
         // Let the next leader remove it instead.
-        let kept = transfer::one(router, group.clone(), Clocks::Preferred).await;
+        let kept = transfer::one(router, group.clone(), ClockRequirement::Preferred).await;
         if let Some((_, to, error)) = kept {
             tracing::debug!(group = %group.id(), to, %error, "leadership transfer failed; will retry");
         }
@@ -331,7 +331,7 @@ async fn transfer(router: &Router, group: &Group, to: NodeId) -> Result<bool, Gr
     if to == router.endpoint.local {
         return Ok(true);
     }
-    group.transfer(to, TRANSFER_PATIENCE).await?;
+    group.transfer(to, TRANSFER_TIMEOUT).await?;
     Ok(group.leader() == Some(to))
 }
 
@@ -348,19 +348,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_is_news_once_for_each_shard_and_node() {
-        let step = |shard, to| Move::TransferLead {
+    fn a_failure_is_logged_once_per_shard_and_node() {
+        let step = |shard, to| Move::TransferLeadership {
             shard: ShardId(shard),
             to: transport::NodeId(to),
         };
-        let mut told = Told::default();
-        assert!(told.is_news(step(1, 2), "it is silent"));
-        assert!(!told.is_news(step(1, 2), "it is silent"));
-        assert!(told.is_news(step(2, 2), "it is silent"));
-        assert!(!told.is_news(step(1, 2), "it is silent"));
-        assert!(told.is_news(step(1, 3), "it is silent"));
-        assert!(told.is_news(step(1, 3), "it is far behind"));
-        told.forget(step(1, 3));
-        assert!(told.is_news(step(1, 3), "it is far behind"));
+        let mut logged = LoggedFailures::default();
+        assert!(logged.is_new(step(1, 2), "it is silent"));
+        assert!(!logged.is_new(step(1, 2), "it is silent"));
+        assert!(logged.is_new(step(2, 2), "it is silent"));
+        assert!(!logged.is_new(step(1, 2), "it is silent"));
+        assert!(logged.is_new(step(1, 3), "it is silent"));
+        assert!(logged.is_new(step(1, 3), "it is far behind"));
+        logged.clear(step(1, 3));
+        assert!(logged.is_new(step(1, 3), "it is far behind"));
     }
 }

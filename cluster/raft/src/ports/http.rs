@@ -61,7 +61,7 @@ pub struct HttpResponse {
     pub body: Bytes,
 }
 
-/// Parses a `Retry-After` value (seconds or an HTTP date) into milliseconds from `now_ms`.
+/// Parses a `Retry-EngineState` value (seconds or an HTTP date) into milliseconds from `now_ms`.
 pub(crate) fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<u64>() {
@@ -91,7 +91,7 @@ pub enum HttpError {
         "workers of the namespace `{namespace}` may not make requests to {host}; an administrator can allow it \
          with `http = [\"{host}\"]` in [namespace.{namespace}] of access.toml"
     )]
-    NotAllowedHere {
+    NotAllowedInNamespace {
         /// The namespace.
         namespace: String,
         /// The host, with its port unless that is the default.
@@ -155,9 +155,9 @@ impl HttpError {
             Self::Request(_) => BAD_REQUEST,
             Self::SecretUnknown { .. } => "E-secret-unknown",
             Self::SecretHost { .. } => "E-secret-host",
-            Self::NotAllowed { .. } | Self::NotAllowedHere { .. } | Self::PrivateAddress { .. } => {
-                "E-http-not-allowed"
-            }
+            Self::NotAllowed { .. }
+            | Self::NotAllowedInNamespace { .. }
+            | Self::PrivateAddress { .. } => "E-http-not-allowed",
             Self::Unreachable(_) | Self::Connection(_) => "E-http-connection",
             Self::Deadline(_) => "E-http-deadline",
             Self::TooLarge { .. } => "E-http-too-large",
@@ -167,13 +167,13 @@ impl HttpError {
 
     /// Returns whether a retry may succeed.
     #[must_use]
-    pub const fn is_passing(&self) -> bool {
-        matches!(self, Self::Unreachable(_)) || self.leaves_unknown()
+    pub const fn is_retryable(&self) -> bool {
+        matches!(self, Self::Unreachable(_)) || self.is_outcome_unknown()
     }
 
     /// Returns whether the server may have processed the request.
     #[must_use]
-    pub const fn leaves_unknown(&self) -> bool {
+    pub const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::Connection(_) | Self::Deadline(_))
     }
 }

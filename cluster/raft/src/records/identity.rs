@@ -134,12 +134,12 @@ impl IdentityFile {
 }
 
 /// The node's identity. Changes are serialized and durable.
-pub struct Keeper {
+pub struct IdentityStore {
     file: IdentityFile,
     identity: Mutex<Identity>,
 }
 
-impl Keeper {
+impl IdentityStore {
     /// Creates a store for `identity`, backed by `file`.
     #[must_use]
     pub fn new(file: IdentityFile, identity: Identity) -> Arc<Self> {

@@ -16,7 +16,7 @@ const FILE: &str = "lives";
 const NEXT_FILE: &str = "lives.next";
 /// The format with only incarnations. It is written until a replica number is recorded, so that older releases can read
 /// it.
-const LIVES: u8 = 1;
+const UNNUMBERED: u8 = 1;
 /// The format with incarnations and replica numbers.
 const NUMBERED: u8 = 2;
 
@@ -36,15 +36,15 @@ pub enum IncarnationsError {
 
 /// The content of the file, by group.
 #[derive(Clone, Default)]
-struct Known {
-    lives: BTreeMap<u32, u32>,
+struct IncarnationRecord {
+    incarnations: BTreeMap<u32, u32>,
     numbers: BTreeMap<u32, u16>,
 }
 
 /// The incarnations of all groups of a node, and the numbers of its replicas.
 pub struct Incarnations {
     disk: Arc<dyn Disk>,
-    known: Mutex<Known>,
+    known: Mutex<IncarnationRecord>,
 }
 
 impl Incarnations {
@@ -59,7 +59,7 @@ impl Incarnations {
                 file.read_at(0, &mut bytes)?;
                 decode(&bytes)?
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Known::default(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => IncarnationRecord::default(),
             Err(error) => return Err(error.into()),
         };
         Ok(Self {
@@ -73,14 +73,20 @@ impl Incarnations {
         super::file::remove(disk, FILE)
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, IncarnationRecord> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the incarnation of a group.
     #[must_use]
     pub fn of(&self, group: GroupId) -> Incarnation {
-        Incarnation(self.known().lives.get(&group.0).copied().unwrap_or(1))
+        Incarnation(
+            self.known()
+                .incarnations
+                .get(&group.0)
+                .copied()
+                .unwrap_or(1),
+        )
     }
 
     /// Returns the number of this node's replica of a group.
@@ -93,19 +99,26 @@ impl Incarnations {
     ///
     /// # Errors
     /// Any I/O error. The old value then remains in effect.
-    pub fn note(&self, group: GroupId, life: Incarnation) -> Result<(), IncarnationsError> {
-        self.change(|known| known.lives.insert(group.0, life.0))
+    pub fn record(
+        &self,
+        group: GroupId,
+        incarnation: Incarnation,
+    ) -> Result<(), IncarnationsError> {
+        self.change(|known| known.incarnations.insert(group.0, incarnation.0))
     }
 
     /// Durably records the number of this node's replica of a group.
     ///
     /// # Errors
     /// Any I/O error. The old value then remains in effect.
-    pub fn note_number(&self, group: GroupId, number: u16) -> Result<(), IncarnationsError> {
+    pub fn record_number(&self, group: GroupId, number: u16) -> Result<(), IncarnationsError> {
         self.change(|known| known.numbers.insert(group.0, number))
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut Known) -> T) -> Result<(), IncarnationsError> {
+    fn change<T>(
+        &self,
+        change: impl FnOnce(&mut IncarnationRecord) -> T,
+    ) -> Result<(), IncarnationsError> {
         let mut known = self.known();
         let mut next = known.clone();
         change(&mut next);
@@ -126,12 +139,12 @@ impl Incarnations {
 }
 
 /// Encodes the file: version, checksum, record.
-fn encode(known: &Known) -> Vec<u8> {
+fn encode(known: &IncarnationRecord) -> Vec<u8> {
     let (version, record) = match known.numbers.is_empty() {
-        true => (LIVES, postcard::to_stdvec(&known.lives)),
+        true => (UNNUMBERED, postcard::to_stdvec(&known.incarnations)),
         false => (
             NUMBERED,
-            postcard::to_stdvec(&(&known.lives, &known.numbers)),
+            postcard::to_stdvec(&(&known.incarnations, &known.numbers)),
         ),
     };
     let record = record.expect("postcard encodes maps of numbers");
@@ -141,12 +154,12 @@ fn encode(known: &Known) -> Vec<u8> {
     bytes
 }
 
-fn decode(bytes: &[u8]) -> Result<Known, IncarnationsError> {
+fn decode(bytes: &[u8]) -> Result<IncarnationRecord, IncarnationsError> {
     let corrupt = |reason: &str| IncarnationsError::Corrupt(reason.to_owned());
     let (&version, rest) = bytes.split_first().ok_or_else(|| corrupt("it is empty"))?;
-    if !matches!(version, LIVES | NUMBERED) {
+    if !matches!(version, UNNUMBERED | NUMBERED) {
         return Err(corrupt(&format!(
-            "it has format version {version}, but this build reads versions {LIVES} and {NUMBERED}"
+            "it has format version {version}, but this build reads versions {UNNUMBERED} and {NUMBERED}"
         )));
     }
     let (checksum, record) = rest
@@ -156,11 +169,16 @@ fn decode(bytes: &[u8]) -> Result<Known, IncarnationsError> {
         return Err(corrupt("its checksum does not match"));
     }
     let read = match version {
-        LIVES => postcard::from_bytes(record).map(|lives| (lives, BTreeMap::new())),
+        UNNUMBERED => {
+            postcard::from_bytes(record).map(|incarnations| (incarnations, BTreeMap::new()))
+        }
         _ => postcard::from_bytes(record),
     };
-    let (lives, numbers) = read.map_err(|error| corrupt(&error.to_string()))?;
-    Ok(Known { lives, numbers })
+    let (incarnations, numbers) = read.map_err(|error| corrupt(&error.to_string()))?;
+    Ok(IncarnationRecord {
+        incarnations,
+        numbers,
+    })
 }
 
 #[cfg(test)]
@@ -169,19 +187,19 @@ mod tests {
     use crate::ports::disk::memory::MemoryDisk;
 
     #[test]
-    fn what_was_noted_is_read_again_and_damage_is_refused() {
+    fn records_round_trip_and_damage_is_rejected() {
         let disk = MemoryDisk::new(1 << 20);
         let open = || Incarnations::open(Arc::new(disk.clone()));
-        let lives = open().unwrap();
-        assert_eq!(lives.of(GroupId(0)), Incarnation(1));
-        lives.note(GroupId(0), Incarnation(2)).unwrap();
-        lives.note(GroupId(7), Incarnation(5)).unwrap();
+        let incarnations = open().unwrap();
+        assert_eq!(incarnations.of(GroupId(0)), Incarnation(1));
+        incarnations.record(GroupId(0), Incarnation(2)).unwrap();
+        incarnations.record(GroupId(7), Incarnation(5)).unwrap();
         let again = open().unwrap();
         assert_eq!(again.of(GroupId(0)), Incarnation(2));
         assert_eq!(again.of(GroupId(7)), Incarnation(5));
         assert_eq!(again.of(GroupId(8)), Incarnation(1));
         assert_eq!(again.number(GroupId(7)), 0);
-        lives.note_number(GroupId(7), 3).unwrap();
+        incarnations.record_number(GroupId(7), 3).unwrap();
         let again = open().unwrap();
         assert_eq!(
             (again.of(GroupId(7)), again.number(GroupId(7))),
@@ -191,8 +209,11 @@ mod tests {
         disk.flip_bit(FILE, 6).unwrap();
         assert!(matches!(open(), Err(IncarnationsError::Corrupt(_))));
         for numbers in [BTreeMap::new(), BTreeMap::from([(1, 7)])] {
-            let lives = BTreeMap::from([(1, 2)]);
-            let bytes = encode(&Known { lives, numbers });
+            let incarnations = BTreeMap::from([(1, 2)]);
+            let bytes = encode(&IncarnationRecord {
+                incarnations,
+                numbers,
+            });
             for cut in 0..bytes.len() {
                 assert!(decode(&bytes[..cut]).is_err());
             }

@@ -18,7 +18,7 @@ use crate::ports::disk::Disk;
 use crate::types::{DIVERGED, Divergence, NodeId, group_of};
 
 /// The backoff before rebuilding a replica that has diverged for the second time.
-const REST: Duration = Duration::from_secs(30);
+const BACKOFF: Duration = Duration::from_secs(30);
 
 /// The name prefix of fence files.
 const FENCE: &str = "fence-";
@@ -102,7 +102,7 @@ impl Quarantine {
             &evidence_name(divergence),
             &evidence(divergence),
         )?;
-        self.forget_old_evidence(divergence.shard)?;
+        self.prune_evidence(divergence.shard)?;
         write(
             &*self.disk,
             &file_name(divergence.shard),
@@ -116,12 +116,12 @@ impl Quarantine {
     /// Returns whether the replica may be rebuilt: immediately after its first divergence, and with exponential backoff
     /// after further ones.
     #[must_use]
-    pub fn has_rested(&self, shard: ShardId) -> bool {
+    pub fn is_backoff_over(&self, shard: ShardId) -> bool {
         let since = self.held().get(&shard).copied();
         let times = self
             .evidence_of(shard)
             .map_or(EVIDENCE_MAX, |names| names.len());
-        since.is_none_or(|since| since.elapsed() >= rest(times))
+        since.is_none_or(|since| since.elapsed() >= backoff(times))
     }
 
     /// Lifts a fence and keeps the evidence.
@@ -143,7 +143,7 @@ impl Quarantine {
         Ok(names)
     }
 
-    fn forget_old_evidence(&self, shard: ShardId) -> io::Result<()> {
+    fn prune_evidence(&self, shard: ShardId) -> io::Result<()> {
         let names = self.evidence_of(shard)?;
         let surplus = names.len().saturating_sub(EVIDENCE_MAX);
         names
@@ -154,10 +154,10 @@ impl Quarantine {
 }
 
 /// Returns the backoff for a replica that has diverged `times` times.
-fn rest(times: usize) -> Duration {
+fn backoff(times: usize) -> Duration {
     match times {
         0 | 1 => Duration::ZERO,
-        more => REST * 2_u32.saturating_pow(more.min(EVIDENCE_MAX) as u32 - 2),
+        more => BACKOFF * 2_u32.saturating_pow(more.min(EVIDENCE_MAX) as u32 - 2),
     }
 }
 
@@ -179,7 +179,7 @@ fn evidence(divergence: &Divergence) -> Vec<u8> {
         divergence.own,
         divergence.majority,
     );
-    for (node, hash) in &divergence.said {
+    for (node, hash) in &divergence.reported {
         let _ = writeln!(text, "node {node:016x} reported {hash}");
     }
     let _ = writeln!(
@@ -231,7 +231,7 @@ mod tests {
             unit,
             own: StateHash([1; 32]),
             majority: StateHash([2; 32]),
-            said: vec![(17, StateHash([2; 32])), (18, StateHash([1; 32]))],
+            reported: vec![(17, StateHash([2; 32])), (18, StateHash([1; 32]))],
         }
     }
 
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_evidence_says_what_differed_and_is_bounded() {
+    fn evidence_describes_the_divergence_and_is_bounded() {
         let disk = MemoryDisk::new(1 << 20);
         let fences = open(&disk);
         for unit in 1..=2 * EVIDENCE_MAX as u64 {
@@ -285,17 +285,17 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_differs_again_rests_longer() {
+    fn repeated_divergence_increases_the_backoff() {
         let disk = MemoryDisk::new(1 << 20);
         let fences = open(&disk);
         fences.set(&divergence(3, 100)).unwrap();
-        assert!(fences.has_rested(ShardId(3)), "the first time");
+        assert!(fences.is_backoff_over(ShardId(3)), "the first time");
         fences.set(&divergence(3, 200)).unwrap();
-        assert!(!fences.has_rested(ShardId(3)));
+        assert!(!fences.is_backoff_over(ShardId(3)));
         fences.set(&divergence(4, 200)).unwrap();
-        assert!(fences.has_rested(ShardId(4)), "another shard");
-        let minutes = [rest(2), rest(3), rest(EVIDENCE_MAX), rest(99)];
-        assert_eq!(minutes.map(|rest| rest.as_secs()), [30, 60, 1_920, 1_920]);
+        assert!(fences.is_backoff_over(ShardId(4)), "another shard");
+        let minutes = [backoff(2), backoff(3), backoff(EVIDENCE_MAX), backoff(99)];
+        assert_eq!(minutes.map(|delay| delay.as_secs()), [30, 60, 1_920, 1_920]);
     }
 
     #[test]

@@ -20,7 +20,7 @@ use transport::ShardId;
 use crate::errors::GroupError;
 use crate::group::opener::Opener;
 use crate::group::replica::OpenReplicas;
-use crate::heartbeat::ReportSoon;
+use crate::heartbeat::ReportTrigger;
 use crate::records::incarnations::{Incarnations, IncarnationsError};
 use crate::records::quarantine::Quarantine;
 use crate::routing::Router;
@@ -42,7 +42,7 @@ pub(crate) struct Replicas {
     pub(crate) incarnations: Arc<Incarnations>,
     /// This node's name and address.
     pub(crate) info: NodeInfo,
-    pub(crate) report: ReportSoon,
+    pub(crate) report: ReportTrigger,
     /// The open replicas that are no longer in the shard map, and since when.
     pub(crate) unwanted: Mutex<BTreeMap<ShardId, Instant>>,
 }

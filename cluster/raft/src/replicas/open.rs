@@ -14,15 +14,15 @@ use crate::group::opener::Opener;
 use crate::group::replica::LocalShard;
 use crate::leadership::{self, DriverParts, election};
 use crate::limits::DriverLimits;
+use crate::ports::bus_permissions::BusPermissions;
 use crate::ports::http::HttpClient;
-use crate::ports::reach::Reach;
 use crate::replication::messages::ReplicaAddress;
 use crate::routing::Router;
-use crate::state_machine::agreement::Standing;
+use crate::state_machine::agreement::AgreementStatus;
 use crate::state_machine::apply_threads::{ApplyThreads, Lane};
+use crate::state_machine::events::EventBoard;
 use crate::state_machine::host::Host;
 use crate::state_machine::load::Load;
-use crate::state_machine::news::NewsBoard;
 use crate::state_machine::shard::{DriverEvent, MachineParts, ShardMachine};
 use crate::types::group_of;
 
@@ -34,7 +34,7 @@ pub(crate) struct ReplicaOpener {
     pub(crate) apply: Arc<dyn ApplyThreads>,
     /// The client for workers' HTTP requests.
     pub(crate) http: Arc<dyn HttpClient>,
-    pub(crate) reach: Arc<dyn Reach>,
+    pub(crate) bus_permissions: Arc<dyn BusPermissions>,
     pub(crate) time: Arc<NodeTime>,
     pub(crate) router: Arc<Router>,
     pub(crate) limits: Arc<DriverLimits>,
@@ -55,27 +55,27 @@ impl ReplicaOpener {
         let address =
             ReplicaAddress::new(group_of(identity.shard), identity.incarnation).numbered(number);
         self.groups.prepare(address).await?;
-        let news = NewsBoard::new(self.limits.news_capacity);
-        let (events, driven) = mpsc::unbounded_channel();
+        let board = EventBoard::new(self.limits.event_capacity);
+        let (driver_events, driven) = mpsc::unbounded_channel();
         let local = self.router.endpoint.local;
-        let standing = Standing::new(identity.shard, local, Arc::clone(&self.alarm));
+        let agreement_status = AgreementStatus::new(identity.shard, local, Arc::clone(&self.alarm));
         let time = ShardTime::new(Arc::clone(&self.time));
         let load = Load::new();
         let machine = MachineParts {
             load: Arc::clone(&load),
             latencies: self.groups.latencies.clone(),
             engine: Arc::clone(&self.engine),
-            events,
-            news: Arc::clone(&news),
+            driver_events,
+            events: Arc::clone(&board),
             clock: Arc::clone(&self.groups.clock),
             time: Arc::clone(&time),
-            standing: Arc::clone(&standing),
+            agreement_status: Arc::clone(&agreement_status),
             memory: Arc::clone(&self.groups.memory),
         };
         let (host, reader) = self.open_machine(identity, machine).await?;
-        host.tell_at(&news);
+        host.set_event_board(&board);
         let group = self.groups.open(address, Arc::clone(&host)).await?;
-        let proposer = self.groups.propose_to(&group, &time);
+        let proposer = self.groups.start_proposer(&group, &time);
         let parts = DriverParts {
             shard: identity.shard,
             incarnation: identity.incarnation,
@@ -86,10 +86,10 @@ impl ReplicaOpener {
             limits: Arc::clone(&self.limits),
             clock: Arc::clone(&self.groups.clock),
             http: Arc::clone(&self.http),
-            reach: Arc::clone(&self.reach),
+            bus_permissions: Arc::clone(&self.bus_permissions),
             time,
             spans: Arc::clone(&self.groups.spans),
-            standing: Arc::clone(&standing),
+            agreement_status: Arc::clone(&agreement_status),
             activity: Arc::clone(&self.groups.activity),
             latencies: self.groups.latencies.clone(),
         };
@@ -99,10 +99,10 @@ impl ReplicaOpener {
             group,
             proposer,
             reader,
-            standing,
+            agreement_status,
             load,
-            news,
-            tasks: begin(Arc::new(parts), driven, host),
+            events: board,
+            tasks: spawn_tasks(Arc::new(parts), driven, host),
         }))
     }
 
@@ -133,18 +133,22 @@ impl ReplicaOpener {
 }
 
 /// Spawns the replica's background tasks, which act only while this node is the leader.
-fn begin(
+fn spawn_tasks(
     parts: Arc<DriverParts>,
     driven: mpsc::UnboundedReceiver<DriverEvent>,
     host: Arc<Host>,
 ) -> Vec<JoinHandle<()>> {
     let (group, proposer) = (parts.group.clone(), parts.proposer.clone());
-    let (standing, incarnation) = (Arc::clone(&parts.standing), parts.incarnation);
+    let (agreement_status, incarnation) = (Arc::clone(&parts.agreement_status), parts.incarnation);
     vec![
         tokio::spawn(leadership::checkpoints::run(Arc::clone(&parts))),
         tokio::spawn(leadership::history::run(Arc::clone(&parts))),
         tokio::spawn(leadership::run(parts, driven)),
-        tokio::spawn(election::follow(group, host)),
-        tokio::spawn(election::begin_incarnation(proposer, standing, incarnation)),
+        tokio::spawn(election::watch_leadership(group, host)),
+        tokio::spawn(election::begin_incarnation(
+            proposer,
+            agreement_status,
+            incarnation,
+        )),
     ]
 }

@@ -13,15 +13,15 @@ use crate::group::replica::LocalShard;
 use crate::types::{Divergence, group_of};
 
 /// The polling interval for replicas whose alarm was missed because they were not open yet.
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Quarantines diverged replicas until the node stops.
 pub(crate) async fn run(replicas: Arc<Replicas>) {
     loop {
         // Check after a timeout too.
-        let _ = tokio::time::timeout(LOOK_AGAIN, replicas.opener.alarm.notified()).await;
+        let _ = tokio::time::timeout(POLL_INTERVAL, replicas.opener.alarm.notified()).await;
         for local in replicas.open.shards() {
-            if let Some(divergence) = local.standing.divergence() {
+            if let Some(divergence) = local.agreement_status.divergence() {
                 replicas.isolate(&local, &divergence).await;
             }
         }
@@ -43,21 +43,21 @@ impl Replicas {
         }
         self.open.remove(shard);
         local.group.shutdown().await;
-        self.report.ring();
+        self.report.trigger();
     }
 
     /// Resets the quarantined replicas that are no longer in the shard map.
-    pub(super) async fn release(&self, is_let_go: impl Fn(ShardId) -> bool) {
+    pub(super) async fn release(&self, is_unassigned: impl Fn(ShardId) -> bool) {
         for shard in self.quarantine.shards() {
-            if is_let_go(shard) && self.quarantine.has_rested(shard) {
-                self.begin_anew(shard).await;
+            if is_unassigned(shard) && self.quarantine.is_backoff_over(shard) {
+                self.reset(shard).await;
             }
         }
     }
 
     /// Sets the state aside and removes the log. Every step can be repeated after a crash, and the fence is lifted
     /// last.
-    async fn begin_anew(&self, shard: ShardId) {
+    async fn reset(&self, shard: ShardId) {
         let group = group_of(shard);
         match self.stores.set_aside(group) {
             Ok(true) => {
@@ -77,6 +77,6 @@ impl Replicas {
             tracing::error!(%shard, %error, "failed to reset a diverged replica; will retry");
             return;
         }
-        self.report.ring();
+        self.report.trigger();
     }
 }

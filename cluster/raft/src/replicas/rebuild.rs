@@ -15,7 +15,7 @@ use transport::ShardId;
 use super::system_group::SystemGroup;
 use super::{ReplicaError, Replicas};
 use crate::group::Group;
-use crate::leadership::transfer::PATIENCE;
+use crate::leadership::transfer::TIMEOUT;
 use crate::replication::messages::ReplicaAddress;
 use crate::routing::Router;
 use crate::types::{NodeId, SYSTEM, group_of};
@@ -50,7 +50,7 @@ impl Replicas {
         if let Err(error) = self.groups.begin_rebuild(address, cause).await {
             tracing::error!(%shard, %error, "cannot start to rebuild a damaged replica");
         }
-        self.report.ring();
+        self.report.trigger();
     }
 }
 
@@ -118,7 +118,7 @@ async fn step_down(router: &Router, group: &Group) {
     for node in voters {
         if group.leads()
             && is_intact_peer(router, group.id(), Some(node))
-            && let Err(error) = group.transfer(node, PATIENCE).await
+            && let Err(error) = group.transfer(node, TIMEOUT).await
         {
             tracing::debug!(group = %group.id(), node, %error, "a damaged leader did not step down");
         }

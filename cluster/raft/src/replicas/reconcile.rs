@@ -20,7 +20,7 @@ use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 
 /// How long a replica that is no longer in the shard map waits for its group to confirm that. The map is updated after
 /// the group, so it is safe to close the replica without confirmation.
-const UNWANTED_PATIENCE: Duration = Duration::from_secs(10);
+const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replicas {
     fn local(&self) -> MemberId {
@@ -45,7 +45,7 @@ impl Replicas {
             match self.belongs_here(assignment) {
                 true => self.close_if_damaged(*shard, assignment).await,
                 false if self.open.shard(*shard).is_some() => {}
-                false => self.groups.network.repairs.forget(group_of(*shard), None),
+                false => self.groups.network.repairs.clear(group_of(*shard), None),
             }
         }
         for (shard, assignment) in &wanted {
@@ -83,11 +83,11 @@ impl Replicas {
 
     /// Returns whether the shard is assigned to this node or is being moved to it.
     fn belongs_here(&self, assignment: &ShardAssignment) -> bool {
-        let comes = matches!(
+        let is_incoming = matches!(
             assignment.step,
             Some(Move::AddReplica { node, .. }) if node == self.local()
         );
-        comes || assignment.replicas.contains(&self.local())
+        is_incoming || assignment.replicas.contains(&self.local())
     }
 
     async fn open_shard(&self, state: &SystemState, shard: ShardId, assignment: &ShardAssignment) {
@@ -102,10 +102,10 @@ impl Replicas {
         let held = self.incarnations.number(group_of(shard));
         if number < held {
             tracing::info!(%shard, number, held, "the shard map has an outdated number for this replica");
-            self.tell_number(shard, held).await;
+            self.report_number(shard, held).await;
             return;
         }
-        if let Err(error) = self.fit(shard, assignment, number).await {
+        if let Err(error) = self.prepare_data(shard, assignment, number).await {
             tracing::error!(%shard, %error, "failed to prepare a replica's data; will retry");
             return;
         }
@@ -126,10 +126,10 @@ impl Replicas {
             let group = local.group.clone();
             drop(tokio::spawn(async move { group.elect_soon().await }));
         } else {
-            self.hurry(&local).await;
+            self.elect_if_sole_voter(&local).await;
         }
         self.open.add(local);
-        self.report.ring();
+        self.report.trigger();
     }
 
     /// Prepares the local data for the incarnation and replica number in the shard map.
@@ -137,7 +137,7 @@ impl Replicas {
     /// In a new incarnation, the recovery source becomes the group's only member, and other nodes set their state
     /// aside. The data of an earlier replica is removed. Every step can be repeated after a crash, and progress is
     /// recorded last.
-    async fn fit(
+    async fn prepare_data(
         &self,
         shard: ShardId,
         assignment: &ShardAssignment,
@@ -153,18 +153,18 @@ impl Replicas {
                 self.stores.set_aside(group).map_err(failed)?;
                 self.groups.remove(group).await?;
             }
-            self.incarnations.note(group, assignment.incarnation)?;
+            self.incarnations.record(group, assignment.incarnation)?;
         }
         if self.incarnations.number(group) < number {
             self.stores.remove(group).map_err(failed)?;
             self.groups.remove(group).await?;
-            self.incarnations.note_number(group, number)?;
+            self.incarnations.record_number(group, number)?;
         }
         Ok(())
     }
 
     /// Starts an election immediately if this node is the only voter.
-    async fn hurry(&self, local: &LocalShard) {
+    async fn elect_if_sole_voter(&self, local: &LocalShard) {
         let (voters, _) = local.group.members();
         if voters.len() == 1 && voters.contains(&self.local().0) {
             // A stopped group is reported when it is used.
@@ -192,9 +192,9 @@ impl Replicas {
 
     /// Reports a replica number that the system state lacks, because it is lagging or was recovered from a lagging
     /// node. The replica opens only after that.
-    async fn tell_number(&self, shard: ShardId, number: u16) {
+    async fn report_number(&self, shard: ShardId, number: u16) {
         let node = self.local();
-        let known = SystemCommand::KnowReplica {
+        let known = SystemCommand::RecordReplica {
             shard,
             node,
             number,
@@ -219,7 +219,7 @@ impl Replicas {
             *unwanted.entry(shard).or_insert_with(Instant::now)
         };
         let is_old = assignment.incarnation > local.incarnation;
-        if !is_old && nodes.contains(&self.local().0) && since.elapsed() < UNWANTED_PATIENCE {
+        if !is_old && nodes.contains(&self.local().0) && since.elapsed() < UNASSIGNED_TIMEOUT {
             return;
         }
         tracing::info!(%shard, "removing this node's replica");
@@ -232,7 +232,7 @@ impl Replicas {
         if let Err(error) = self.stores.remove(group) {
             tracing::warn!(%shard, %error, "failed to remove a shard's state store");
         }
-        self.report.ring();
+        self.report.trigger();
     }
 }
 

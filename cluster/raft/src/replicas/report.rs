@@ -8,18 +8,18 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::group::Group;
 use crate::group::replica::LocalShard;
-use crate::heartbeat::{self, Report, ReportSoon, ShardReport, SystemReport, agreed};
-use crate::records::identity::Keeper;
+use crate::heartbeat::{self, Report, ReportTrigger, ShardReport, SystemReport, agreed};
+use crate::records::identity::IdentityStore;
 use crate::status::Overview;
 use crate::types::NodeInfo;
 
 /// The sources of this node's status reports.
 pub(crate) struct Reporter {
-    pub(crate) keeper: Arc<Keeper>,
+    pub(crate) identity_store: Arc<IdentityStore>,
     /// This node's name and address.
     pub(crate) info: NodeInfo,
     pub(crate) overview: Arc<Overview>,
-    pub(crate) soon: ReportSoon,
+    pub(crate) trigger: ReportTrigger,
     /// Whether this node has finished starting.
     pub(crate) serving: AtomicBool,
 }
@@ -27,7 +27,7 @@ pub(crate) struct Reporter {
 impl Reporter {
     /// Builds the report, or returns `None` before this node is a member.
     fn report(&self) -> Option<Report> {
-        let identity = self.keeper.get();
+        let identity = self.identity_store.get();
         let Overview {
             router,
             quarantine,
@@ -43,7 +43,7 @@ impl Reporter {
             applied: system.group.applied(),
         };
         let shards = router.locals();
-        let now_ms = time.believed_ms();
+        let now_ms = time.trusted_ms();
         Some(Report {
             node: identity.node,
             info: self.info.clone(),
@@ -64,7 +64,7 @@ impl Reporter {
     }
 
     /// Broadcasts the report.
-    pub(crate) async fn tell(&self) {
+    pub(crate) async fn broadcast(&self) {
         if let Some(report) = self.report() {
             let endpoint = &self.overview.router.endpoint;
             heartbeat::report(endpoint, report, self.overview.health()).await;
@@ -74,7 +74,7 @@ impl Reporter {
     /// Marks this node as serving.
     pub(crate) fn serve(&self) {
         self.serving.store(true, Ordering::Relaxed);
-        self.soon.ring();
+        self.trigger.trigger();
     }
 }
 
@@ -82,19 +82,22 @@ impl Reporter {
 /// because it cannot commit.
 fn of_shard(local: &LocalShard, silent_after: Duration, now_ms: u64) -> ShardReport {
     let leads = local.group.leads();
-    let standing = &local.standing;
-    let verdict = || agreed(&standing.agreement());
+    let agreement_status = &local.agreement_status;
+    let verdict = || agreed(&agreement_status.agreement());
     ShardReport {
         shard: local.id,
         incarnation: local.incarnation,
         term: term_of(&local.group),
         leads: local.group.leads_quorum(silent_after),
         applied: local.group.applied(),
-        held: local.group.held(),
+        held: local.group.log_length(),
         receiving: local.group.receiving(),
         load: local.load.per_second(now_ms),
         // A follower's hash is not needed once there is a verdict.
-        checkpoint: standing.own().filter(|_| leads).or(standing.undecided()),
+        checkpoint: agreement_status
+            .own()
+            .filter(|_| leads)
+            .or(agreement_status.undecided()),
         agreed: leads.then(verdict).flatten(),
     }
 }
@@ -105,18 +108,18 @@ fn term_of(group: &Group) -> u64 {
 }
 
 /// Reports periodically, and early when triggered or when a starting node needs a report.
-pub(crate) async fn tell_all(reporter: Arc<Reporter>) {
+pub(crate) async fn run(reporter: Arc<Reporter>) {
     let router = &reporter.overview.router;
     let every = Duration::from_millis(router.limits.report_ms);
     let at_least = Duration::from_millis(router.limits.hello_ms) / 2;
     loop {
-        reporter.tell().await;
+        reporter.broadcast().await;
         tokio::time::sleep(at_least).await;
         tokio::select! {
             biased;
             () = tokio::time::sleep(every.saturating_sub(at_least)) => {}
-            () = reporter.soon.rung() => {}
-            () = router.board.asked() => {}
+            () = reporter.trigger.triggered() => {}
+            () = router.board.report_requested() => {}
         }
     }
 }

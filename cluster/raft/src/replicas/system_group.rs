@@ -65,8 +65,8 @@ impl SystemGroup {
             .map_err(|error| ReplicaError::State(error.to_string()))?
             .map_err(|error| ReplicaError::State(error.to_string()))?;
         let group = self.groups.open(address, host).await?;
-        let proposer = self.groups.propose_to(&group, &time);
-        hurry(&group, self.local()).await?;
+        let proposer = self.groups.start_proposer(&group, &time);
+        elect_if_sole_voter(&group, self.local()).await?;
         self.replicas.set_system(LocalSystem {
             incarnation,
             group,
@@ -77,7 +77,7 @@ impl SystemGroup {
 }
 
 /// Starts an election immediately if this node is the only voter.
-async fn hurry(group: &Group, local: NodeId) -> Result<(), GroupError> {
+async fn elect_if_sole_voter(group: &Group, local: NodeId) -> Result<(), GroupError> {
     let (voters, _) = group.members();
     match voters.len() == 1 && voters.contains(&local) {
         true => group.elect().await,

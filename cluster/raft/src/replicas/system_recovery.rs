@@ -15,18 +15,18 @@ use crate::routing::Router;
 use crate::types::{NodeInfo, SYSTEM};
 
 /// The polling interval for a newer incarnation while no heartbeats arrive.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl SystemGroup {
     /// Starts a new incarnation from the local replica, with this node as its only member.
-    pub(crate) async fn go_on_alone(&self, info: &NodeInfo) -> Result<(), ReplicaError> {
+    pub(crate) async fn recover(&self, info: &NodeInfo) -> Result<(), ReplicaError> {
         let incarnation = Incarnation(self.incarnations.of(SYSTEM).0 + 1);
         tracing::warn!(%incarnation, "recovering the system group with this node as its only member");
         if let Some(system) = self.replicas.system() {
             system.group.close().await;
         }
         // Record the incarnation first, so that this node ignores the old one from here on.
-        self.incarnations.note(SYSTEM, incarnation)?;
+        self.incarnations.record(SYSTEM, incarnation)?;
         let own = self.local().into();
         self.groups.claim(SYSTEM, own, info.clone()).await?;
         self.open().await
@@ -34,14 +34,14 @@ impl SystemGroup {
 
     /// Resets the local replica for `incarnation`. Every step can be repeated after a crash, and the incarnation is
     /// recorded last.
-    async fn begin_anew(&self, incarnation: Incarnation) -> Result<(), ReplicaError> {
+    async fn rejoin(&self, incarnation: Incarnation) -> Result<(), ReplicaError> {
         if let Some(system) = self.replicas.system() {
             system.group.close().await;
         }
         let kept = self.stores.set_aside(SYSTEM);
         kept.map_err(|error| ReplicaError::State(error.to_string()))?;
         self.groups.remove(SYSTEM).await?;
-        self.incarnations.note(SYSTEM, incarnation)?;
+        self.incarnations.record(SYSTEM, incarnation)?;
         self.open().await
     }
 }
@@ -51,7 +51,7 @@ impl SystemGroup {
 pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
     let board = &router.board;
     loop {
-        board.changed(LOOK).await;
+        board.changed(POLL_INTERVAL).await;
         let incarnation = board.system_incarnation();
         if incarnation <= system.incarnations.of(SYSTEM) {
             if let Err(error) = system.rebuild_if_damaged(&router).await {
@@ -60,7 +60,7 @@ pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
             continue;
         }
         tracing::warn!(%incarnation, "the system group was recovered in a new incarnation; this node is rejoining it");
-        if let Err(error) = system.begin_anew(incarnation).await {
+        if let Err(error) = system.rejoin(incarnation).await {
             tracing::error!(%error, "failed to join the new incarnation of the system group; will retry");
         }
     }
@@ -72,8 +72,8 @@ pub(crate) fn has_no_quorum(router: &Router) -> bool {
         return false;
     };
     let (voters, _) = system.group.members();
-    let heard = voters.iter().filter(|node| router.is_heard(**node));
-    heard.count() * 2 <= voters.len()
+    let reachable = voters.iter().filter(|node| router.is_reachable(**node));
+    reachable.count() * 2 <= voters.len()
 }
 
 /// Waits until this node leads the recovered system group.

@@ -13,7 +13,7 @@ use futures::stream::FuturesUnordered;
 use tokio::sync::{mpsc, oneshot};
 use transport::RaftChannel;
 
-use super::begin::{Begun, begin};
+use super::eager::{PendingFuture, poll_once};
 use super::messages::{ReplicaAddress, Request, Response};
 use super::{CallError, Network};
 use crate::types::NodeId;
@@ -24,7 +24,7 @@ const MESSAGE_BYTES: usize = 256 << 10;
 
 /// The batching options for one kind of request.
 #[derive(Debug, Clone)]
-pub(super) struct Rules {
+pub(super) struct BatchOptions {
     /// The subject and connection to use.
     pub(super) channel: RaftChannel,
     /// How long the first request waits for others.
@@ -35,76 +35,77 @@ pub(super) struct Rules {
     pub(super) in_flight: usize,
 }
 
-struct Asked {
+struct QueuedRequest {
     group: ReplicaAddress,
     request: Request,
-    answer: oneshot::Sender<Result<Response, CallError>>,
+    reply: oneshot::Sender<Result<Response, CallError>>,
 }
 
 /// The queue of one kind of requests to one node.
 #[derive(Clone)]
-pub(super) struct Gatherer {
-    queue: mpsc::UnboundedSender<Asked>,
+pub(super) struct Batcher {
+    queue: mpsc::UnboundedSender<QueuedRequest>,
 }
 
-impl Gatherer {
+impl Batcher {
     /// Starts the task that sends to `target`. It ends when `network` is dropped.
-    pub(super) fn start(network: &Arc<Network>, target: NodeId, rules: Rules) -> Self {
-        let (queue, asked) = mpsc::unbounded_channel();
+    pub(super) fn start(network: &Arc<Network>, target: NodeId, options: BatchOptions) -> Self {
+        let (queue, queued) = mpsc::unbounded_channel();
         let pump = Pump {
             network: Arc::downgrade(network),
             target,
-            rules,
-            asked,
+            options,
+            queued,
             waiting: VecDeque::new(),
-            under_way: FuturesUnordered::new(),
+            in_flight: FuturesUnordered::new(),
         };
         tokio::spawn(pump.run());
         Self { queue }
     }
 
     /// Queues a request for the next message and waits for its response.
-    pub(super) async fn ask(
+    pub(super) async fn call(
         &self,
         group: ReplicaAddress,
         request: Request,
     ) -> Result<Response, CallError> {
-        let (answer, answered) = oneshot::channel();
-        let asked = Asked {
+        let (reply, receiver) = oneshot::channel();
+        let queued = QueuedRequest {
             group,
             request,
-            answer,
+            reply,
         };
-        self.queue.send(asked).map_err(|_| CallError::Closed)?;
-        answered.await.map_err(|_| CallError::Closed)?
+        self.queue.send(queued).map_err(|_| CallError::Closed)?;
+        receiver.await.map_err(|_| CallError::Closed)?
     }
 }
 
 struct Pump {
     network: Weak<Network>,
     target: NodeId,
-    rules: Rules,
-    asked: mpsc::UnboundedReceiver<Asked>,
-    waiting: VecDeque<Asked>,
-    under_way: FuturesUnordered<Begun<()>>,
+    options: BatchOptions,
+    queued: mpsc::UnboundedReceiver<QueuedRequest>,
+    waiting: VecDeque<QueuedRequest>,
+    in_flight: FuturesUnordered<PendingFuture<()>>,
 }
 
 impl Pump {
     async fn run(mut self) {
         while self.next().await {
-            if !self.rules.linger.is_zero() {
-                tokio::time::sleep(self.rules.linger).await;
+            if !self.options.linger.is_zero() {
+                tokio::time::sleep(self.options.linger).await;
             }
-            while let Ok(asked) = self.asked.try_recv() {
-                self.waiting.push_back(asked);
+            while let Ok(queued) = self.queued.try_recv() {
+                self.waiting.push_back(queued);
             }
             let Some(network) = self.network.upgrade() else {
                 return;
             };
             let batch = take(&mut self.waiting);
             // Polling once here makes messages leave in order.
-            if let Err(sending) = begin(send(network, self.target, &self.rules, batch)).await {
-                self.under_way.push(sending);
+            if let Err(sending) = poll_once(send(network, self.target, &self.options, batch)).await
+            {
+                self.in_flight.push(sending);
             }
         }
     }
@@ -113,15 +114,15 @@ impl Pump {
     /// once the queue is closed.
     async fn next(&mut self) -> bool {
         loop {
-            let may_send = self.under_way.len() < self.rules.in_flight;
+            let may_send = self.in_flight.len() < self.options.in_flight;
             if may_send && !self.waiting.is_empty() {
                 return true;
             }
             tokio::select! {
                 biased;
-                Some(()) = self.under_way.next(), if !self.under_way.is_empty() => {}
-                asked = self.asked.recv(), if may_send => match asked {
-                    Some(asked) => self.waiting.push_back(asked),
+                Some(()) = self.in_flight.next(), if !self.in_flight.is_empty() => {}
+                queued = self.queued.recv(), if may_send => match queued {
+                    Some(queued) => self.waiting.push_back(queued),
                     None => return false,
                 },
             }
@@ -130,7 +131,7 @@ impl Pump {
 }
 
 /// Takes at least one request, and more while the message stays within its size limit.
-fn take(waiting: &mut VecDeque<Asked>) -> Vec<Asked> {
+fn take(waiting: &mut VecDeque<QueuedRequest>) -> Vec<QueuedRequest> {
     let mut bytes = 0;
     let mut batch = Vec::new();
     while let Some(next) = waiting.front() {
@@ -146,27 +147,27 @@ fn take(waiting: &mut VecDeque<Asked>) -> Vec<Asked> {
 fn send(
     network: Arc<Network>,
     target: NodeId,
-    rules: &Rules,
-    batch: Vec<Asked>,
+    options: &BatchOptions,
+    batch: Vec<QueuedRequest>,
 ) -> impl Future<Output = ()> + Send + use<> {
-    let (channel, deadline) = (rules.channel, rules.deadline);
+    let (channel, deadline) = (options.channel, options.deadline);
     async move {
         let mut requests = Vec::with_capacity(batch.len());
-        let mut answers = Vec::with_capacity(batch.len());
-        for asked in batch {
-            requests.push((asked.group, asked.request));
-            answers.push(asked.answer);
+        let mut replies = Vec::with_capacity(batch.len());
+        for queued in batch {
+            requests.push((queued.group, queued.request));
+            replies.push(queued.reply);
         }
         // Callers that stopped waiting are ignored.
         match network.call(target, channel, &requests, deadline).await {
             Ok(responses) => {
-                for (answer, response) in answers.into_iter().zip(responses) {
-                    let _ = answer.send(Ok(response));
+                for (reply, response) in replies.into_iter().zip(responses) {
+                    let _ = reply.send(Ok(response));
                 }
             }
             Err(error) => {
-                for answer in answers {
-                    let _ = answer.send(Err(error.clone()));
+                for reply in replies {
+                    let _ = reply.send(Err(error.clone()));
                 }
             }
         }
@@ -183,7 +184,7 @@ mod tests {
     use openraft::raft::AppendEntriesRequest;
     use transport::Incarnation;
 
-    fn asked(bytes: usize) -> Asked {
+    fn queued(bytes: usize) -> QueuedRequest {
         let leader = LeaderId {
             term: 1,
             node_id: 1.into(),
@@ -197,17 +198,17 @@ mod tests {
             }],
             leader_commit: None,
         };
-        Asked {
+        QueuedRequest {
             group: ReplicaAddress::new(GroupId(1), Incarnation(1)),
             request: Request::Append(WireAppend::new(request)),
-            answer: oneshot::channel().0,
+            reply: oneshot::channel().0,
         }
     }
 
     #[test]
     fn a_message_stays_within_its_bytes_but_always_has_a_request() {
         let sizes = [1 << 20, 100, 100, MESSAGE_BYTES, 10];
-        let mut waiting: VecDeque<Asked> = sizes.into_iter().map(asked).collect();
+        let mut waiting: VecDeque<QueuedRequest> = sizes.into_iter().map(queued).collect();
         let mut counts = Vec::new();
         while !waiting.is_empty() {
             counts.push(take(&mut waiting).len());

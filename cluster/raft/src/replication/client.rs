@@ -17,7 +17,7 @@ use openraft::raft::{
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use transport::RaftChannel;
 
-use super::batching::Gatherer;
+use super::batching::Batcher;
 use super::commit_notices::{self, Awaited};
 use super::failures::{call_error, network_error, refused};
 use super::messages::{
@@ -101,7 +101,7 @@ struct Appender {
     group: ReplicaAddress,
     peer: ReplicaId,
     purpose: Purpose,
-    gatherer: Gatherer,
+    batcher: Batcher,
     awaited: Awaited,
 }
 
@@ -130,8 +130,8 @@ impl Appender {
         self,
         request: AppendEntriesRequest<Config>,
     ) -> Result<StreamAppendResult<Config>, RPCError<Config>> {
-        if !self.network.hears_quorum(self.group, None) {
-            return Err(self.fall_silent(request.vote));
+        if !self.network.has_quorum_contact(self.group, None) {
+            return Err(self.suspend(request.vote));
         }
         let (vote, previous) = (request.vote, request.prev_log_id);
         let last = request
@@ -140,8 +140,8 @@ impl Appender {
             .map(|entry| entry.log_id)
             .or(previous);
         let append = Request::Append(WireAppend::new(request));
-        let there = self.group.numbered(self.peer.number());
-        let response = self.gatherer.ask(there, append).await;
+        let address = self.group.numbered(self.peer.number());
+        let response = self.batcher.call(address, append).await;
         let response = response.map_err(|error| self.error(error, RPCTypes::AppendEntries))?;
         Ok(match self.read(response, previous, last)? {
             Err(StreamAppendError::HigherVote(higher)) => Err(StreamAppendError::HigherVote(
@@ -154,8 +154,8 @@ impl Appender {
     /// Handles an append while no quorum is responding. The leader sends only probes, because heartbeats or entries
     /// would keep followers that can still receive them from electing a new leader. After a while it steps down and
     /// releases them.
-    fn fall_silent(&self, vote: Vote) -> RPCError<Config> {
-        self.network.knock(self.peer.node());
+    fn suspend(&self, vote: Vote) -> RPCError<Config> {
+        self.network.probe(self.peer.node());
         if self.purpose == Purpose::Heartbeat {
             self.network.release(self.group, self.peer, vote);
         }
@@ -181,11 +181,11 @@ impl Appender {
                 index = previous.map(|id| id.index()),
                 "a replica no longer has entries that it acknowledged; resending them"
             );
-            self.network.payloads.doubt(self.peer.node());
+            self.network.payloads.invalidate(self.peer.node());
         }
         match response {
             Response::NoGroup | Response::Failed(_) => {
-                self.network.payloads.doubt(self.peer.node());
+                self.network.payloads.invalidate(self.peer.node());
                 Err(refused(&response))
             }
             other => match other.into_append_result(previous, last) {
@@ -213,16 +213,16 @@ impl Acknowledged {
     fn check(
         &self,
         (vote, purpose): (Vote, Purpose),
-        answer: Result<StreamAppendResult<Config>, RPCError<Config>>,
+        response: Result<StreamAppendResult<Config>, RPCError<Config>>,
     ) -> Result<StreamAppendResult<Config>, RPCError<Config>> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.0 != Some(vote) {
             *known = (Some(vote), None);
         }
-        match answer {
+        match response {
             Ok(Err(StreamAppendError::Conflict(_))) if purpose == Purpose::Heartbeat => {
                 known.1 = None;
-                answer
+                response
             }
             Ok(Err(StreamAppendError::Conflict(previous))) if Some(previous) <= known.1 => {
                 Err(network_error("an append overtook its predecessor"))
@@ -247,7 +247,7 @@ impl Client {
             group: self.group,
             peer: self.peer,
             purpose: self.purpose,
-            gatherer: self.network.gatherer(self.peer.node(), channel),
+            batcher: self.network.batcher(self.peer.node(), channel),
             awaited: self.awaited.clone(),
         }
     }
@@ -273,7 +273,7 @@ impl Client {
         }
     }
 
-    async fn ask_vote(
+    async fn request_vote(
         &self,
         own: Vote,
         request: Request,
@@ -327,12 +327,12 @@ impl RaftNetworkV2<Config> for Client {
             true => Duration::ZERO,
             false => self.network.timing.commit_linger,
         };
-        let riding = commit_notices::ride(input, &self.awaited, linger);
-        let prepared = riding.then(move |request| {
+        let coalesced = commit_notices::coalesce(input, &self.awaited, linger);
+        let prepared = coalesced.then(move |request| {
             let appender = preparing.clone();
             async move { appender.prepare(request).await }
         });
-        let answers = prepared
+        let responses = prepared
             .map(move |request| {
                 let appender = appender.clone();
                 async move {
@@ -342,12 +342,12 @@ impl RaftNetworkV2<Config> for Client {
             })
             .buffered(in_flight);
         let (acknowledged, purpose) = (self.acknowledged.clone(), self.purpose);
-        let answers = answers.map(move |answer: Result<_, RPCError<Config>>| {
-            let (vote, answer) = answer?;
-            acknowledged.check((vote, purpose), answer)
+        let responses = responses.map(move |response: Result<_, RPCError<Config>>| {
+            let (vote, response) = response?;
+            acknowledged.check((vote, purpose), response)
         });
-        let answers: BoxStream<'s, _> = Box::pin(answers);
-        Box::pin(std::future::ready(Ok(answers)))
+        let responses: BoxStream<'s, _> = Box::pin(responses);
+        Box::pin(std::future::ready(Ok(responses)))
     }
 
     async fn vote(
@@ -357,7 +357,7 @@ impl RaftNetworkV2<Config> for Client {
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
         let own = request.vote;
         let request = Request::Vote(WireVoteRequest::new(&request));
-        self.ask_vote(own, request, &option).await
+        self.request_vote(own, request, &option).await
     }
 
     async fn pre_vote(
@@ -369,7 +369,7 @@ impl RaftNetworkV2<Config> for Client {
         let next = request.vote.leader_id;
         let own = Vote::new(next.term.saturating_sub(1), next.node_id);
         let request = Request::PreVote(WireVoteRequest::new(&request));
-        self.ask_vote(own, request, &option).await
+        self.request_vote(own, request, &option).await
     }
 
     async fn full_snapshot(
@@ -379,9 +379,9 @@ impl RaftNetworkV2<Config> for Client {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Config>, StreamingError<Config>> {
-        let there = self.group.numbered(self.peer.number());
+        let address = self.group.numbered(self.peer.number());
         let target = self.peer.node();
-        let send = snapshots::send(&self.network, there, target, vote, snapshot);
+        let send = snapshots::send(&self.network, address, target, vote, snapshot);
         tokio::select! {
             biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
@@ -421,17 +421,17 @@ mod tests {
         let (acknowledged, conflict) = (Acknowledged::default(), |index| {
             Ok(Err(StreamAppendError::Conflict(id(index))))
         });
-        let is_told = |answer| matches!(answer, Ok(Err(StreamAppendError::Conflict(_))));
-        assert!(is_told(acknowledged.check(vote(1), conflict(3))));
+        let is_conflict = |response| matches!(response, Ok(Err(StreamAppendError::Conflict(_))));
+        assert!(is_conflict(acknowledged.check(vote(1), conflict(3))));
         assert!(acknowledged.check(vote(1), Ok(Ok(Some(id(3))))).is_ok());
         let other = acknowledged.clone();
         assert!(other.check(vote(1), conflict(3)).is_err());
-        assert!(is_told(other.check(vote(1), conflict(4))));
+        assert!(is_conflict(other.check(vote(1), conflict(4))));
         let heartbeat = (vote(1).0, Purpose::Heartbeat);
-        assert!(is_told(other.check(heartbeat, conflict(3))));
-        assert!(is_told(acknowledged.check(vote(1), conflict(2))));
+        assert!(is_conflict(other.check(heartbeat, conflict(3))));
+        assert!(is_conflict(acknowledged.check(vote(1), conflict(2))));
         assert!(acknowledged.check(vote(1), Ok(Ok(Some(id(3))))).is_ok());
         // In a later term, another leader may have replaced the acknowledged entries.
-        assert!(is_told(acknowledged.check(vote(3), conflict(3))));
+        assert!(is_conflict(acknowledged.check(vote(3), conflict(3))));
     }
 }

@@ -39,7 +39,7 @@ impl Awaited {
 
 /// Passes on the requests of `input`, advancing the commit index at most once per `linger` while entries arrive more
 /// often than that.
-pub(super) fn ride<S>(
+pub(super) fn coalesce<S>(
     input: S,
     awaited: &Awaited,
     linger: Duration,
@@ -47,21 +47,21 @@ pub(super) fn ride<S>(
 where
     S: Stream<Item = Append> + Unpin + Send,
 {
-    let riding = Riding {
+    let coalescer = Coalescer {
         input: input.fuse(),
         changes: awaited.0.subscribe(),
         awaited: awaited.clone(),
         linger,
         last_entry: None,
         is_busy: false,
-        told: None,
-        told_at: None,
-        owed: None,
+        sent: None,
+        sent_at: None,
+        delayed: None,
     };
-    Box::pin(stream::unfold(riding, Riding::next))
+    Box::pin(stream::unfold(coalescer, Coalescer::next))
 }
 
-struct Riding<S> {
+struct Coalescer<S> {
     input: Fuse<S>,
     awaited: Awaited,
     changes: watch::Receiver<u64>,
@@ -71,14 +71,14 @@ struct Riding<S> {
     /// Whether it closely followed the previous one, so that another is likely.
     is_busy: bool,
     /// The commit index last sent to the peer.
-    told: Option<LogId>,
+    sent: Option<LogId>,
     /// The time at which it was sent.
-    told_at: Option<Instant>,
+    sent_at: Option<Instant>,
     /// The delayed commit index, as an empty request that follows all sent entries.
-    owed: Option<Append>,
+    delayed: Option<Append>,
 }
 
-impl<S: Stream<Item = Append> + Unpin> Riding<S> {
+impl<S: Stream<Item = Append> + Unpin> Coalescer<S> {
     async fn next(mut self) -> Option<(Append, Self)> {
         while let Some(request) = self.arrived().await {
             let now = Instant::now();
@@ -86,53 +86,53 @@ impl<S: Stream<Item = Append> + Unpin> Riding<S> {
                 let last = self.last_entry.replace(now);
                 self.is_busy = last.is_some_and(|last| now - last <= self.linger);
             }
-            if request.leader_commit > self.told && !self.is_due(now) {
-                if let Some(request) = self.owe(request) {
+            if request.leader_commit > self.sent && !self.is_due(now) {
+                if let Some(request) = self.delay(request) {
                     return Some((request, self));
                 }
                 continue;
             }
-            self.told = self.told.max(request.leader_commit);
-            self.told_at = Some(now);
-            self.owed = None;
+            self.sent = self.sent.max(request.leader_commit);
+            self.sent_at = Some(now);
+            self.delayed = None;
             return Some((request, self));
         }
-        self.owed.take().map(|owed| (owed, self))
+        self.delayed.take().map(|delayed| (delayed, self))
     }
 
     /// Returns the next request, or the delayed one once it is due.
     async fn arrived(&mut self) -> Option<Append> {
-        let (Some(_), Some(told_at)) = (&self.owed, self.told_at) else {
+        let (Some(_), Some(sent_at)) = (&self.delayed, self.sent_at) else {
             return self.input.next().await;
         };
-        let told = units(self.told);
+        let sent = units(self.sent);
         tokio::select! {
             biased;
             next = self.input.next() => next,
-            _ = self.changes.wait_for(|units| *units > told) => self.owed.take(),
-            () = sleep_until(told_at + self.linger) => self.owed.take(),
+            _ = self.changes.wait_for(|units| *units > sent) => self.delayed.take(),
+            () = sleep_until(sent_at + self.linger) => self.delayed.take(),
         }
     }
 
     fn is_due(&self, now: Instant) -> bool {
-        let is_awaited = || *self.awaited.0.borrow() > units(self.told);
-        let is_late = |told_at: Instant| now >= told_at + self.linger;
-        !self.is_busy || self.told_at.is_none_or(is_late) || is_awaited()
+        let is_awaited = || *self.awaited.0.borrow() > units(self.sent);
+        let is_late = |sent_at: Instant| now >= sent_at + self.linger;
+        !self.is_busy || self.sent_at.is_none_or(is_late) || is_awaited()
     }
 
     /// Delays the request's commit index. Returns its entries, if any, with the previously sent commit index.
-    fn owe(&mut self, mut request: Append) -> Option<Append> {
+    fn delay(&mut self, mut request: Append) -> Option<Append> {
         let entries = std::mem::take(&mut request.entries);
         let last = entries.last().map(|entry| entry.log_id);
-        let passing = Append {
+        let forwarded = Append {
             vote: request.vote,
             prev_log_id: request.prev_log_id,
-            leader_commit: self.told,
+            leader_commit: self.sent,
             entries,
         };
         request.prev_log_id = last.or(request.prev_log_id);
-        self.owed = Some(request);
-        last.map(|_| passing)
+        self.delayed = Some(request);
+        last.map(|_| forwarded)
     }
 }
 
@@ -157,9 +157,9 @@ mod tests {
     }
 
     /// The previous index, the appended index, and the commit index.
-    type Said = (u64, Option<u64>, u64);
+    type Indexes = (u64, Option<u64>, u64);
 
-    fn append((previous, entry, committed): Said) -> Append {
+    fn append((previous, entry, committed): Indexes) -> Append {
         let entry = entry.map(|index| Entry {
             log_id: id(index),
             payload: Payload::Normal(EntryData(Bytes::new())),
@@ -172,7 +172,7 @@ mod tests {
         }
     }
 
-    fn said(append: &Append) -> Said {
+    fn indexes(append: &Append) -> Indexes {
         let index = |id: Option<LogId>| id.unwrap().index();
         let entry = append.entries.last().map(|entry| entry.log_id.index());
         (
@@ -183,20 +183,20 @@ mod tests {
     }
 
     struct Peer {
-        asked: UnboundedSender<Append>,
-        riding: std::pin::Pin<Box<dyn Stream<Item = Append> + Send>>,
+        sender: UnboundedSender<Append>,
+        coalescer: std::pin::Pin<Box<dyn Stream<Item = Append> + Send>>,
         awaited: Awaited,
     }
 
     impl Peer {
         fn new() -> Self {
-            let (asked, mut requests) = unbounded_channel();
+            let (sender, mut requests) = unbounded_channel();
             let awaited = Awaited::default();
             let input = stream::poll_fn(move |context| requests.poll_recv(context));
-            let riding = Box::pin(ride(input, &awaited, LINGER));
+            let coalescer = Box::pin(coalesce(input, &awaited, LINGER));
             Self {
-                asked,
-                riding,
+                sender,
+                coalescer,
                 awaited,
             }
         }
@@ -212,81 +212,81 @@ mod tests {
             peer
         }
 
-        fn ask(&self, request: Said) {
-            self.asked.send(append(request)).unwrap();
+        fn submit(&self, request: Indexes) {
+            self.sender.send(append(request)).unwrap();
         }
 
-        async fn next(&mut self) -> Said {
-            said(&self.riding.next().await.unwrap())
+        async fn next(&mut self) -> Indexes {
+            indexes(&self.coalescer.next().await.unwrap())
         }
 
-        async fn pass(&mut self, request: Said) -> Said {
-            self.ask(request);
+        async fn pass(&mut self, request: Indexes) -> Indexes {
+            self.submit(request);
             self.next().await
         }
 
         /// Returns whether no request passes within a millisecond.
         async fn holds(&mut self) -> bool {
-            let moment = Duration::from_millis(1);
-            timeout(moment, self.riding.next()).await.is_err()
+            let pause = Duration::from_millis(1);
+            timeout(pause, self.coalescer.next()).await.is_err()
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_word_of_a_commit_travels_with_a_later_entry() {
+    async fn the_commit_index_is_sent_with_a_later_entry() {
         let mut peer = Peer::busy().await;
-        peer.ask((6, None, 5));
+        peer.submit((6, None, 5));
         assert!(peer.holds().await);
         let masked = peer.pass((6, Some(7), 5)).await;
         assert_eq!(masked, (6, Some(7), 4), "entries do not wait");
         advance(LINGER).await;
-        let told = (7, Some(8), 7);
-        assert_eq!(peer.pass(told).await, told);
-        drop(peer.asked);
-        assert!(peer.riding.next().await.is_none());
+        let sent = (7, Some(8), 7);
+        assert_eq!(peer.pass(sent).await, sent);
+        drop(peer.sender);
+        assert!(peer.coalescer.next().await.is_none());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_travels_alone_once_it_is_late() {
+    async fn an_overdue_commit_index_is_sent_alone() {
         let mut peer = Peer::busy().await;
         let before = Instant::now();
         assert_eq!(peer.pass((6, Some(7), 6)).await, (6, Some(7), 4));
         assert_eq!(peer.next().await, (7, None, 6));
         assert!(before.elapsed() <= LINGER);
         assert!(peer.holds().await, "nothing is sent twice");
-        peer.ask((7, None, 7));
+        peer.submit((7, None, 7));
         assert!(peer.holds().await);
-        drop(peer.asked);
-        let last = said(&peer.riding.next().await.unwrap());
+        drop(peer.sender);
+        let last = indexes(&peer.coalescer.next().await.unwrap());
         assert_eq!(last, (7, None, 7), "nothing is held at the end");
-        assert!(peer.riding.next().await.is_none());
+        assert!(peer.coalescer.next().await.is_none());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn where_entries_are_rare_it_waits_for_nothing() {
+    async fn a_quiet_group_does_not_delay_the_commit_index() {
         let mut peer = Peer::new();
         for index in [5, 6, 7] {
             for request in [(index - 1, Some(index), index - 1), (index, None, index)] {
-                peer.ask(request);
-                let passed = timeout(Duration::ZERO, peer.riding.next()).await;
-                assert_eq!(said(&passed.unwrap().unwrap()), request);
+                peer.submit(request);
+                let passed = timeout(Duration::ZERO, peer.coalescer.next()).await;
+                assert_eq!(indexes(&passed.unwrap().unwrap()), request);
             }
             advance(LINGER * 2).await;
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_waits_on_another_node_hears_of_it_at_once() {
+    async fn an_awaited_commit_index_is_sent_immediately() {
         let mut peer = Peer::busy().await;
         let before = Instant::now();
-        peer.ask((6, None, 5));
+        peer.submit((6, None, 5));
         assert!(peer.holds().await);
         // Unit 7 holds the entry of index 6.
         peer.awaited.raise(7);
         assert_eq!(peer.next().await, (6, None, 5));
-        let told = (6, Some(7), 6);
-        assert_eq!(peer.pass(told).await, told);
-        peer.ask((7, None, 7));
+        let sent = (6, Some(7), 6);
+        assert_eq!(peer.pass(sent).await, sent);
+        peer.submit((7, None, 7));
         assert!(peer.holds().await, "no request is waiting for more");
         assert!(before.elapsed() < LINGER);
     }

@@ -18,12 +18,12 @@ pub enum CallError {
     #[error(transparent)]
     Wire(#[from] WireError),
     /// The number of responses differs from the number of requests.
-    #[error("received {answered} responses to {asked} requests")]
+    #[error("received {responses} responses to {requests} requests")]
     Count {
         /// The number of requests.
-        asked: usize,
+        requests: usize,
         /// The number of responses.
-        answered: usize,
+        responses: usize,
     },
     /// The task that sends for this peer has ended.
     #[error("the node is shutting down")]

@@ -52,7 +52,7 @@ impl ReplicaAddress {
     }
 
     /// Returns whether the group is past its first incarnation.
-    pub(crate) const fn is_reborn(self) -> bool {
+    pub(crate) const fn is_recovered(self) -> bool {
         self.incarnation > 1
     }
 

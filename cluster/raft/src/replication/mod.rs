@@ -4,12 +4,12 @@
 //! separate subjects and connections. A snapshot chunk that exceeds the bus's message limit is sent in pieces.
 
 mod batching;
-mod begin;
 pub mod client;
 pub(crate) mod commit_notices;
+mod eager;
 mod failures;
+pub(crate) mod lease_guard;
 pub mod messages;
-pub(crate) mod pledge;
 mod quorum;
 mod release;
 pub mod repairs;
@@ -27,15 +27,15 @@ use transport::{Bus, BusError, BusState, Headers, RaftChannel};
 use crate::limits::PIECE_BYTES;
 use crate::payloads::Payloads;
 use crate::ports::disk::Disk;
-use crate::rpc::pieces::{self, Pieces, Taken};
+use crate::rpc::pieces::{self, Pieces, Reassembly};
 use crate::rpc::{Endpoint, encoding};
 use crate::state_machine::host::{Host, Raft};
 use crate::types::NodeId;
-use batching::{Gatherer, Rules};
+use batching::{BatchOptions, Batcher};
 pub use failures::CallError;
+use lease_guard::LeaseGuard;
 use messages::{ReplicaAddress, Request, Response};
-use pledge::Pledge;
-use quorum::Hearing;
+use quorum::Liveness;
 use repairs::Repairs;
 pub use snapshots::OutgoingStatistics;
 use snapshots::{Incoming, Outgoing};
@@ -78,14 +78,14 @@ pub struct NetworkTiming {
 
 /// The timeout of a probe. It is longer than that of a heartbeat, because even a late response shows that the node is
 /// alive.
-const KNOCK_DEADLINE: Duration = Duration::from_secs(1);
+const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 
 /// A group on this node.
 #[derive(Clone)]
 struct Member {
     raft: Raft,
     host: Arc<Host>,
-    pledge: Pledge,
+    lease_guard: LeaseGuard,
 }
 
 /// A node's end of raft's network, shared by all its groups.
@@ -93,8 +93,8 @@ pub struct Network {
     pub(crate) endpoint: Arc<Endpoint>,
     pub(crate) timing: NetworkTiming,
     groups: RwLock<BTreeMap<ReplicaAddress, Member>>,
-    gatherers: Mutex<BTreeMap<(NodeId, RaftChannel), Gatherer>>,
-    hearing: Hearing,
+    batchers: Mutex<BTreeMap<(NodeId, RaftChannel), Batcher>>,
+    liveness: Liveness,
     incoming: Mutex<BTreeMap<ReplicaAddress, Incoming>>,
     pieces: Pieces,
     /// The external payloads.
@@ -118,12 +118,12 @@ impl Network {
     ) -> Arc<Self> {
         let outgoing = Outgoing::new(timing.snapshots_at_a_time, timing.snapshot_bytes_per_second);
         Arc::new(Self {
-            hearing: Hearing::new(timing.quorum_silence),
+            liveness: Liveness::new(timing.quorum_silence),
             outgoing,
             endpoint,
             timing,
             groups: RwLock::default(),
-            gatherers: Mutex::default(),
+            batchers: Mutex::default(),
             incoming: Mutex::default(),
             pieces: Pieces::default(),
             payloads,
@@ -138,10 +138,17 @@ impl Network {
         group: ReplicaAddress,
         raft: Raft,
         host: Arc<Host>,
-        pledge: Pledge,
+        lease_guard: LeaseGuard,
     ) {
         let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
-        groups.insert(group, Member { raft, host, pledge });
+        groups.insert(
+            group,
+            Member {
+                raft,
+                host,
+                lease_guard,
+            },
+        );
     }
 
     /// Responds to requests for `group` with `NoGroup` from now on, unless a rebuilt replica with another host has
@@ -189,27 +196,31 @@ impl Network {
     }
 
     /// Returns whether a quorum of `group` responded within `within`, which defaults to `quorum_silence`.
-    pub(crate) fn hears_quorum(&self, group: ReplicaAddress, within: Option<Duration>) -> bool {
+    pub(crate) fn has_quorum_contact(
+        &self,
+        group: ReplicaAddress,
+        within: Option<Duration>,
+    ) -> bool {
         let Some(Member { raft, .. }) = self.member(group) else {
             return true;
         };
         let metrics = raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let voters = metrics.membership_config.membership().get_joint_config();
-        self.hearing
-            .hears_quorum(self.endpoint.local, voters, within)
+        self.liveness
+            .has_quorum_contact(self.endpoint.local, voters, within)
     }
 
     /// Probes a node with an empty message, which does not affect any group's election timer.
-    fn knock(self: &Arc<Self>, node: NodeId) {
+    fn probe(self: &Arc<Self>, node: NodeId) {
         let can_leave = self.endpoint.buses.control.state() == BusState::Connected;
-        if self.hearing.may_knock(node, can_leave) {
+        if self.liveness.should_probe(node, can_leave) {
             let network = Arc::clone(self);
             tokio::spawn(async move {
-                let asked = network.call(node, RaftChannel::Vote, &[], KNOCK_DEADLINE);
+                let response = network.call(node, RaftChannel::Vote, &[], PROBE_DEADLINE);
                 // `send` records a successful response.
-                if let Err(CallError::Bus(BusError::NoResponders { .. })) = asked.await {
-                    network.hearing.is_down(node);
+                if let Err(CallError::Bus(BusError::NoResponders { .. })) = response.await {
+                    network.liveness.record_down(node);
                 }
             });
         }
@@ -241,11 +252,11 @@ impl Network {
     }
 
     /// Accepts a piece. Returns the request once it is complete, and otherwise the response to send.
-    fn take_piece(&self, piece: &pieces::Piece) -> Result<(ReplicaAddress, Request), Response> {
-        match self.pieces.take(piece) {
-            Taken::Part => Err(Response::Part),
-            Taken::Lost => Err(Response::Restart),
-            Taken::Whole(bytes) => {
+    fn accept_piece(&self, piece: &pieces::Piece) -> Result<(ReplicaAddress, Request), Response> {
+        match self.pieces.accept(piece) {
+            Reassembly::Part => Err(Response::Part),
+            Reassembly::Lost => Err(Response::Restart),
+            Reassembly::Whole(bytes) => {
                 let requests = encoding::decode::<Vec<(ReplicaAddress, Request)>>(&bytes);
                 let mut requests = requests.map_err(|error| Response::Failed(error.to_string()))?;
                 let none =
@@ -256,22 +267,19 @@ impl Network {
     }
 
     /// Returns the batcher for one node and channel.
-    fn gatherer(self: &Arc<Self>, target: NodeId, channel: RaftChannel) -> Gatherer {
-        let mut all = self
-            .gatherers
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let start = || Gatherer::start(self, target, self.rules(channel));
+    fn batcher(self: &Arc<Self>, target: NodeId, channel: RaftChannel) -> Batcher {
+        let mut all = self.batchers.lock().unwrap_or_else(PoisonError::into_inner);
+        let start = || Batcher::start(self, target, self.batch_options(channel));
         all.entry((target, channel)).or_insert_with(start).clone()
     }
 
-    fn rules(&self, channel: RaftChannel) -> Rules {
+    fn batch_options(&self, channel: RaftChannel) -> BatchOptions {
         let timing = &self.timing;
         let (linger, deadline) = match channel {
             RaftChannel::Append => (Duration::ZERO, timing.append_deadline),
             _ => (timing.heartbeat_linger, timing.heartbeat_deadline),
         };
-        Rules {
+        BatchOptions {
             channel,
             linger,
             deadline,
@@ -298,25 +306,25 @@ impl Network {
         let payload = encoding::encode(&requests);
         let large = payload.len() > PIECE_BYTES;
         let ([(group, Request::Chunk(_))], true) = (requests, large) else {
-            let asked = requests.len();
-            return self.send(target, channel, (payload, asked), deadline).await;
+            let count = requests.len();
+            return self.send(target, channel, (payload, count), deadline).await;
         };
-        let mut answered = Vec::new();
-        for piece in pieces::cut(self.endpoint.local, &payload) {
+        let mut responses = Vec::new();
+        for piece in pieces::split(self.endpoint.local, &payload) {
             let part = encoding::encode(&[(*group, Request::Piece(piece))].as_slice());
-            answered = self.send(target, channel, (part, 1), deadline).await?;
-            if !matches!(answered.as_slice(), [Response::Part]) {
+            responses = self.send(target, channel, (part, 1), deadline).await?;
+            if !matches!(responses.as_slice(), [Response::Part]) {
                 break;
             }
         }
-        Ok(answered)
+        Ok(responses)
     }
 
     async fn send(
         &self,
         target: NodeId,
         channel: RaftChannel,
-        (payload, asked): (Bytes, usize),
+        (payload, count): (Bytes, usize),
         deadline: Duration,
     ) -> Result<Vec<Response>, CallError> {
         let subject = self
@@ -327,14 +335,14 @@ impl Network {
         let reply = bus
             .request(subject, Headers::default(), payload, deadline)
             .await?;
-        if self.hearing.answered(target) {
+        if self.liveness.record_response(target) {
             self.resume(target);
         }
         let responses: Vec<Response> = encoding::decode(&reply.payload)?;
-        if responses.len() != asked {
+        if responses.len() != count {
             return Err(CallError::Count {
-                asked,
-                answered: responses.len(),
+                requests: count,
+                responses: responses.len(),
             });
         }
         Ok(responses)

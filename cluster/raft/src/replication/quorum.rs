@@ -11,40 +11,40 @@ use tokio::time::Instant;
 use crate::types::{NodeId, ReplicaId};
 
 /// The interval between probes of a silent node, shared by all groups.
-const KNOCK_EVERY: Duration = Duration::from_millis(25);
+const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The number of unanswered probes, over at least 4/3 of the silence threshold, after which a node is lost. A process
 /// that was merely paused has probed only once and has the responses queued.
-const LOST_KNOCKS: u32 = 4;
+const LOST_PROBES: u32 = 4;
 
 /// The liveness of other nodes.
-pub(super) struct Hearing {
+pub(super) struct Liveness {
     /// The time without a response after which a node is silent.
     silence: Duration,
-    others: Mutex<BTreeMap<NodeId, Other>>,
+    others: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
 #[derive(Default)]
-struct Other {
-    answered: Option<Instant>,
-    knocked: Option<Instant>,
+struct Peer {
+    responded_at: Option<Instant>,
+    probed_at: Option<Instant>,
     /// The number of probes since the node's last response.
-    knocks: u32,
-    first_knock: Option<Instant>,
+    probes: u32,
+    first_probe: Option<Instant>,
 }
 
-impl Other {
-    fn is_heard(&self, within: Duration) -> bool {
-        self.answered.is_some_and(|at| at.elapsed() < within)
+impl Peer {
+    fn is_responsive(&self, within: Duration) -> bool {
+        self.responded_at.is_some_and(|at| at.elapsed() < within)
     }
 
-    fn forget_knocks(&mut self) {
-        self.knocks = 0;
-        self.first_knock = None;
+    fn reset_probes(&mut self) {
+        self.probes = 0;
+        self.first_probe = None;
     }
 }
 
-impl Hearing {
+impl Liveness {
     pub(super) fn new(silence: Duration) -> Self {
         Self {
             silence,
@@ -53,18 +53,18 @@ impl Hearing {
     }
 
     /// Records a response from `node`. Returns true if the node was silent before.
-    pub(super) fn answered(&self, node: NodeId) -> bool {
+    pub(super) fn record_response(&self, node: NodeId) -> bool {
         let mut others = self.others();
         let other = others.entry(node).or_default();
-        let was_heard = other.is_heard(self.silence);
-        other.answered = Some(Instant::now());
-        other.forget_knocks();
-        !was_heard
+        let was_responsive = other.is_responsive(self.silence);
+        other.responded_at = Some(Instant::now());
+        other.reset_probes();
+        !was_responsive
     }
 
     /// Returns whether a majority of each voter set responded within `within`, which defaults to the silence threshold.
     /// `local` always counts.
-    pub(super) fn hears_quorum(
+    pub(super) fn has_quorum_contact(
         &self,
         local: NodeId,
         sets: &[BTreeSet<ReplicaId>],
@@ -72,39 +72,41 @@ impl Hearing {
     ) -> bool {
         let within = within.unwrap_or(self.silence);
         let others = self.others();
-        let is_heard = |voter: &&ReplicaId| {
+        let is_responsive = |voter: &&ReplicaId| {
             let other = others.get(&voter.node());
-            voter.node() == local || other.is_some_and(|other| other.is_heard(within))
+            voter.node() == local || other.is_some_and(|other| other.is_responsive(within))
         };
         let has_majority = |set: &BTreeSet<ReplicaId>| {
-            let heard = set.iter().filter(is_heard).count();
-            heard > set.len() / 2
+            let responsive = set.iter().filter(is_responsive).count();
+            responsive > set.len() / 2
         };
         sets.iter().all(has_majority)
     }
 
     /// Returns whether a probe of `node` is due, and counts it. Probes that cannot leave this node are not held against
     /// the other.
-    pub(super) fn may_knock(&self, node: NodeId, can_leave: bool) -> bool {
+    pub(super) fn should_probe(&self, node: NodeId, can_leave: bool) -> bool {
         let mut others = self.others();
         let other = others.entry(node).or_default();
-        let is_time = other.knocked.is_none_or(|at| at.elapsed() >= KNOCK_EVERY);
+        let is_time = other
+            .probed_at
+            .is_none_or(|at| at.elapsed() >= PROBE_INTERVAL);
         if is_time {
             let now = Instant::now();
-            other.knocked = Some(now);
-            other.knocks += 1;
-            other.first_knock.get_or_insert(now);
+            other.probed_at = Some(now);
+            other.probes += 1;
+            other.first_probe.get_or_insert(now);
         }
         if !can_leave {
-            other.forget_knocks();
+            other.reset_probes();
         }
         is_time
     }
 
     /// Records that `node` has no subscription. Unanswered probes then do not indicate a network fault.
-    pub(super) fn is_down(&self, node: NodeId) {
+    pub(super) fn record_down(&self, node: NodeId) {
         if let Some(other) = self.others().get_mut(&node) {
-            other.forget_knocks();
+            other.reset_probes();
         }
     }
 
@@ -114,11 +116,11 @@ impl Hearing {
         let other = others.get(&node);
         other.is_some_and(|other| {
             let is_long_ago = |at: Instant| at.elapsed() >= self.silence * 4 / 3;
-            other.knocks >= LOST_KNOCKS && other.first_knock.is_some_and(is_long_ago)
+            other.probes >= LOST_PROBES && other.first_probe.is_some_and(is_long_ago)
         })
     }
 
-    fn others(&self) -> MutexGuard<'_, BTreeMap<NodeId, Other>> {
+    fn others(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
         self.others.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -139,56 +141,56 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_of_two_others_is_a_quorum_until_it_is_silent() {
-        let hearing = Hearing::new(SILENCE);
+        let liveness = Liveness::new(SILENCE);
         let voters = [voters([1, 2, 3])];
-        assert!(!hearing.hears_quorum(1, &voters, None));
-        assert!(hearing.answered(2), "it was silent before");
-        assert!(hearing.hears_quorum(1, &voters, None));
+        assert!(!liveness.has_quorum_contact(1, &voters, None));
+        assert!(liveness.record_response(2), "it was silent before");
+        assert!(liveness.has_quorum_contact(1, &voters, None));
         later(100).await;
-        assert!(!hearing.answered(2));
+        assert!(!liveness.record_response(2));
         later(149).await;
-        assert!(hearing.hears_quorum(1, &voters, None));
+        assert!(liveness.has_quorum_contact(1, &voters, None));
         later(1).await;
-        assert!(!hearing.hears_quorum(1, &voters, None));
+        assert!(!liveness.has_quorum_contact(1, &voters, None));
         let lately = Some(Duration::from_millis(151));
-        assert!(hearing.hears_quorum(1, &voters, lately));
-        assert!(hearing.answered(3) && hearing.hears_quorum(1, &voters, None));
+        assert!(liveness.has_quorum_contact(1, &voters, lately));
+        assert!(liveness.record_response(3) && liveness.has_quorum_contact(1, &voters, None));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_change_of_voters_needs_both_majorities() {
-        let hearing = Hearing::new(SILENCE);
-        assert!(hearing.hears_quorum(1, &[voters([1])], None));
+        let liveness = Liveness::new(SILENCE);
+        assert!(liveness.has_quorum_contact(1, &[voters([1])], None));
         let both = [voters([1]), voters([1, 2, 3])];
-        assert!(!hearing.hears_quorum(1, &both, None));
-        hearing.answered(3);
-        assert!(hearing.hears_quorum(1, &both, None));
+        assert!(!liveness.has_quorum_contact(1, &both, None));
+        liveness.record_response(3);
+        assert!(liveness.has_quorum_contact(1, &both, None));
         // A leader that is leaving does not count itself.
         let leaving = [voters([1, 2, 3]), voters([2, 3])];
-        assert!(!hearing.hears_quorum(1, &leaving, None));
-        hearing.answered(2);
-        assert!(hearing.hears_quorum(1, &leaving, None));
+        assert!(!liveness.has_quorum_contact(1, &leaving, None));
+        liveness.record_response(2);
+        assert!(liveness.has_quorum_contact(1, &leaving, None));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_node_is_asked_now_and_then() {
-        let hearing = Hearing::new(SILENCE);
-        assert!(hearing.may_knock(2, true) && hearing.may_knock(3, false));
-        assert!(!hearing.may_knock(2, true));
-        for _ in 1..LOST_KNOCKS {
-            assert!(!hearing.is_lost(2));
+    async fn a_silent_node_is_probed_periodically() {
+        let liveness = Liveness::new(SILENCE);
+        assert!(liveness.should_probe(2, true) && liveness.should_probe(3, false));
+        assert!(!liveness.should_probe(2, true));
+        for _ in 1..LOST_PROBES {
+            assert!(!liveness.is_lost(2));
             later(70).await;
-            assert!(hearing.may_knock(2, true) && hearing.may_knock(3, false));
+            assert!(liveness.should_probe(2, true) && liveness.should_probe(3, false));
         }
-        assert!(hearing.is_lost(2) && !hearing.is_lost(3));
-        hearing.answered(2);
-        assert!(!hearing.is_lost(2));
-        for _ in 0..=LOST_KNOCKS {
+        assert!(liveness.is_lost(2) && !liveness.is_lost(3));
+        liveness.record_response(2);
+        assert!(!liveness.is_lost(2));
+        for _ in 0..=LOST_PROBES {
             later(70).await;
-            assert!(hearing.may_knock(2, true));
+            assert!(liveness.should_probe(2, true));
         }
-        assert!(hearing.is_lost(2));
-        hearing.is_down(2);
-        assert!(!hearing.is_lost(2), "a stopped node cannot elect");
+        assert!(liveness.is_lost(2));
+        liveness.record_down(2);
+        assert!(!liveness.is_lost(2), "a stopped node cannot elect");
     }
 }

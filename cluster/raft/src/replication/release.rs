@@ -18,7 +18,7 @@ impl Network {
     /// Steps down from `group` if the node of `lost` is lost and no quorum has responded for `release_after`.
     pub(super) fn release(self: &Arc<Self>, group: ReplicaAddress, lost: ReplicaId, vote: Vote) {
         let release_after = Some(self.timing.release_after);
-        if !self.hearing.is_lost(lost.node()) || self.hears_quorum(group, release_after) {
+        if !self.liveness.is_lost(lost.node()) || self.has_quorum_contact(group, release_after) {
             return;
         }
         let Some(Member { raft, .. }) = self.member(group) else {
@@ -42,14 +42,14 @@ impl Network {
         tokio::spawn(async move {
             if step_down(&raft, vote, successor).await {
                 tracing::info!(group = %group.group(), %successor, "this node lost contact with its quorum and stepped down");
-                network.tell(group, &voters, vote, successor).await;
+                network.notify_voters(group, &voters, vote, successor).await;
             }
         });
     }
 
     /// Notifies the voters that they need not wait for the leader of `vote`. Those that miss it elect after their
     /// timeout.
-    async fn tell(
+    async fn notify_voters(
         &self,
         group: ReplicaAddress,
         voters: &[ReplicaId],
@@ -58,7 +58,7 @@ impl Network {
     ) {
         let release = TransferLeaderRequest::<Config>::new(vote, successor, None);
         let release = WireTransfer::new(&release);
-        let told = voters.iter().map(|voter| {
+        let notifications = voters.iter().map(|voter| {
             let requests = [(
                 group.numbered(voter.number()),
                 Request::Transfer(release.clone()),
@@ -71,7 +71,7 @@ impl Network {
                     .await;
             }
         });
-        futures::future::join_all(told).await;
+        futures::future::join_all(notifications).await;
     }
 }
 

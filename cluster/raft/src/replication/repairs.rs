@@ -259,7 +259,7 @@ impl Repairs {
     }
 
     /// Clears the problems of a group whose replica was removed or replaced. A repair of the replica `kept` continues.
-    pub(crate) fn forget(&self, group: GroupId, kept: Option<ReplicaAddress>) {
+    pub(crate) fn clear(&self, group: GroupId, kept: Option<ReplicaAddress>) {
         let mut state = self.state();
         state.stale.remove(&group);
         state.open_errors.remove(&group);
@@ -397,8 +397,8 @@ mod tests {
     #[test]
     fn a_reverted_replica_votes_by_its_lost_entries_until_it_has_them_again() {
         let disk = MemoryDisk::new(1 << 20);
-        let began = open(&disk, 7).unwrap();
-        began
+        let repairs_before_crash = open(&disk, 7).unwrap();
+        repairs_before_crash
             .begin_after_reversion(REPLICA, entry(2, 40), entry(2, 50))
             .unwrap();
         let disk = disk.crash(1);
@@ -418,8 +418,8 @@ mod tests {
     fn an_interrupted_rebuild_keeps_the_vote() {
         let disk = MemoryDisk::new(1 << 20);
         let vote = Vote::new(4, 2.into());
-        let began = open(&disk, 7).unwrap();
-        began
+        let repairs_before_crash = open(&disk, 7).unwrap();
+        repairs_before_crash
             .begin_rebuild(REPLICA, (entry(2, 40), Some(vote)), String::new())
             .unwrap();
         let disk = disk.crash(1);

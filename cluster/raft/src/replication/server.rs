@@ -9,7 +9,7 @@ use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use tokio::task::JoinHandle;
 use transport::{BusError, BusMessage, Headers, RaftChannel, SubscribeOptions, Subscription};
 
-use super::begin::{Begun, begin};
+use super::eager::{PendingFuture, poll_once};
 use super::messages::{ReplicaAddress, Request, Response, WireVoteResponse};
 use super::{Member, Network};
 use crate::rpc::encoding;
@@ -61,13 +61,13 @@ async fn receive(network: Arc<Network>, channel: RaftChannel, mut subscription: 
     let mut batch = Vec::new();
     while subscription.receive_many(&mut batch, BATCH).await > 0 {
         for message in batch.drain(..) {
-            take(&network, channel, message).await;
+            dispatch(&network, channel, message).await;
         }
     }
 }
 
 /// Starts the requests of a message in order, and spawns a task to wait for their responses.
-async fn take(network: &Arc<Network>, channel: RaftChannel, message: BusMessage) {
+async fn dispatch(network: &Arc<Network>, channel: RaftChannel, message: BusMessage) {
     let requests: Vec<(ReplicaAddress, Request)> = match encoding::decode(&message.payload) {
         Ok(requests) => requests,
         Err(error) => {
@@ -80,14 +80,14 @@ async fn take(network: &Arc<Network>, channel: RaftChannel, message: BusMessage)
         started.push(Started::new(network, channel, group, request).await);
     }
     let all_done = started.iter().all(|one| matches!(one, Started::Done(_)));
-    let answer = answer(Arc::clone(network), channel, message, started);
+    let responding = respond(Arc::clone(network), channel, message, started);
     match all_done {
-        true => answer.await,
-        false => drop(tokio::spawn(answer)),
+        true => responding.await,
+        false => drop(tokio::spawn(responding)),
     }
 }
 
-async fn answer(
+async fn respond(
     network: Arc<Network>,
     channel: RaftChannel,
     message: BusMessage,
@@ -107,7 +107,7 @@ async fn answer(
 /// A request that is queued at its group's core or already complete.
 enum Started {
     Done(Response),
-    Waiting(Begun<Response>),
+    Waiting(PendingFuture<Response>),
 }
 
 impl Started {
@@ -121,7 +121,7 @@ impl Started {
         let Some(member) = network.member(group) else {
             return Self::Done(Response::NoGroup);
         };
-        match begin(handle(Arc::clone(network), channel, group, member, request)).await {
+        match poll_once(handle(Arc::clone(network), channel, group, member, request)).await {
             Ok(response) => Self::Done(response),
             Err(waiting) => Self::Waiting(waiting),
         }
@@ -142,20 +142,24 @@ async fn handle(
     member: Member,
     request: Request,
 ) -> Response {
-    let Member { raft, host, pledge } = member;
+    let Member {
+        raft,
+        host,
+        lease_guard,
+    } = member;
     match request {
-        Request::Vote(vote) if pledge.holds() && !vote.is_transfer() => refuse_vote(&raft),
-        Request::PreVote(_) if pledge.holds() => refuse_vote(&raft),
+        Request::Vote(vote) if lease_guard.is_active() && !vote.is_transfer() => reject_vote(&raft),
+        Request::PreVote(_) if lease_guard.is_active() => reject_vote(&raft),
         Request::Vote(vote) | Request::PreVote(vote)
             if !network.repairs.allows_vote(group, vote.last()) =>
         {
-            refuse_vote(&raft)
+            reject_vote(&raft)
         }
         Request::Transfer(_) if network.repairs.is_running(group) => {
             Response::Transfer(Err("the replica is being rebuilt".to_owned()))
         }
         Request::Append(append) => match append.into_request() {
-            Ok(request) => take_entries(&network, (channel, group), &raft, &host, request).await,
+            Ok(request) => append_entries(&network, (channel, group), &raft, &host, request).await,
             Err(error) => Response::Failed(error.to_string()),
         },
         Request::Vote(vote) => match raft.vote(vote.into_request()).await {
@@ -173,7 +177,7 @@ async fn handle(
             }
         }
         Request::Chunk(chunk) => super::snapshots::receive(&network, group, &raft, chunk).await,
-        Request::Piece(piece) => match network.take_piece(&piece) {
+        Request::Piece(piece) => match network.accept_piece(&piece) {
             Ok((whole, Request::Chunk(chunk))) if whole == group => {
                 super::snapshots::receive(&network, group, &raft, chunk).await
             }
@@ -184,7 +188,7 @@ async fn handle(
 }
 
 /// Rejects a vote request on behalf of a replica that may not vote yet.
-fn refuse_vote(raft: &Raft) -> Response {
+fn reject_vote(raft: &Raft) -> Response {
     let vote = raft.server_metrics().borrow_watched().vote;
     let refused = VoteResponse::<Config>::new(vote, None, false);
     Response::Vote(WireVoteResponse::new(&refused))
@@ -192,15 +196,15 @@ fn refuse_vote(raft: &Raft) -> Response {
 
 /// Appends entries. If one of their payloads is missing, the append fails and the sender retries, so the log never
 /// refers to a payload that this node did not have.
-async fn take_entries(
+async fn append_entries(
     network: &Network,
     (channel, replica): (RaftChannel, ReplicaAddress),
     raft: &Raft,
     host: &Host,
     request: AppendEntriesRequest<Config>,
 ) -> Response {
-    let named = request.entries.iter().filter_map(Reference::of_entry);
-    let Some(_claims) = network.payloads.store.claim(named) else {
+    let references = request.entries.iter().filter_map(Reference::of_entry);
+    let Some(_claims) = network.payloads.store.claim(references) else {
         return Response::Failed(
             "E-payload-missing: an entry arrived without its payload".to_owned(),
         );

@@ -56,9 +56,9 @@ pub struct OutgoingStatistics {
 /// The concurrency and rate limits of a node's outgoing snapshots. A node that returns after a long absence needs a
 /// snapshot of every shard, which must not slow down the others.
 pub(super) struct Outgoing {
-    places: Semaphore,
+    slots: Semaphore,
     waiting: AtomicU64,
-    under_way: AtomicU64,
+    sending: AtomicU64,
     waited: AtomicU64,
     bytes_per_second: u64,
     /// When the next chunk may go.
@@ -68,9 +68,9 @@ pub(super) struct Outgoing {
 impl Outgoing {
     pub(super) fn new(at_a_time: usize, bytes_per_second: u64) -> Self {
         Self {
-            places: Semaphore::new(at_a_time.max(1)),
+            slots: Semaphore::new(at_a_time.max(1)),
             waiting: AtomicU64::new(0),
-            under_way: AtomicU64::new(0),
+            sending: AtomicU64::new(0),
             waited: AtomicU64::new(0),
             bytes_per_second: bytes_per_second.max(1),
             due: Mutex::new(None),
@@ -78,19 +78,19 @@ impl Outgoing {
     }
 
     /// Waits for a slot. The counter guard comes first, so that it is dropped before the permit.
-    async fn place(&self) -> (Counted<'_>, SemaphorePermit<'_>) {
-        if self.places.available_permits() == 0 {
+    async fn acquire_slot(&self) -> (Counted<'_>, SemaphorePermit<'_>) {
+        if self.slots.available_permits() == 0 {
             self.waited.fetch_add(1, Ordering::Relaxed);
         }
         let waiting = Counted::new(&self.waiting);
-        let permit = self.places.acquire().await;
+        let permit = self.slots.acquire().await;
         drop(waiting);
         let permit = permit.expect("the semaphore is never closed");
-        (Counted::new(&self.under_way), permit)
+        (Counted::new(&self.sending), permit)
     }
 
     /// Waits until the rate limit allows `bytes` more.
-    async fn keep_to_rate(&self, bytes: u64) {
+    async fn throttle(&self, bytes: u64) {
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
         let due = {
             let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);
@@ -105,7 +105,7 @@ impl Outgoing {
     pub(super) fn counts(&self) -> OutgoingStatistics {
         let count = |of: &AtomicU64| of.load(Ordering::Relaxed);
         OutgoingStatistics {
-            sending: count(&self.under_way),
+            sending: count(&self.sending),
             waiting: count(&self.waiting),
             waited: count(&self.waited),
         }
@@ -159,7 +159,7 @@ async fn send_chunks(
         return Err(network_error("a received snapshot cannot be forwarded"));
     };
     let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed) ^ (network.endpoint.local << 32);
-    let _place = network.outgoing.place().await;
+    let _slot = network.outgoing.acquire_slot().await;
     let mut after: Option<bytes::Bytes> = None;
     for number in 0.. {
         let pairs = page(Arc::clone(&view), after.take(), network.timing.chunk_bytes).await?;
@@ -175,12 +175,12 @@ async fn send_chunks(
             pairs,
             is_last,
         };
-        let answer = send_chunk(network, group, target, chunk).await?;
+        let receiver_vote = send_chunk(network, group, target, chunk).await?;
         operation.add_bytes(chunk_bytes);
         if is_last {
-            return Ok(answer);
+            return Ok(receiver_vote);
         }
-        network.outgoing.keep_to_rate(chunk_bytes).await;
+        network.outgoing.throttle(chunk_bytes).await;
     }
     Err(network_error("the snapshot has too many chunks"))
 }
@@ -339,12 +339,12 @@ fn put_back(network: &Network, group: ReplicaAddress, incoming: Incoming) {
         .incoming
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
-    let given_up = match all.contains_key(&group) {
+    let abandoned = match all.contains_key(&group) {
         true => Some(incoming),
         false => all.insert(group, incoming),
     };
     drop(all);
-    drop(given_up);
+    drop(abandoned);
 }
 
 #[cfg(test)]
@@ -354,8 +354,8 @@ mod tests {
     #[tokio::test]
     async fn snapshots_beyond_the_limit_wait_for_their_turn() {
         let outgoing = Outgoing::new(1, 1 << 20);
-        let first = outgoing.place().await;
-        let mut second = std::pin::pin!(outgoing.place());
+        let first = outgoing.acquire_slot().await;
+        let mut second = std::pin::pin!(outgoing.acquire_slot());
         assert!(futures::poll!(second.as_mut()).is_pending());
         let counts = outgoing.counts();
         assert_eq!((counts.sending, counts.waiting, counts.waited), (1, 1, 1));

@@ -12,10 +12,10 @@ use crate::rpc::pieces;
 use crate::types::NodeId;
 
 /// A search for a leader, until a deadline.
-pub(super) struct Search {
+pub(super) struct LeaderSearch {
     end: Instant,
     /// The extra time per attempt for a large request.
-    patience: Duration,
+    extra_time: Duration,
     pub(super) tries: usize,
     /// Whether a hint has already been followed without a pause.
     followed: bool,
@@ -24,17 +24,17 @@ pub(super) struct Search {
     unknown: Option<ProposeError>,
 }
 
-impl Search {
+impl LeaderSearch {
     pub(super) fn new(deadline: Duration) -> Self {
         Self::for_bytes(deadline, 0)
     }
 
     /// Creates a search for a request of `bytes` bytes.
     pub(super) fn for_bytes(deadline: Duration, bytes: usize) -> Self {
-        let patience = pieces::patience(bytes);
+        let extra_time = pieces::extra_time(bytes);
         Self {
-            end: Instant::now() + deadline + patience,
-            patience,
+            end: Instant::now() + deadline + extra_time,
+            extra_time,
             tries: 0,
             followed: false,
             hint: None,
@@ -66,11 +66,11 @@ impl Search {
         let left = self.end.saturating_duration_since(Instant::now());
         let doublings = self.tries.saturating_sub(1).min(8) as u32;
         let wait_ms = limits.first_try_ms.saturating_mul(1 << doublings);
-        left.min(Duration::from_millis(wait_ms.min(limits.request_ms)) + self.patience)
+        left.min(Duration::from_millis(wait_ms.min(limits.request_ms)) + self.extra_time)
     }
 
     /// Returns the final result if the search is over. Otherwise backs off and returns `None`.
-    pub(super) async fn judge<T>(
+    pub(super) async fn conclude<T>(
         &mut self,
         tried: Result<T, ProposeError>,
         limits: &ClusterLimits,
@@ -79,7 +79,7 @@ impl Search {
             Ok(done) => return Some(Ok(done)),
             Err(error) => error,
         };
-        let named = match &error {
+        let hinted = match &error {
             ProposeError::NotLeader { hint, .. } => *hint,
             _ => None,
         };
@@ -98,11 +98,11 @@ impl Search {
             _ => {}
         }
         // Follow only the first hint immediately, because stale hints can form a loop.
-        let follows = named.is_some() && !std::mem::replace(&mut self.followed, true);
+        let follows = hinted.is_some() && !std::mem::replace(&mut self.followed, true);
         if !follows {
             tokio::time::sleep(pause).await;
         }
-        self.hint = named;
+        self.hint = hinted;
         None
     }
 }
@@ -123,16 +123,16 @@ mod tests {
         }
     }
 
-    async fn judged(tries: Vec<ProposeError>) -> Option<ProposeError> {
+    async fn concluded(tries: Vec<ProposeError>) -> Option<ProposeError> {
         let limits = ClusterLimits::default();
-        let mut search = Search::new(Duration::from_secs(60));
+        let mut search = LeaderSearch::new(Duration::from_secs(60));
         let last = tries.len() - 1;
         for (number, error) in tries.into_iter().enumerate() {
             if number == last {
                 search.end = Instant::now();
             }
-            if let Some(judged) = search.judge::<()>(Err(error), &limits).await {
-                return judged.err();
+            if let Some(concluded) = search.conclude::<()>(Err(error), &limits).await {
+                return concluded.err();
             }
         }
         None
@@ -141,31 +141,33 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_the_first_hint_is_followed_without_a_pause() {
         let limits = ClusterLimits::default();
-        let mut search = Search::new(Duration::from_secs(60));
-        let began = Instant::now();
+        let mut search = LeaderSearch::new(Duration::from_secs(60));
+        let started_at = Instant::now();
         for _ in 0..10 {
             let refused = Err(ProposeError::NotLeader {
                 group: "a".to_owned(),
                 hint: Some(2),
             });
-            assert!(search.judge::<()>(refused, &limits).await.is_none());
+            assert!(search.conclude::<()>(refused, &limits).await.is_none());
         }
         let pauses = Duration::from_millis(9 * limits.submit_retry_ms);
-        assert_eq!(began.elapsed(), pauses);
+        assert_eq!(started_at.elapsed(), pauses);
     }
 
     #[tokio::test]
-    async fn a_try_that_may_have_taken_effect_is_not_forgotten() {
+    async fn an_unknown_outcome_is_preserved() {
         let unknown = |error| matches!(error, Some(ProposeError::Unknown { .. }));
-        assert!(unknown(judged(vec![silent(), refused()]).await));
-        assert!(unknown(judged(vec![silent(), refused(), refused()]).await));
-        assert!(unknown(judged(vec![refused(), silent()]).await));
-        assert!(!unknown(judged(vec![refused(), refused()]).await));
+        assert!(unknown(concluded(vec![silent(), refused()]).await));
+        assert!(unknown(
+            concluded(vec![silent(), refused(), refused()]).await
+        ));
+        assert!(unknown(concluded(vec![refused(), silent()]).await));
+        assert!(!unknown(concluded(vec![refused(), refused()]).await));
         let overloaded = ProposeError::Overloaded {
             group: "a".to_owned(),
             retry_after_ms: 1,
         };
-        assert!(unknown(judged(vec![silent(), overloaded]).await));
+        assert!(unknown(concluded(vec![silent(), overloaded]).await));
     }
 
     #[tokio::test(start_paused = true)]
@@ -174,11 +176,16 @@ mod tests {
         let full = || ProposeError::Full {
             reason: "full".to_owned(),
         };
-        let mut search = Search::new(Duration::from_secs(60));
-        assert!(search.judge::<()>(Err(full()), &limits).await.is_some());
-        let mut search = Search::new(Duration::from_secs(60));
-        assert!(search.judge::<()>(Err(silent()), &limits).await.is_none());
-        assert!(search.judge::<()>(Err(full()), &limits).await.is_none());
-        assert_eq!(search.judge(Ok(1), &limits).await, Some(Ok(1)));
+        let mut search = LeaderSearch::new(Duration::from_secs(60));
+        assert!(search.conclude::<()>(Err(full()), &limits).await.is_some());
+        let mut search = LeaderSearch::new(Duration::from_secs(60));
+        assert!(
+            search
+                .conclude::<()>(Err(silent()), &limits)
+                .await
+                .is_none()
+        );
+        assert!(search.conclude::<()>(Err(full()), &limits).await.is_none());
+        assert_eq!(search.conclude(Ok(1), &limits).await, Some(Ok(1)));
     }
 }

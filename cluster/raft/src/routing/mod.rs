@@ -26,7 +26,7 @@ use crate::state_machine::machine::Protocol;
 use crate::state_machine::shard::ShardProtocol;
 use crate::state_machine::system::SystemProtocol;
 use crate::types::{NodeId, ReplicaId, group_of};
-use backoff::Search;
+use backoff::LeaderSearch;
 pub use removal::REMOVED;
 
 /// Finds leaders and forwards requests to them.
@@ -60,7 +60,7 @@ impl Router {
     }
 
     /// Returns whether `node` is this node or has reported recently.
-    pub(crate) fn is_heard(&self, node: NodeId) -> bool {
+    pub(crate) fn is_reachable(&self, node: NodeId) -> bool {
         node == self.endpoint.local || self.board.silence(node) < self.silent_after()
     }
 
@@ -79,7 +79,7 @@ impl Router {
     /// Returns the shard's commands per second, as measured by its leader.
     pub(crate) fn load_of(&self, shard: ShardId) -> u64 {
         match self.local(shard).filter(|local| local.group.leads()) {
-            Some(local) => local.load.per_second(self.board.time().believed_ms()),
+            Some(local) => local.load.per_second(self.board.time().trusted_ms()),
             None => self.board.load_of(shard),
         }
     }
@@ -88,7 +88,7 @@ impl Router {
     #[must_use]
     pub fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
         let local = self.local(shard);
-        let own = local.and_then(|local| self.known(local.incarnation, &local.group));
+        let own = local.and_then(|local| self.raft_leader(local.incarnation, &local.group));
         best(own, self.board.leader_of(shard))
     }
 
@@ -104,13 +104,13 @@ impl Router {
     #[must_use]
     pub fn system_leader(&self) -> Option<NodeId> {
         let system = self.system();
-        let own = system.and_then(|system| self.known(system.incarnation, &system.group));
+        let own = system.and_then(|system| self.raft_leader(system.incarnation, &system.group));
         best(own, self.board.system_leader())
     }
 
     /// Returns the leader according to the local raft. Raft keeps reporting the last leader after a quorum is lost, so
     /// another node counts only while it is reachable, and this node only while a quorum responds.
-    fn known(&self, incarnation: Incarnation, group: &Group) -> Option<Leader> {
+    fn raft_leader(&self, incarnation: Incarnation, group: &Group) -> Option<Leader> {
         let (leader, term) = {
             let metrics = group.raft().server_metrics();
             let metrics = metrics.borrow_watched();
@@ -118,7 +118,7 @@ impl Router {
         };
         let can_lead = match leader == self.endpoint.local {
             true => group.leads_quorum(self.silent_after()),
-            false => self.is_heard(leader),
+            false => self.is_reachable(leader),
         };
         can_lead.then_some((incarnation, term, leader))
     }
@@ -139,7 +139,7 @@ impl Router {
     ) -> Result<Vec<Outcome>, ProposeError> {
         match self.local(shard) {
             Some(local) if local.group.leads() => {
-                local.standing.check()?;
+                local.agreement_status.check()?;
                 local.proposer.propose(commands).await
             }
             _ => Err(self.not_leader(shard)),
@@ -166,7 +166,7 @@ impl Router {
         deadline: Duration,
     ) -> Result<Vec<Outcome>, ProposeError> {
         let bytes = commands.iter().map(ShardProtocol::size).sum();
-        let mut search = Search::for_bytes(deadline, bytes);
+        let mut search = LeaderSearch::for_bytes(deadline, bytes);
         loop {
             let local = self.endpoint.local;
             let target = match self.local(shard) {
@@ -177,7 +177,7 @@ impl Router {
                 _ => search.target(self.leader_of(shard), &self.replicas(shard)),
             };
             let tried = self.try_shard(shard, target, &commands, &search).await;
-            if let Some(result) = search.judge(tried, &self.limits).await {
+            if let Some(result) = search.conclude(tried, &self.limits).await {
                 return result;
             }
         }
@@ -188,7 +188,7 @@ impl Router {
         shard: ShardId,
         target: Option<NodeId>,
         commands: &[Command],
-        search: &Search,
+        search: &LeaderSearch,
     ) -> Result<Vec<Outcome>, ProposeError> {
         let Some(target) = target else {
             return Err(self.not_leader(shard));
@@ -201,7 +201,7 @@ impl Router {
             commands: commands.to_vec(),
         };
         let wait = search.wait(&self.limits);
-        match self.ask_leader(shard, target, &request, wait).await? {
+        match self.call_leader(shard, target, &request, wait).await? {
             Response::Outcomes(outcomes) => Ok(outcomes),
             other => Err(unexpected(target, other)),
         }
@@ -209,7 +209,7 @@ impl Router {
 
     /// Sends a request to a shard's leader, and stops waiting once another node is elected, because a partitioned
     /// leader never responds.
-    async fn ask_leader(
+    async fn call_leader(
         &self,
         shard: ShardId,
         leader: NodeId,
@@ -218,7 +218,7 @@ impl Router {
     ) -> Result<Response, ProposeError> {
         tokio::select! {
             biased;
-            answer = rpc::ask(&self.endpoint, leader, request, deadline) => answer,
+            response = rpc::call(&self.endpoint, leader, request, deadline) => response,
             () = self.replaced(shard, leader) => Err(ProposeError::Unknown {
                 reason: format!("node {leader:016x} did not respond before another node became the leader of shard \
                          {shard}"),
@@ -230,12 +230,12 @@ impl Router {
     async fn replaced(&self, shard: ShardId, leader: NodeId) {
         if let Some(local) = self.local(shard) {
             let mut metrics = local.group.raft().server_metrics();
-            let known = metrics.borrow_and_update().current_leader;
-            let known = known.map(ReplicaId::node);
+            let previous = metrics.borrow_and_update().current_leader;
+            let previous = previous.map(ReplicaId::node);
             while metrics.changed().await.is_ok() {
                 let now = metrics.borrow_and_update().current_leader;
                 let now = now.map(ReplicaId::node);
-                if now.is_some_and(|now| now != leader && Some(now) != known) {
+                if now.is_some_and(|now| now != leader && Some(now) != previous) {
                     return;
                 }
             }
@@ -273,7 +273,7 @@ impl Router {
         deadline: Duration,
     ) -> Result<Vec<SystemOutcome>, ProposeError> {
         let bytes = commands.iter().map(SystemProtocol::size).sum();
-        let mut search = Search::for_bytes(deadline, bytes);
+        let mut search = LeaderSearch::for_bytes(deadline, bytes);
         loop {
             let members: Vec<NodeId> = {
                 let state = self.states.borrow();
@@ -281,7 +281,7 @@ impl Router {
             };
             let target = search.target(self.system_leader(), &members);
             let tried = self.try_system(target, &commands, &search).await;
-            if let Some(result) = search.judge(tried, &self.limits).await {
+            if let Some(result) = search.conclude(tried, &self.limits).await {
                 return result;
             }
         }
@@ -292,8 +292,8 @@ impl Router {
     /// # Errors
     /// As for `submit_system`.
     pub(crate) async fn system_version(&self, deadline: Duration) -> Result<u64, ProposeError> {
-        let nothing = vec![SystemCommand::Place(Vec::new())];
-        match self.submit_system(nothing, deadline).await?.as_slice() {
+        let noop = vec![SystemCommand::SetPlacements(Vec::new())];
+        match self.submit_system(noop, deadline).await?.as_slice() {
             [SystemOutcome::Done { version }] => Ok(*version),
             other => Err(ProposeError::Unknown {
                 reason: format!("unexpected outcome from the system group: {other:?}"),
@@ -305,7 +305,7 @@ impl Router {
         &self,
         target: Option<NodeId>,
         commands: &[SystemCommand],
-        search: &Search,
+        search: &LeaderSearch,
     ) -> Result<Vec<SystemOutcome>, ProposeError> {
         let target = target.unwrap_or(self.endpoint.local);
         if target == self.endpoint.local {
@@ -313,7 +313,7 @@ impl Router {
         }
         let request = Request::ProposeSystem(commands.to_vec());
         let wait = search.wait(&self.limits);
-        match rpc::ask(&self.endpoint, target, &request, wait).await? {
+        match rpc::call(&self.endpoint, target, &request, wait).await? {
             Response::SystemOutcomes(outcomes) => Ok(outcomes),
             other => Err(unexpected(target, other)),
         }
@@ -330,8 +330,8 @@ impl Router {
         deadline: Duration,
     ) -> Result<Bytes, ProposeError> {
         let request = Request::Call(call);
-        match rpc::ask(&self.endpoint, node, &request, deadline).await? {
-            Response::Answer(answer) => Ok(answer),
+        match rpc::call(&self.endpoint, node, &request, deadline).await? {
+            Response::CallResult(response) => Ok(response),
             other => Err(unexpected(node, other)),
         }
     }
@@ -350,10 +350,10 @@ impl Router {
         let Some(local) = self.local(shard) else {
             return Err(self.not_leader(shard));
         };
-        if local.standing.divergence().is_some() || local.group.is_being_repaired() {
+        if local.agreement_status.divergence().is_some() || local.group.is_being_repaired() {
             return Err(self.not_leader(shard));
         }
-        local.standing.check()?;
+        local.agreement_status.check()?;
         if linearisable {
             let deadline = Duration::from_millis(self.limits.request_ms);
             self.linearise(shard, &local, deadline).await?;
@@ -367,11 +367,11 @@ impl Router {
         local: &LocalShard,
         deadline: Duration,
     ) -> Result<(), ProposeError> {
-        let mut search = Search::new(deadline);
+        let mut search = LeaderSearch::new(deadline);
         loop {
             search.tries += 1;
             let tried = self.try_linearise(shard, local, &search).await;
-            if let Some(result) = search.judge(tried, &self.limits).await {
+            if let Some(result) = search.conclude(tried, &self.limits).await {
                 return result;
             }
         }
@@ -381,7 +381,7 @@ impl Router {
         &self,
         shard: ShardId,
         local: &LocalShard,
-        search: &Search,
+        search: &LeaderSearch,
     ) -> Result<(), ProposeError> {
         let wait = search.wait(&self.limits);
         if local.group.leads() {
@@ -395,7 +395,7 @@ impl Router {
             return Err(self.not_leader(shard));
         };
         let request = Request::ReadIndex(shard);
-        match self.ask_leader(shard, leader, &request, wait).await? {
+        match self.call_leader(shard, leader, &request, wait).await? {
             Response::ReadIndex(units) => local.wait_applied(units, wait).await,
             other => Err(unexpected(leader, other)),
         }

@@ -15,20 +15,20 @@ pub const REMOVED: &str =
 impl Router {
     /// Notifies each non-member that reports as a member. Only the system leader may call this, because its member list
     /// is the newest.
-    pub(crate) async fn tell_removed(&self, state: &SystemState) {
+    pub(crate) async fn notify_removed(&self, state: &SystemState) {
         let (Some(cluster), Some(system)) = (state.cluster, self.system()) else {
             return;
         };
-        let speakers = self.board.speakers().into_iter();
-        let strangers = speakers.filter(|node| !state.members.contains_key(&NodeId(*node)));
-        for node in strangers {
+        let reporting = self.board.reporting_nodes().into_iter();
+        let removed = reporting.filter(|node| !state.members.contains_key(&NodeId(*node)));
+        for node in removed {
             let removal = Removal {
                 node,
                 cluster,
                 incarnation: system.incarnation,
                 version: state.version,
             };
-            heartbeat::tell(&self.endpoint, &Heartbeat::Removal(removal)).await;
+            heartbeat::broadcast(&self.endpoint, &Heartbeat::Removal(removal)).await;
         }
     }
 

@@ -25,7 +25,7 @@ use crate::errors::ProposeError;
 use crate::limits::PIECE_BYTES;
 use crate::types::{HoldRequest, NodeId, NodeInfo, Proposal, Reference};
 pub use endpoint::{Buses, Endpoint};
-use pieces::{Piece, Pieces, Taken};
+use pieces::{Piece, Pieces, Reassembly};
 
 /// The subject suffix of these requests.
 const KIND: &str = "shard";
@@ -71,14 +71,14 @@ pub enum Request {
     /// A piece of a large request.
     Piece(Piece),
     /// Return a piece of a large response.
-    Rest {
+    FetchPiece {
         /// The id of the response.
         transfer: u64,
         /// The offset of the piece.
         offset: u64,
     },
     /// Identify the process that runs under this node id.
-    Who,
+    Identify,
 }
 
 /// The response to a `Request`.
@@ -99,7 +99,7 @@ pub enum Response {
     /// The node is already a member of this cluster.
     Member(ClusterId),
     /// The response of the server's `CallHandler`.
-    Answer(Bytes),
+    CallResult(Bytes),
     /// The request failed.
     Failed(ProposeError),
     /// A backup step succeeded. Contains the data of a read.
@@ -118,29 +118,29 @@ pub enum Response {
         length: u64,
     },
     /// A piece of a large response.
-    Rest(Bytes),
+    Piece(Bytes),
     /// The name and address of the responding process.
-    Here(NodeInfo),
+    Identity(NodeInfo),
 }
 
 /// A handler for requests from other nodes.
-pub trait Requests: Send + Sync + 'static {
+pub trait RpcHandler: Send + Sync + 'static {
     /// Handles one request.
-    fn answer(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response>;
+    fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response>;
 }
 
 /// The server's handler for calls from other nodes.
 pub trait CallHandler: Send + Sync + 'static {
     /// Handles one call. The future must complete; the caller has its own deadline.
-    fn answer(&self, call: Bytes) -> BoxFuture<'static, Bytes>;
+    fn handle(&self, body: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
 /// The task that receives requests, which is aborted on drop.
-pub struct Serving {
+pub struct RpcServer {
     task: JoinHandle<()>,
 }
 
-impl Serving {
+impl RpcServer {
     /// Aborts the task and waits until it has released its resources.
     pub async fn stop(mut self) {
         self.task.abort();
@@ -149,7 +149,7 @@ impl Serving {
     }
 }
 
-impl Drop for Serving {
+impl Drop for RpcServer {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -159,7 +159,10 @@ impl Drop for Serving {
 ///
 /// # Errors
 /// Fails if the bus rejects the subscription.
-pub async fn serve(endpoint: &Endpoint, requests: Arc<dyn Requests>) -> Result<Serving, BusError> {
+pub async fn serve(
+    endpoint: &Endpoint,
+    requests: Arc<dyn RpcHandler>,
+) -> Result<RpcServer, BusError> {
     let local = transport::NodeId(endpoint.local);
     let pattern = endpoint.subjects.node(local, KIND).pattern();
     let bus = Arc::clone(&endpoint.buses.traffic);
@@ -171,31 +174,31 @@ pub async fn serve(endpoint: &Endpoint, requests: Arc<dyn Requests>) -> Result<S
         pieces: Pieces::default(),
     };
     let task = tokio::spawn(receive(Arc::new(receiver), subscription));
-    Ok(Serving { task })
+    Ok(RpcServer { task })
 }
 
 /// The state shared by the request tasks.
 struct Receiver {
     local: NodeId,
     bus: Arc<dyn Bus>,
-    requests: Arc<dyn Requests>,
+    requests: Arc<dyn RpcHandler>,
     pieces: Pieces,
 }
 
 async fn receive(receiver: Arc<Receiver>, mut subscription: Subscription) {
     while let Some(message) = subscription.receive().await {
         let receiver = Arc::clone(&receiver);
-        drop(tokio::spawn(async move { receiver.answer(message).await }));
+        drop(tokio::spawn(async move { receiver.handle(message).await }));
     }
 }
 
 impl Receiver {
-    async fn answer(&self, message: BusMessage) {
+    async fn handle(&self, message: BusMessage) {
         let response = self.respond(&message.payload).await;
         let mut payload = encoding::encode(&response);
-        if payload.len() > PIECE_BYTES && !matches!(response, Response::Rest(_)) {
+        if payload.len() > PIECE_BYTES && !matches!(response, Response::Piece(_)) {
             let length = payload.len() as u64;
-            payload = encoding::encode(&match self.pieces.keep(self.local, &payload) {
+            payload = encoding::encode(&match self.pieces.offer(self.local, &payload) {
                 Some(transfer) => Response::Large { transfer, length },
                 None => Response::Failed(ProposeError::Unknown {
                     reason: "too many large responses are waiting to be fetched".to_owned(),
@@ -210,23 +213,23 @@ impl Receiver {
 
     async fn respond(&self, payload: &[u8]) -> Response {
         match encoding::decode(payload) {
-            Ok(Request::Piece(piece)) => match self.pieces.take(&piece) {
-                Taken::Part => Response::Part,
-                Taken::Whole(request) => match encoding::decode(&request) {
-                    Ok(request) => Arc::clone(&self.requests).answer(request).await,
+            Ok(Request::Piece(piece)) => match self.pieces.accept(&piece) {
+                Reassembly::Part => Response::Part,
+                Reassembly::Whole(request) => match encoding::decode(&request) {
+                    Ok(request) => Arc::clone(&self.requests).handle(request).await,
                     Err(error) => unavailable(error.to_string()),
                 },
-                Taken::Lost => {
+                Reassembly::Lost => {
                     unavailable("the node cannot buffer a large request right now".to_owned())
                 }
             },
-            Ok(Request::Rest { transfer, offset }) => {
+            Ok(Request::FetchPiece { transfer, offset }) => {
                 match self.pieces.fetch(self.local, transfer, offset) {
-                    Some(bytes) => Response::Rest(bytes),
+                    Some(bytes) => Response::Piece(bytes),
                     None => unavailable("the response has expired".to_owned()),
                 }
             }
-            Ok(request) => Arc::clone(&self.requests).answer(request).await,
+            Ok(request) => Arc::clone(&self.requests).handle(request).await,
             Err(error) => unavailable(error.to_string()),
         }
     }
@@ -240,7 +243,7 @@ fn unavailable(reason: String) -> Response {
 ///
 /// # Errors
 /// `Unknown` if the request may have been executed, otherwise `Unavailable` or `TooLarge`.
-pub async fn ask(
+pub async fn call(
     endpoint: &Endpoint,
     node: NodeId,
     request: &Request,
@@ -248,8 +251,8 @@ pub async fn ask(
 ) -> Result<Response, ProposeError> {
     let payload = encoding::encode(request);
     let response = match payload.len() <= PIECE_BYTES {
-        true => call(endpoint, node, payload, deadline).await?,
-        false => ask_in_pieces(endpoint, node, &payload, deadline).await?,
+        true => exchange(endpoint, node, payload, deadline).await?,
+        false => call_in_pieces(endpoint, node, &payload, deadline).await?,
     };
     match response {
         Response::Large { transfer, length } => {
@@ -260,7 +263,7 @@ pub async fn ask(
 }
 
 /// Sends one message and decodes the response.
-async fn call(
+async fn exchange(
     endpoint: &Endpoint,
     node: NodeId,
     payload: Bytes,
@@ -268,10 +271,10 @@ async fn call(
 ) -> Result<Response, ProposeError> {
     let subject = endpoint.subjects.node(transport::NodeId(node), KIND);
     let bus = &endpoint.buses.traffic;
-    let asked = bus
+    let result = bus
         .request(subject, Headers::default(), payload, deadline)
         .await;
-    let reply = asked.map_err(|error| bus_error(node, &error))?;
+    let reply = result.map_err(|error| bus_error(node, &error))?;
     encoding::decode(&reply.payload).map_err(|error| ProposeError::Unknown {
         reason: format!("cannot decode the response of node {node:016x}: {error}"),
     })
@@ -279,32 +282,32 @@ async fn call(
 
 /// Sends a large request in pieces. Only the last piece can have an effect, so earlier failures are reported as
 /// `Unavailable`.
-async fn ask_in_pieces(
+async fn call_in_pieces(
     endpoint: &Endpoint,
     node: NodeId,
     request: &Bytes,
     deadline: Duration,
 ) -> Result<Response, ProposeError> {
-    let undone = |why: String| ProposeError::Unavailable { reason: why };
-    for piece in pieces::cut(endpoint.local, request) {
+    let not_executed = |why: String| ProposeError::Unavailable { reason: why };
+    for piece in pieces::split(endpoint.local, request) {
         let is_last = piece.offset as usize + piece.bytes.len() == request.len();
         let payload = encoding::encode(&Request::Piece(piece));
         if is_last {
-            let deadline = deadline + pieces::patience(request.len());
-            return call(endpoint, node, payload, deadline).await;
+            let deadline = deadline + pieces::extra_time(request.len());
+            return exchange(endpoint, node, payload, deadline).await;
         }
-        match call(endpoint, node, payload, deadline).await {
+        match exchange(endpoint, node, payload, deadline).await {
             Ok(Response::Part) => {}
             Ok(Response::Failed(error)) => return Err(error),
             Ok(other) => {
-                return Err(undone(format!(
+                return Err(not_executed(format!(
                     "unexpected response from node {node:016x}: {other:?}"
                 )));
             }
-            Err(error) => return Err(undone(error.to_string())),
+            Err(error) => return Err(not_executed(error.to_string())),
         }
     }
-    Err(undone("the request is empty".to_owned()))
+    Err(not_executed("the request is empty".to_owned()))
 }
 
 async fn fetch(
@@ -319,9 +322,9 @@ async fn fetch(
     let mut whole = BytesMut::new();
     while (whole.len() as u64) < length {
         let offset = whole.len() as u64;
-        let request = encoding::encode(&Request::Rest { transfer, offset });
-        match call(endpoint, node, request, deadline).await {
-            Ok(Response::Rest(bytes)) if !bytes.is_empty() => whole.extend_from_slice(&bytes),
+        let request = encoding::encode(&Request::FetchPiece { transfer, offset });
+        match exchange(endpoint, node, request, deadline).await {
+            Ok(Response::Piece(bytes)) if !bytes.is_empty() => whole.extend_from_slice(&bytes),
             Ok(other) => return Err(lost(format!("{other:?}"))),
             Err(error) => return Err(lost(error.to_string())),
         }

@@ -33,7 +33,7 @@ pub struct Piece {
 
 /// The result of accepting a piece.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Taken {
+pub enum Reassembly {
     /// More pieces are expected.
     Part,
     /// The request is complete.
@@ -43,7 +43,7 @@ pub enum Taken {
 }
 
 /// The buffer of one transfer.
-struct Kept {
+struct Transfer {
     bytes: BytesMut,
     length: usize,
     touched: Instant,
@@ -52,12 +52,12 @@ struct Kept {
 /// The buffered transfers of a node: incoming requests, and responses waiting to be fetched.
 #[derive(Default)]
 pub struct Pieces {
-    kept: Mutex<BTreeMap<(u64, u64), Kept>>,
+    transfers: Mutex<BTreeMap<(u64, u64), Transfer>>,
 }
 
 /// Returns the extra time allowed for transferring `bytes`.
 #[must_use]
-pub fn patience(bytes: usize) -> Duration {
+pub fn extra_time(bytes: usize) -> Duration {
     match bytes <= PIECE_BYTES {
         true => Duration::ZERO,
         false => Duration::from_millis(bytes as u64 / SLOWEST_BYTES_PER_MS),
@@ -65,7 +65,7 @@ pub fn patience(bytes: usize) -> Duration {
 }
 
 /// Splits a request into the pieces of a new transfer.
-pub fn cut(from: u64, request: &Bytes) -> impl Iterator<Item = Piece> + '_ {
+pub fn split(from: u64, request: &Bytes) -> impl Iterator<Item = Piece> + '_ {
     let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed);
     (0..request.len())
         .step_by(PIECE_BYTES)
@@ -80,73 +80,82 @@ pub fn cut(from: u64, request: &Bytes) -> impl Iterator<Item = Piece> + '_ {
 
 impl Pieces {
     /// Accepts a piece of a request. Offset 0 starts a transfer.
-    pub fn take(&self, piece: &Piece) -> Taken {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn accept(&self, piece: &Piece) -> Reassembly {
+        let mut transfers = self
+            .transfers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let key = (piece.from, piece.transfer);
         let length = usize::try_from(piece.length).unwrap_or(usize::MAX);
-        if piece.offset == 0 && !begin(&mut kept, key, length) {
-            return Taken::Lost;
+        if piece.offset == 0 && !reserve(&mut transfers, key, length) {
+            return Reassembly::Lost;
         }
-        let Some(mut one) = kept.remove(&key) else {
-            return Taken::Lost;
+        let Some(mut one) = transfers.remove(&key) else {
+            return Reassembly::Lost;
         };
         let end = one.bytes.len() + piece.bytes.len();
         if one.bytes.len() as u64 != piece.offset || one.length != length || end > length {
-            return Taken::Lost;
+            return Reassembly::Lost;
         }
         one.bytes.extend_from_slice(&piece.bytes);
         if end == length {
-            return Taken::Whole(one.bytes.freeze());
+            return Reassembly::Whole(one.bytes.freeze());
         }
         one.touched = Instant::now();
-        kept.insert(key, one);
-        Taken::Part
+        transfers.insert(key, one);
+        Reassembly::Part
     }
 
     /// Buffers a response and returns its transfer id, or `None` if the buffer is full.
-    pub fn keep(&self, local: u64, answer: &Bytes) -> Option<u64> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn offer(&self, local: u64, response: &Bytes) -> Option<u64> {
+        let mut transfers = self
+            .transfers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed);
         let key = (local, transfer);
-        if !begin(&mut kept, key, answer.len()) {
+        if !reserve(&mut transfers, key, response.len()) {
             return None;
         }
-        if let Some(one) = kept.get_mut(&key) {
-            one.bytes = BytesMut::from(answer.as_ref());
+        if let Some(one) = transfers.get_mut(&key) {
+            one.bytes = BytesMut::from(response.as_ref());
         }
         Some(transfer)
     }
 
     /// Returns a piece of a buffered response. The last piece ends the transfer.
     pub fn fetch(&self, local: u64, transfer: u64, offset: u64) -> Option<Bytes> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut transfers = self
+            .transfers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let key = (local, transfer);
-        let one = kept.get_mut(&key)?;
+        let one = transfers.get_mut(&key)?;
         let offset = usize::try_from(offset).ok()?;
         let end = one.length.min(offset.checked_add(PIECE_BYTES)?);
         let piece = Bytes::copy_from_slice(one.bytes.get(offset..end)?);
         one.touched = Instant::now();
         if end == one.length {
-            kept.remove(&key);
+            transfers.remove(&key);
         }
         Some(piece)
     }
 }
 
 /// Reserves a buffer of `length` bytes after dropping idle transfers. Returns false if it does not fit.
-fn begin(kept: &mut BTreeMap<(u64, u64), Kept>, key: (u64, u64), length: usize) -> bool {
+fn reserve(transfers: &mut BTreeMap<(u64, u64), Transfer>, key: (u64, u64), length: usize) -> bool {
     let idle = Duration::from_millis(PIECES_IDLE_MS);
-    kept.retain(|known, one| *known != key && one.touched.elapsed() < idle);
-    let taken: usize = kept.values().map(|one| one.length).sum();
+    transfers.retain(|known, one| *known != key && one.touched.elapsed() < idle);
+    let taken: usize = transfers.values().map(|one| one.length).sum();
     if length.saturating_add(taken) > PIECES_BYTES_MAX {
         return false;
     }
-    let one = Kept {
+    let one = Transfer {
         bytes: BytesMut::with_capacity(length.min(PIECE_BYTES)),
         length,
         touched: Instant::now(),
     };
-    kept.insert(key, one);
+    transfers.insert(key, one);
     true
 }
 
@@ -165,23 +174,23 @@ mod tests {
     async fn a_request_is_put_together_again() {
         for length in [1, PIECE_BYTES, PIECE_BYTES + 1, 5 * PIECE_BYTES, 9 << 20] {
             let (pieces, whole) = (Pieces::default(), request(length));
-            let mut taken = Taken::Lost;
-            for piece in cut(7, &whole) {
+            let mut taken = Reassembly::Lost;
+            for piece in split(7, &whole) {
                 assert!(piece.bytes.len() <= PIECE_BYTES);
-                taken = pieces.take(&piece);
+                taken = pieces.accept(&piece);
             }
-            assert_eq!(taken, Taken::Whole(whole));
+            assert_eq!(taken, Reassembly::Whole(whole));
         }
     }
 
     #[tokio::test]
     async fn a_lost_or_foreign_piece_ends_the_transfer() {
         let (pieces, whole) = (Pieces::default(), request(4 * PIECE_BYTES));
-        let mut cut = cut(7, &whole);
+        let mut cut = split(7, &whole);
         let (first, second, third) = (cut.next(), cut.next(), cut.next());
-        assert_eq!(pieces.take(&first.unwrap()), Taken::Part);
-        assert_eq!(pieces.take(&third.unwrap()), Taken::Lost);
-        assert_eq!(pieces.take(&second.unwrap()), Taken::Lost);
+        assert_eq!(pieces.accept(&first.unwrap()), Reassembly::Part);
+        assert_eq!(pieces.accept(&third.unwrap()), Reassembly::Lost);
+        assert_eq!(pieces.accept(&second.unwrap()), Reassembly::Lost);
         let beyond = Piece {
             from: 1,
             transfer: 1,
@@ -189,26 +198,26 @@ mod tests {
             offset: 0,
             bytes: request(4),
         };
-        assert_eq!(pieces.take(&beyond), Taken::Lost);
+        assert_eq!(pieces.accept(&beyond), Reassembly::Lost);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_kept_is_bounded_and_what_is_left_lying_gives_way() {
+    async fn buffers_are_bounded_and_idle_transfers_expire() {
         let (pieces, whole) = (Pieces::default(), request(20 << 20));
-        let begin = || pieces.take(&cut(7, &whole).next().unwrap());
+        let reserve = || pieces.accept(&split(7, &whole).next().unwrap());
         let fit = PIECES_BYTES_MAX / whole.len();
         for _ in 0..fit {
-            assert_eq!(begin(), Taken::Part);
+            assert_eq!(reserve(), Reassembly::Part);
         }
-        assert_eq!(begin(), Taken::Lost);
+        assert_eq!(reserve(), Reassembly::Lost);
         tokio::time::advance(Duration::from_millis(PIECES_IDLE_MS)).await;
-        assert_eq!(begin(), Taken::Part);
+        assert_eq!(reserve(), Reassembly::Part);
     }
 
     #[tokio::test]
-    async fn an_answer_is_fetched_once() {
+    async fn a_response_is_fetched_once() {
         let (pieces, whole) = (Pieces::default(), request(3 * PIECE_BYTES - 5));
-        let transfer = pieces.keep(7, &whole).unwrap();
+        let transfer = pieces.offer(7, &whole).unwrap();
         let mut fetched = BytesMut::new();
         while fetched.len() < whole.len() {
             let piece = pieces.fetch(7, transfer, fetched.len() as u64).unwrap();

@@ -33,7 +33,7 @@ struct State {
 }
 
 /// A replica's status in the comparison of state hashes.
-pub struct Standing {
+pub struct AgreementStatus {
     shard: ShardId,
     local: NodeId,
     state: Mutex<State>,
@@ -41,7 +41,7 @@ pub struct Standing {
     alarm: Arc<Notify>,
 }
 
-impl Standing {
+impl AgreementStatus {
     /// Creates the empty status of the replica on node `local`.
     #[must_use]
     pub fn new(shard: ShardId, local: NodeId, alarm: Arc<Notify>) -> Arc<Self> {
@@ -134,11 +134,11 @@ impl Standing {
     /// Fails if the store cannot be read.
     pub(crate) fn load(&self, store: &dyn StateRead) -> Result<(), MachineError> {
         let broken = |error: &dyn std::fmt::Display| MachineError::Broken(error.to_string());
-        let kept: Option<OwnRecord> = match store.get(OWN_KEY)? {
+        let stored: Option<OwnRecord> = match store.get(OWN_KEY)? {
             Some(bytes) => Some(encoding::decode(&bytes).map_err(|error| broken(&error))?),
             None => None,
         };
-        let own = kept.filter(|(node, ..)| *node == self.local);
+        let own = stored.filter(|(node, ..)| *node == self.local);
         let agreement = Agreement::read(store).map_err(|error| broken(&error))?;
         *self.state() = State {
             own: own.map(|(_, unit, hash)| (unit, hash)),
@@ -149,7 +149,7 @@ impl Standing {
     }
 
     /// Records the hash of a checkpoint. Returns the key and value to store in the same unit.
-    pub(crate) fn keep(&self, unit: u64, hash: StateHash) -> (&'static [u8], Bytes) {
+    pub(crate) fn record_hash(&self, unit: u64, hash: StateHash) -> (&'static [u8], Bytes) {
         self.state().own = Some((unit, hash));
         let record: OwnRecord = (self.local, unit, hash);
         (OWN_KEY, encoding::encode(&record))
@@ -159,7 +159,7 @@ impl Standing {
     ///
     /// # Errors
     /// `Diverged` if this replica is in the minority.
-    pub(crate) fn judge(
+    pub(crate) fn apply_verdict(
         &self,
         verdict: &Verdict,
         agreement: &Agreement,
@@ -172,7 +172,7 @@ impl Standing {
                 shard = %self.shard,
                 index = agreement.unit.saturating_sub(1),
                 own = ?state.own,
-                said = ?agreement.said,
+                reported = ?agreement.reported,
                 "a shard's replicas have different states and no majority; the shard has stopped"
             );
         }
@@ -182,13 +182,13 @@ impl Standing {
         if unit != verdict.unit || own == majority {
             return Ok(());
         }
-        let said = verdict.said.iter().map(|(node, hash)| (node.0, *hash));
+        let reported = verdict.reported.iter().map(|(node, hash)| (node.0, *hash));
         let divergence = Divergence {
             shard: self.shard,
             unit,
             own,
             majority,
-            said: said.collect(),
+            reported: reported.collect(),
         };
         state.divergence = Some(divergence.clone());
         drop(state);
@@ -212,8 +212,8 @@ mod tests {
 
     use super::*;
 
-    fn standing(local: NodeId) -> Arc<Standing> {
-        Standing::new(ShardId(3), local, Arc::default())
+    fn agreement_status(local: NodeId) -> Arc<AgreementStatus> {
+        AgreementStatus::new(ShardId(3), local, Arc::default())
     }
 
     fn hash(of: u8) -> StateHash {
@@ -224,7 +224,7 @@ mod tests {
         let verdict = Verdict {
             unit,
             hash: of.map(hash),
-            said: vec![(transport::NodeId(4), hash(4))],
+            reported: vec![(transport::NodeId(4), hash(4))],
         };
         let agreement = Agreement {
             count: 1,
@@ -237,27 +237,27 @@ mod tests {
 
     #[test]
     fn a_replica_compares_itself_with_the_verdict_on_its_own_checkpoint_only() {
-        let standing = standing(17);
+        let standing = agreement_status(17);
         assert_eq!(standing.undecided(), None);
-        let judge = |unit, of| {
+        let apply_verdict = |unit, of| {
             let (verdict, agreement) = verdict(unit, of);
-            standing.judge(&verdict, &agreement)
+            standing.apply_verdict(&verdict, &agreement)
         };
-        judge(5, Some(9)).unwrap();
-        standing.keep(8, hash(1));
+        apply_verdict(5, Some(9)).unwrap();
+        standing.record_hash(8, hash(1));
         assert_eq!(standing.undecided(), Some((8, hash(1))));
-        judge(7, Some(9)).unwrap();
-        judge(8, None).unwrap();
+        apply_verdict(7, Some(9)).unwrap();
+        apply_verdict(8, None).unwrap();
         assert!(standing.is_stopped() && standing.check().is_err());
         assert_eq!(
             standing.undecided(),
             Some((8, hash(1))),
             "a majority may still form"
         );
-        judge(8, Some(1)).unwrap();
+        apply_verdict(8, Some(1)).unwrap();
         assert!(standing.check().is_ok());
         assert_eq!((standing.undecided(), standing.divergence()), (None, None));
-        let differs = judge(8, Some(2));
+        let differs = apply_verdict(8, Some(2));
         assert!(matches!(differs, Err(MachineError::Diverged(_))));
         let divergence = standing.divergence().unwrap();
         assert_eq!((divergence.index(), divergence.own), (7, hash(1)));
@@ -265,19 +265,19 @@ mod tests {
     }
 
     #[test]
-    fn what_a_replica_said_survives_a_restart() {
+    fn the_own_hash_survives_a_restart() {
         let stores = MemoryStores::new(FlushMode::EveryUnits(1));
         let mut store = stores.open(GroupId(4)).unwrap();
-        let first = standing(17);
+        let first = agreement_status(17);
         first.load(&*store).unwrap();
         assert_eq!(first.own(), None);
-        let (key, record) = first.keep(8, hash(1));
+        let (key, record) = first.record_hash(8, hash(1));
         store.put(key, record);
         store.commit(8).unwrap();
-        let again = standing(17);
+        let again = agreement_status(17);
         again.load(&*store).unwrap();
         assert_eq!(again.own(), Some((8, hash(1))));
-        let other = standing(18);
+        let other = agreement_status(18);
         other.load(&*store).unwrap();
         assert_eq!(other.own(), None, "it came with a snapshot");
         store.put(OWN_KEY, Bytes::from_static(b"no record"));

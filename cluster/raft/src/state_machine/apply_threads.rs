@@ -105,13 +105,13 @@ impl Lane {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        let (answer, answered) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let job = Box::new(move || {
             // The receiver is gone if the group was dropped.
-            let _ = answer.send(work());
+            let _ = sender.send(work());
         });
         self.threads.run(self.number, job);
-        answered
+        receiver
             .await
             .map_err(|_| io::Error::other("apply panicked (E-apply-panic)"))
     }

@@ -19,9 +19,9 @@ use tokio::sync::watch;
 use tracing::{Instrument, Span};
 
 use super::apply_threads::Lane;
+use super::events::EventBoard;
 use super::machine::{Machine, RAFT_KEY_PREFIX};
 use super::memory::Memory;
-use super::news::NewsBoard;
 use super::spool::Spool;
 use crate::errors::MachineError;
 use crate::operation::{Operation, OperationKind};
@@ -80,7 +80,7 @@ pub struct Host {
     /// The source of external payloads, set when the group is opened.
     payloads: OnceLock<Arc<Payloads>>,
     /// The shard's event board.
-    news: OnceLock<Arc<NewsBoard>>,
+    events: OnceLock<Arc<EventBoard>>,
     failed_write: OnceLock<String>,
 }
 
@@ -107,35 +107,35 @@ impl Host {
             lane,
             memory,
             payloads: OnceLock::new(),
-            news: OnceLock::new(),
+            events: OnceLock::new(),
             failed_write: OnceLock::new(),
         }))
     }
 
     /// Sets the source of external payloads.
-    pub(crate) fn take_payloads_from(&self, payloads: &Arc<Payloads>) {
+    pub(crate) fn set_payloads(&self, payloads: &Arc<Payloads>) {
         // A host belongs to one group, so this is called only once.
         let _ = self.payloads.set(Arc::clone(payloads));
     }
 
     /// Sets the board on which the machine publishes events.
-    pub(crate) fn tell_at(&self, news: &Arc<NewsBoard>) {
+    pub(crate) fn set_event_board(&self, events: &Arc<EventBoard>) {
         // A machine has only one board.
-        let _ = self.news.set(Arc::clone(news));
+        let _ = self.events.set(Arc::clone(events));
     }
 
     /// Returns whether any subscriber is waiting for applied entries.
     pub(crate) fn is_watched(&self) -> bool {
-        self.news.get().is_some_and(|news| news.is_watched())
+        self.events.get().is_some_and(|events| events.is_watched())
     }
 
     /// Replaces a payload reference with the complete entry.
-    async fn whole(&self, named: Payload, reference: Reference) -> io::Result<Payload> {
-        let Payload::Normal(data) = &named else {
-            return Ok(named);
+    async fn inline_payload(&self, entry: Payload, reference: Reference) -> io::Result<Payload> {
+        let Payload::Normal(data) = &entry else {
+            return Ok(entry);
         };
         let Some((_, stamp)) = Reference::read(&data.0) else {
-            return Ok(named);
+            return Ok(entry);
         };
         let payloads = self.payloads.get();
         let payloads =
@@ -175,7 +175,7 @@ impl Host {
         self.failed_write.get().cloned()
     }
 
-    fn note(&self, error: &MachineError) {
+    fn record_failure(&self, error: &MachineError) {
         if let MachineError::Store(failed @ StoreError::Poisoned { .. }) = error {
             // The first failure is the cause of the others.
             let _ = self
@@ -206,13 +206,13 @@ impl Host {
     fn apply(&self, batch: Vec<EntryResponder<Config>>) -> Result<(), MachineError> {
         let mut machine = self.machine();
         let mut applied = self.applied().clone();
-        let mut answers: Vec<(ApplyResponder<Config>, AppliedEntry)> =
+        let mut responses: Vec<(ApplyResponder<Config>, AppliedEntry)> =
             Vec::with_capacity(batch.len());
         let mut bytes = 0;
         for (entry, responder) in batch {
-            let answer = apply_entry(machine.as_mut(), &mut applied, entry, &mut bytes)?;
+            let response = apply_entry(machine.as_mut(), &mut applied, entry, &mut bytes)?;
             if let Some(responder) = responder {
-                answers.push((responder, AppliedEntry(answer)));
+                responses.push((responder, AppliedEntry(response)));
             }
         }
         let unit = units(applied.last);
@@ -225,8 +225,8 @@ impl Host {
         self.applied_units.send_replace(unit);
         self.bytes_since_snapshot
             .fetch_add(bytes, Ordering::Relaxed);
-        for (responder, answer) in answers {
-            responder.send(answer);
+        for (responder, response) in responses {
+            responder.send(response);
         }
         Ok(())
     }
@@ -255,15 +255,15 @@ impl Host {
         let unit = units(meta.last_log_id);
         machine.store().replace(unit, &mut received.pairs())?;
         machine.reload()?;
-        let found = read_applied(machine.store().get(APPLIED_KEY)?.as_deref())?;
-        if found.last != meta.last_log_id {
+        let installed = read_applied(machine.store().get(APPLIED_KEY)?.as_deref())?;
+        if installed.last != meta.last_log_id {
             return Err(MachineError::Broken(format!(
                 "a snapshot up to {:?} contains the state of {:?}",
-                meta.last_log_id, found.last
+                meta.last_log_id, installed.last
             )));
         }
         drop(machine);
-        *self.applied() = found;
+        *self.applied() = installed;
         self.applied_units.send_replace(unit);
         Ok(())
     }
@@ -294,7 +294,7 @@ fn apply_entry(
 ///
 /// # Errors
 /// Fails if the previous metadata cannot be read.
-pub(crate) fn found(
+pub(crate) fn init_single_member(
     store: &mut dyn cluster::store::StateStore,
     unit: u64,
     (replica, info): (ReplicaId, NodeInfo),
@@ -378,7 +378,7 @@ impl StateMachine {
         let host = Arc::clone(&self.0);
         let done = self.0.lane.run(move || work(&host)).await?;
         done.map_err(|error| {
-            self.0.note(&error);
+            self.0.record_failure(&error);
             stopped(what, &error)
         })
     }
@@ -414,7 +414,7 @@ impl RaftStateMachine<Config> for StateMachine {
                 // Apply it in its own unit, so that only one large payload is in memory. Apply earlier entries first,
                 // because they may change the members that can provide it.
                 self.apply_unit(std::mem::take(&mut batch)).await?;
-                entry.payload = self.0.whole(entry.payload, reference).await?;
+                entry.payload = self.0.inline_payload(entry.payload, reference).await?;
                 self.apply_unit(vec![(entry, responder)]).await?;
             }
             self.apply_unit(batch).await?;

@@ -89,26 +89,26 @@ mod tests {
     }
 
     #[test]
-    fn a_load_is_told_by_the_second_and_forgotten_when_it_ends() {
+    fn load_is_measured_per_second_and_decays() {
         let load = Load::new();
         assert_eq!(load.per_second(NOW_MS), 0);
         for second in 0..30 {
             let now_ms = NOW_MS + second * 1000;
             load.count(&entry(now_ms, 25));
             load.count(&entry(now_ms + 500, 25));
-            let told = load.per_second(now_ms + 999);
-            assert!((50..=55).contains(&told), "{told} after {second} s");
+            let measured = load.per_second(now_ms + 999);
+            assert!((50..=55).contains(&measured), "{measured} after {second} s");
         }
         assert_eq!(load.per_second(NOW_MS + 60_000), 0);
     }
 
     #[test]
-    fn a_replica_that_catches_up_at_once_tells_what_the_shard_does_now() {
+    fn a_replica_that_catches_up_reports_the_current_load() {
         let load = Load::new();
         for second in 0..3_000 {
             load.count(&entry(NOW_MS + second * 1000, 9));
         }
-        let told = load.per_second(NOW_MS + 3_000_000);
-        assert!((8..=9).contains(&told), "{told}");
+        let measured = load.per_second(NOW_MS + 3_000_000);
+        assert!((8..=9).contains(&measured), "{measured}");
     }
 }

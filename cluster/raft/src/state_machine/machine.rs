@@ -88,7 +88,7 @@ pub trait Protocol: Send + Sync + 'static {
 
     /// Returns whether the command comes from a client, which can retry. Only such commands are rejected while flushing
     /// lags.
-    fn is_of_client(command: &Self::Command) -> bool;
+    fn is_from_client(command: &Self::Command) -> bool;
 
     /// Returns the kind and the budget of a slice of background work, or `None` for other commands.
     fn slice(_command: &mut Self::Command) -> Option<(Background, &mut u64)> {
@@ -96,7 +96,7 @@ pub trait Protocol: Send + Sync + 'static {
     }
 
     /// Decodes the cost of an entry from the machine's response.
-    fn cost(_answer: &[u8]) -> Cost {
+    fn cost(_response: &[u8]) -> Cost {
         Cost::default()
     }
 }

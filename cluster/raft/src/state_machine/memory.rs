@@ -12,7 +12,7 @@ use cluster::store::StoreProvider;
 use crate::limits::MemoryLimits;
 
 /// The polling interval while apply waits for the disk.
-const LOOK_AGAIN: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The memory budget of a node's shards.
 pub struct Memory {
@@ -67,7 +67,7 @@ impl Memory {
     /// Waits while the unflushed state exceeds twice the limit, which only internal work can cause.
     pub async fn wait_for_disk(&self) {
         while self.stores.unflushed_bytes() > 2 * self.limits.unflushed_bytes_max {
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -98,7 +98,7 @@ impl Share {
     }
 
     /// Updates the size of this shard's worker cache.
-    pub fn tell(&mut self, worker_bytes: usize) {
+    pub fn set_usage(&mut self, worker_bytes: usize) {
         let total = &self.memory.worker_bytes;
         // Concurrent updates commute, so the total is correct after both steps.
         total.fetch_add(worker_bytes, Ordering::Relaxed);
@@ -109,7 +109,7 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.tell(0);
+        self.set_usage(0);
         self.memory.shards.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -134,8 +134,8 @@ mod tests {
         let memory = memory(&MemoryStores::new(FlushMode::OnDemand));
         let (mut one, two) = (memory.share(), memory.share());
         assert_eq!(one.worker_bytes_max(), 500);
-        one.tell(300);
-        one.tell(200);
+        one.set_usage(300);
+        one.set_usage(200);
         assert_eq!(memory.statistics().worker_bytes, 200);
         drop(one);
         assert_eq!(two.worker_bytes_max(), 1000);

@@ -7,11 +7,11 @@
 pub mod activity;
 pub mod agreement;
 pub mod apply_threads;
+pub mod events;
 pub mod host;
 pub mod load;
 pub mod machine;
 pub mod memory;
-pub mod news;
 pub mod shard;
 pub mod spool;
 pub mod system;

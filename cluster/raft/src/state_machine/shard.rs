@@ -11,11 +11,11 @@ use cluster::store::{StateReader, StateStore};
 use cluster::{Action, Entry, EntryStamp, Outcome, Shard, ShardIdentity};
 use tokio::sync::mpsc;
 
-use super::agreement::Standing;
+use super::agreement::AgreementStatus;
+use super::events::{EventBoard, ShardEvent};
 use super::load::Load;
 use super::machine::{Background, Cost, Machine, Protocol};
 use super::memory::{Memory, Share};
-use super::news::{News, NewsBoard};
 use crate::clock::ShardTime;
 use crate::errors::MachineError;
 use crate::latencies::Latencies;
@@ -30,7 +30,7 @@ const OUTCOME_BYTES: usize = 64;
 #[derive(Debug)]
 pub enum DriverEvent {
     /// This node has become the leader. Contains all pending actions.
-    Lead(Vec<Action>),
+    BecameLeader(Vec<Action>),
     /// The actions of one committed unit.
     Actions {
         /// The actions, in order.
@@ -41,7 +41,7 @@ pub enum DriverEvent {
         end_unix_nanos: u64,
     },
     /// This node is no longer the leader.
-    Unlead,
+    LostLeadership,
 }
 
 /// The dependencies of a shard's state machine.
@@ -54,15 +54,15 @@ pub struct MachineParts {
     /// The engine that runs turns.
     pub engine: Arc<dyn Engine>,
     /// The channel to the driver.
-    pub events: mpsc::UnboundedSender<DriverEvent>,
+    pub driver_events: mpsc::UnboundedSender<DriverEvent>,
     /// The board for subscribers.
-    pub news: Arc<NewsBoard>,
+    pub events: Arc<EventBoard>,
     /// The clock for spans and costs.
     pub clock: Arc<dyn Clock>,
     /// The shard time, which follows the applied timestamps.
     pub time: Arc<ShardTime>,
     /// This replica's status in the comparison of state hashes.
-    pub standing: Arc<Standing>,
+    pub agreement_status: Arc<AgreementStatus>,
     /// The node's memory budget.
     pub memory: Arc<Memory>,
 }
@@ -76,7 +76,7 @@ pub struct ShardMachine {
     leading: bool,
     /// Whether the driver is active: this node is the leader and the shard has not halted.
     driving: bool,
-    given: Vec<Action>,
+    pending_actions: Vec<Action>,
     start_unix_nanos: u64,
 }
 
@@ -90,7 +90,7 @@ impl ShardMachine {
         store: Box<dyn StateStore>,
         parts: MachineParts,
     ) -> Result<Self, MachineError> {
-        let shard = begin(identity, store, &parts)?;
+        let shard = open_shard(identity, store, &parts)?;
         Ok(Self {
             shard: Some(shard),
             identity,
@@ -98,7 +98,7 @@ impl ShardMachine {
             parts,
             leading: false,
             driving: false,
-            given: Vec::new(),
+            pending_actions: Vec::new(),
             start_unix_nanos: 0,
         })
     }
@@ -115,25 +115,26 @@ impl ShardMachine {
     }
 
     /// Updates the agreement status after a checkpoint, a verdict or a new incarnation.
-    fn take_stand(
+    fn update_agreement(
         &mut self,
         index: u64,
         entry: &Entry,
         outcomes: &[Outcome],
     ) -> Result<(), MachineError> {
-        let standing = Arc::clone(&self.parts.standing);
+        let agreement_status = Arc::clone(&self.parts.agreement_status);
         for (command, outcome) in entry.commands.iter().zip(outcomes) {
             match (command, outcome) {
                 (Command::Checkpoint, Outcome::Checkpoint(hash)) => {
-                    let (key, record) = standing.keep(index, *hash);
+                    let (key, record) = agreement_status.record_hash(index, *hash);
                     self.store().put(key, record);
                 }
                 (Command::Agreed(verdict), Outcome::Done) => {
-                    standing.judge(verdict, self.shard().agreement())?;
+                    agreement_status.apply_verdict(verdict, self.shard().agreement())?;
                 }
-                (Command::BeginLife(_), Outcome::Done) => {
+                (Command::BeginIncarnation(_), Outcome::Done) => {
                     let shard = self.shard();
-                    standing.begin_incarnation(shard.agreement(), shard.awaits_life());
+                    agreement_status
+                        .begin_incarnation(shard.agreement(), shard.awaits_incarnation());
                 }
                 _ => {}
             }
@@ -142,19 +143,19 @@ impl ShardMachine {
     }
 
     /// Publishes the pending actions to the subscribers and the driver.
-    fn give_away(&mut self) {
-        if self.given.is_empty() {
+    fn publish_actions(&mut self) {
+        if self.pending_actions.is_empty() {
             return;
         }
-        let actions = std::mem::take(&mut self.given);
-        let watched = self.parts.news.is_watched();
+        let actions = std::mem::take(&mut self.pending_actions);
+        let watched = self.parts.events.is_watched();
         for action in actions.iter().filter(|_| watched) {
-            if let Some(news) = News::of(action) {
-                self.parts.news.publish(news);
+            if let Some(event) = ShardEvent::of(action) {
+                self.parts.events.publish(event);
             }
         }
         if self.driving {
-            self.tell(DriverEvent::Actions {
+            self.notify_driver(DriverEvent::Actions {
                 actions,
                 start_unix_nanos: self.start_unix_nanos,
                 end_unix_nanos: self.parts.clock.unix_nanos(),
@@ -166,39 +167,39 @@ impl ShardMachine {
     fn drive(&mut self) -> Result<(), MachineError> {
         let leading = self.leading;
         let shard = self.shard();
-        let wanted = leading && !shard.agreement().is_stopped() && !shard.awaits_life();
+        let wanted = leading && !shard.agreement().is_stopped() && !shard.awaits_incarnation();
         if wanted == self.driving {
             return Ok(());
         }
         self.driving = wanted;
         match wanted {
             true => {
-                let owed = self.shard().rebuild_actions().map_err(broken)?;
-                self.tell(DriverEvent::Lead(owed));
+                let pending = self.shard().rebuild_actions().map_err(broken)?;
+                self.notify_driver(DriverEvent::BecameLeader(pending));
             }
-            false => self.tell(DriverEvent::Unlead),
+            false => self.notify_driver(DriverEvent::LostLeadership),
         }
         Ok(())
     }
 
-    fn tell(&self, event: DriverEvent) {
+    fn notify_driver(&self, event: DriverEvent) {
         // The driver is gone if the group is closing.
-        let _ = self.parts.events.send(event);
+        let _ = self.parts.driver_events.send(event);
     }
 }
 
 /// Opens the shard and initialises the shard time and the agreement status from it.
-fn begin(
+fn open_shard(
     identity: ShardIdentity,
     store: Box<dyn StateStore>,
     parts: &MachineParts,
 ) -> Result<Shard, MachineError> {
-    parts.standing.load(&*store)?;
+    parts.agreement_status.load(&*store)?;
     let engine = Arc::clone(&parts.engine);
     let shard = Shard::open_with(identity, store, engine).map_err(broken)?;
     parts.time.observe(shard.time_ms());
-    let standing = &parts.standing;
-    standing.begin_incarnation(shard.agreement(), shard.awaits_life());
+    let agreement_status = &parts.agreement_status;
+    agreement_status.begin_incarnation(shard.agreement(), shard.awaits_incarnation());
     Ok(shard)
 }
 
@@ -210,18 +211,18 @@ impl Machine for ShardMachine {
     fn apply(&mut self, index: u64, data: &[u8]) -> Result<Vec<u8>, MachineError> {
         let entry = Entry::decode(data).map_err(broken)?;
         self.parts.load.count(&entry);
-        if self.given.is_empty() {
+        if self.pending_actions.is_empty() {
             self.start_unix_nanos = self.parts.clock.unix_nanos();
         }
         // Turn events are costly, so produce them only for a leader or a subscriber.
-        let observed = self.leading || self.parts.news.is_watched();
+        let observed = self.leading || self.parts.events.is_watched();
         let worker_bytes_max = self.share.worker_bytes_max();
         let start_nanos = self.parts.clock.monotonic_nanos();
         let shard = self.shard();
         shard.observe(observed);
-        shard.keep_hot(worker_bytes_max);
+        shard.set_cache_budget(worker_bytes_max);
         let applied = shard.apply(index, &entry).map_err(broken)?;
-        let (now_ms, worker_bytes) = (shard.time_ms(), shard.hot_bytes());
+        let (now_ms, worker_bytes) = (shard.time_ms(), shard.cache_bytes());
         let cost = Cost {
             instructions: shard.spent(),
             nanos: self
@@ -235,17 +236,17 @@ impl Machine for ShardMachine {
                 .latencies
                 .observe_turns(&applied.actions, cost.nanos);
         }
-        self.share.tell(worker_bytes);
+        self.share.set_usage(worker_bytes);
         self.parts.time.observe(now_ms);
-        self.take_stand(index, &entry, &applied.outcomes)?;
-        self.given.extend(applied.actions);
+        self.update_agreement(index, &entry, &applied.outcomes)?;
+        self.pending_actions.extend(applied.actions);
         let outcomes = Vec::with_capacity(OUTCOME_BYTES * applied.outcomes.len() + 24);
         // The response goes only to this node's proposer, so it may depend on the clock.
         postcard::to_extend(&(cost, &applied.outcomes), outcomes).map_err(broken)
     }
 
     fn committed(&mut self, _index: u64) {
-        self.give_away();
+        self.publish_actions();
         if let Err(error) = self.drive() {
             tracing::error!(shard = %self.identity.shard, %error, "cannot read the shard's pending actions");
         }
@@ -256,13 +257,13 @@ impl Machine for ShardMachine {
     }
 
     fn reload(&mut self) -> Result<(), MachineError> {
-        self.given.clear();
+        self.pending_actions.clear();
         let shard = self
             .shard
             .take()
             .expect("the shard is absent only while a snapshot is being installed");
         let store = shard.into_store();
-        self.shard = Some(begin(self.identity, store, &self.parts)?);
+        self.shard = Some(open_shard(self.identity, store, &self.parts)?);
         Ok(())
     }
 
@@ -294,14 +295,14 @@ impl Protocol for ShardProtocol {
     }
 
     fn outcomes(bytes: &[u8]) -> Result<Vec<Outcome>, String> {
-        let answer = postcard::from_bytes::<(Cost, Vec<Outcome>)>(bytes);
-        answer
+        let response = postcard::from_bytes::<(Cost, Vec<Outcome>)>(bytes);
+        response
             .map(|(_, outcomes)| outcomes)
             .map_err(|error| error.to_string())
     }
 
-    fn cost(answer: &[u8]) -> Cost {
-        postcard::from_bytes(answer).unwrap_or_default()
+    fn cost(response: &[u8]) -> Cost {
+        postcard::from_bytes(response).unwrap_or_default()
     }
 
     fn slice(command: &mut Command) -> Option<(Background, &mut u64)> {
@@ -326,7 +327,7 @@ impl Protocol for ShardProtocol {
                 Command::Deliver(deliver) => {
                     deliver.parcels.iter().map(|parcel| parcel.len() + 4).sum()
                 }
-                Command::Send(send) | Command::SendExisting(send) | Command::Hear(send) => {
+                Command::Send(send) | Command::SendExisting(send) | Command::BusMessage(send) => {
                     send.body.bytes().len()
                 }
                 Command::Start(start) => body(&start.config) + body(&start.message),
@@ -336,13 +337,13 @@ impl Protocol for ShardProtocol {
                     cluster::command::EffectResult::Answer(body) => body.bytes().len(),
                     _ => 0,
                 },
-                Command::Heard(heard) => heard.word.bytes(),
-                Command::Call(call) => call.order.bytes(),
+                Command::ServiceReport(report) => report.event.bytes(),
+                Command::Call(call) => call.action.bytes(),
                 _ => 0,
             }
     }
 
-    fn is_of_client(command: &Command) -> bool {
+    fn is_from_client(command: &Command) -> bool {
         matches!(
             command,
             Command::Send(_)

@@ -34,7 +34,7 @@ pub fn sweep(disk: &dyn Disk) -> io::Result<()> {
 struct Part {
     name: String,
     file: Arc<dyn DiskFile>,
-    room_bytes: u64,
+    capacity_bytes: u64,
     used_bytes: u64,
 }
 
@@ -70,8 +70,8 @@ impl Spool {
         frame.extend_from_slice(&crc32fast::hash(&chunk).to_le_bytes());
         frame.extend_from_slice(&chunk);
         let bytes = frame.len() as u64;
-        let has_room = |part: &Part| part.room_bytes - part.used_bytes >= bytes;
-        if !self.parts.last().is_some_and(has_room) {
+        let fits = |part: &Part| part.capacity_bytes - part.used_bytes >= bytes;
+        if !self.parts.last().is_some_and(fits) {
             self.grow(bytes.max(SPOOL_FILE_BYTES))?;
         }
         let part = self.parts.last_mut().ok_or(io::ErrorKind::NotFound)?;
@@ -81,16 +81,16 @@ impl Spool {
     }
 
     /// Adds a preallocated file, so a full disk is detected here.
-    fn grow(&mut self, room_bytes: u64) -> io::Result<()> {
-        if self.disk.free_bytes()? < room_bytes.saturating_add(self.free_bytes_min) {
+    fn grow(&mut self, capacity_bytes: u64) -> io::Result<()> {
+        if self.disk.free_bytes()? < capacity_bytes.saturating_add(self.free_bytes_min) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let name = format!("received-{}-{}", self.number, self.parts.len());
-        let file = self.disk.create(&name, room_bytes, Fill::Reserve)?;
+        let file = self.disk.create(&name, capacity_bytes, Fill::Reserve)?;
         self.parts.push(Part {
             name,
             file,
-            room_bytes,
+            capacity_bytes,
             used_bytes: 0,
         });
         Ok(())
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_back_over_several_files() {
+    fn pairs_round_trip_across_several_files() {
         let disk = MemoryDisk::default();
         let mut spool = spool(&disk);
         assert_eq!(spool.pairs().count(), 0);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_left_goes_with_the_next_start() {
+    fn sweep_removes_files_left_by_a_crash() {
         let disk = MemoryDisk::default();
         let mut left = spool(&disk);
         left.append(&chunk(1, 3, 100)).unwrap();
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_with_little_room_takes_nothing() {
+    fn a_nearly_full_disk_rejects_chunks() {
         let disk = MemoryDisk::new(FREE + SPOOL_FILE_BYTES);
         let mut spool = spool(&disk);
         spool.append(&chunk(1, 1, 100)).unwrap();

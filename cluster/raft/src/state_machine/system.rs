@@ -130,7 +130,7 @@ impl Protocol for SystemProtocol {
             }
     }
 
-    fn is_of_client(_command: &SystemCommand) -> bool {
+    fn is_from_client(_command: &SystemCommand) -> bool {
         false
     }
 }

@@ -66,7 +66,10 @@ impl Overview {
         let router = &self.router;
         match node == router.endpoint.local {
             true => Some(self.health()),
-            false => router.board.health(node).filter(|_| router.is_heard(node)),
+            false => router
+                .board
+                .health(node)
+                .filter(|_| router.is_reachable(node)),
         }
     }
 }

@@ -8,7 +8,7 @@ mod overview;
 use std::time::Duration;
 
 use cluster::StateHash;
-use cluster::placement::{Move, Place, Reason};
+use cluster::placement::{Move, MoveReason, Placement};
 use cluster::system::Member;
 use transport::{ClusterId, Incarnation, ShardId};
 
@@ -41,16 +41,16 @@ pub struct ShardStatus {
     /// The recent commands per second.
     pub load: u64,
     /// The move in progress, if any.
-    pub moving: Option<Moving>,
+    pub moving: Option<MoveStatus>,
     /// The requested placement, if any.
-    pub place: Option<Place>,
+    pub place: Option<Placement>,
     /// The replicas that are catching up.
-    pub behind: Vec<Behind>,
+    pub behind: Vec<LaggingReplica>,
 }
 
 /// A replica that is catching up with its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Behind {
+pub struct LaggingReplica {
     /// The node that holds it.
     pub node: NodeId,
     /// The number of entries by which it lags.
@@ -61,11 +61,11 @@ pub struct Behind {
 
 /// A move in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Moving {
+pub struct MoveStatus {
     /// The move.
     pub step: Move,
     /// The reason for the move, if known to this node.
-    pub reason: Option<Reason>,
+    pub reason: Option<MoveReason>,
     /// The percentage of the log that a new replica last reported as applied.
     pub percent: Option<u64>,
 }

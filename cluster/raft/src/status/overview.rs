@@ -9,7 +9,7 @@ use cluster::placement::Move;
 use cluster::system::{Member, ShardAssignment};
 use transport::{BusState, ShardId};
 
-use super::{Behind, Moving, NodeStatus, ReplicaStatus, ShardStatus, Status};
+use super::{LaggingReplica, MoveStatus, NodeStatus, ReplicaStatus, ShardStatus, Status};
 use crate::clock::NodeTime;
 use crate::heartbeat::{Health, agreed};
 use crate::log::Log;
@@ -97,12 +97,12 @@ impl Overview {
                 .map(|(node, _)| *node)
                 .collect(),
             load: router.load_of(shard),
-            moving: assignment.step.map(|step| Moving {
+            moving: assignment.step.map(|step| MoveStatus {
                 step,
                 reason: assignment.reason,
                 percent: self.percent(step),
             }),
-            place: assignment.place.clone(),
+            place: assignment.placement.clone(),
             behind: self.behind(shard, assignment),
         }
     }
@@ -110,7 +110,7 @@ impl Overview {
     /// Returns the newest verdict on `shard` that any node has reported.
     fn agreed(&self, shard: ShardId) -> Option<(u64, Option<StateHash>)> {
         let own = self.router.local(shard);
-        let own = own.map(|local| agreed(&local.standing.agreement()));
+        let own = own.map(|local| agreed(&local.agreement_status.agreement()));
         let reports = self.router.board.reports();
         let verdicts = reports.iter().flat_map(|report| &report.shards);
         let verdicts = verdicts.filter(|one| one.shard == shard);
@@ -131,7 +131,7 @@ impl Overview {
     }
 
     /// Returns the replicas that are catching up, according to the latest reports.
-    fn behind(&self, shard: ShardId, assignment: &ShardAssignment) -> Vec<Behind> {
+    fn behind(&self, shard: ShardId, assignment: &ShardAssignment) -> Vec<LaggingReplica> {
         let router = &self.router;
         let Some(most) = router
             .leader_of(shard)
@@ -141,7 +141,7 @@ impl Overview {
         };
         let of = |node: &transport::NodeId| {
             let node = node.0;
-            if !router.is_heard(node) {
+            if !router.is_reachable(node) {
                 return None;
             }
             let units = most.saturating_sub(self.applied(node, shard).unwrap_or(0));
@@ -150,7 +150,7 @@ impl Overview {
                 _ => router.board.receiving(node, shard),
             };
             let is_behind = units > BEHIND_UNITS || snapshot_bytes.is_some();
-            is_behind.then_some(Behind {
+            is_behind.then_some(LaggingReplica {
                 node,
                 units,
                 snapshot_bytes,
@@ -206,7 +206,7 @@ impl Overview {
             problems: match health {
                 Some(health) => health.problems.clone(),
                 // An older release reports nothing but a full disk.
-                None if silence <= limit && !board.has_room(node) => {
+                None if silence <= limit && !board.has_free_space(node) => {
                     vec![Problem::error(
                         "disk",
                         "E-disk-full: its disk is full".to_owned(),
@@ -228,7 +228,7 @@ impl Overview {
             let known = match node == local {
                 true => router
                     .local(shard)
-                    .map(|local| (local.group.applied(), local.group.held())),
+                    .map(|local| (local.group.applied(), local.group.log_length())),
                 false => router.board.extent(node, shard),
             };
             ReplicaStatus {
@@ -237,7 +237,7 @@ impl Overview {
                     true => Duration::ZERO,
                     false => router.board.silence(node),
                 },
-                is_silent: !router.is_heard(node),
+                is_silent: !router.is_reachable(node),
                 is_fenced: quarantined.contains(&node),
                 applied: known.map(|(applied, _)| applied),
                 held: known.map(|(_, held)| held),

@@ -21,7 +21,7 @@ pub struct Divergence {
     /// The hash that the majority computed.
     pub majority: StateHash,
     /// The hashes of all replicas in the verdict.
-    pub said: Vec<(NodeId, StateHash)>,
+    pub reported: Vec<(NodeId, StateHash)>,
 }
 
 impl Divergence {

@@ -9,12 +9,12 @@ pub struct HoldRequest {
     /// The number of the backup's cut.
     pub backup: u64,
     /// The step to perform.
-    pub step: Step,
+    pub step: HoldStep,
 }
 
 /// A step of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Step {
+pub enum HoldStep {
     /// Hold a view of this node's replica of a shard.
     View(ShardId),
     /// Add the entries up to the cut, once they are applied.
@@ -27,7 +27,7 @@ pub enum Step {
         offset: u64,
     },
     /// Renew the hold.
-    Keep,
+    Renew,
     /// Release the hold.
     Release,
 }

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use transport::ShardId;
 
 pub use divergence::{DIVERGED, Divergence};
-pub use hold::{HoldRequest, Step};
+pub use hold::{HoldRequest, HoldStep};
 pub use payload::Reference;
 pub use problem::Problem;
 pub use proposal::Proposal;

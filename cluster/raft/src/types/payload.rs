@@ -56,7 +56,7 @@ impl Reference {
 
     /// Returns whether this is the reference to `bytes`.
     #[must_use]
-    pub fn names(&self, bytes: &[u8]) -> bool {
+    pub fn matches(&self, bytes: &[u8]) -> bool {
         bytes.len() == self.length as usize && *blake3::hash(bytes).as_bytes() == self.hash
     }
 
@@ -123,8 +123,8 @@ mod tests {
         for length in 0..data.len() {
             assert_eq!(Reference::read(&data[..length]), None);
         }
-        assert!(Reference::of(b"payload").names(b"payload"));
-        assert!(!Reference::of(b"payload").names(b"another"));
-        assert!(!Reference::of(b"payload").names(b"payloads"));
+        assert!(Reference::of(b"payload").matches(b"payload"));
+        assert!(!Reference::of(b"payload").matches(b"another"));
+        assert!(!Reference::of(b"payload").matches(b"payloads"));
     }
 }

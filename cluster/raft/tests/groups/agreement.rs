@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::faults::Fault;
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, PATIENCE, agree, change, config, eventually};
+use crate::common::{Machine, TIMEOUT, agree, change, config, eventually};
 use cluster::engine::Run;
 use cluster::engine::model::{Do, ModelRun};
 use cluster::store::StoreProvider;
@@ -25,7 +25,7 @@ const SHARDS: u32 = 2;
 fn eager(label: u64) -> Config {
     let mut config = config(label, Discovery::Expect(3), SHARDS);
     config.driver_limits.checkpoint_ms = 200;
-    config.driver_limits.agreement_look_ms = 20;
+    config.driver_limits.agreement_poll_ms = 20;
     config.cluster_limits.report_ms = 100;
     config
 }
@@ -56,7 +56,7 @@ impl Cluster {
         let started = futures::future::join_all(starts).await;
         let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
         for node in &nodes {
-            assert!(node.wait_ready(PATIENCE).await);
+            assert!(node.wait_ready(TIMEOUT).await);
         }
         deploy(&nodes[0], SHARDS).await;
         Self {
@@ -113,11 +113,11 @@ impl Clients {
                 let mut longest = Duration::ZERO;
                 while !stop.load(Ordering::Relaxed) {
                     let sequence = count.fetch_add(1, Ordering::Relaxed) + 1;
-                    let began = Instant::now();
+                    let started_at = Instant::now();
                     let command = send(&node, sequence, to.clone(), Do::body(&[Do::Add(1)]));
                     let shard = shard_of(&to, SHARDS);
-                    node.submit(shard, vec![command], PATIENCE).await.unwrap();
-                    longest = longest.max(began.elapsed());
+                    node.submit(shard, vec![command], TIMEOUT).await.unwrap();
+                    longest = longest.max(started_at.elapsed());
                     tokio::time::sleep(Duration::from_millis(2)).await;
                 }
                 longest
@@ -144,13 +144,17 @@ async fn heals(choose: impl Fn(usize) -> usize) {
     let cluster = Cluster::start().await;
     let clients = Clients::start(&cluster.nodes);
     let shard = shard_of(&address("Counter", 0), SHARDS);
-    let struck = choose(cluster.leader(shard).await);
-    cluster.faults[struck].strike(1_000_000);
+    let corrupted = choose(cluster.leader(shard).await);
+    cluster.faults[corrupted].arm(1_000_000);
     eventually("the replica is found", || async {
-        cluster.faults[struck].has_struck() && cluster.evidence(struck) == 1
+        cluster.faults[corrupted].is_injected() && cluster.evidence(corrupted) == 1
     })
     .await;
-    whole(&cluster.nodes[(struck + 1) % 3], &cluster.nodes[struck]).await;
+    await_all_replicas(
+        &cluster.nodes[(corrupted + 1) % 3],
+        &cluster.nodes[corrupted],
+    )
+    .await;
     let expected = clients.stop().await;
     agree(&cluster.all()).await;
     for (key, expected) in expected.into_iter().enumerate() {
@@ -161,13 +165,16 @@ async fn heals(choose: impl Fn(usize) -> usize) {
         }
     }
     for at in 0..3 {
-        assert_eq!(cluster.evidence(at), usize::from(at == struck));
+        assert_eq!(cluster.evidence(at), usize::from(at == corrupted));
     }
-    wrong_state_is_kept(&cluster.machines[struck], expected_group(&cluster, struck));
+    wrong_state_is_kept(
+        &cluster.machines[corrupted],
+        expected_group(&cluster, corrupted),
+    );
 }
 
 /// Waits until no replica is missing or fenced.
-async fn whole(seen_by: &Groups, node: &Groups) {
+async fn await_all_replicas(seen_by: &Groups, node: &Groups) {
     eventually("the replica is back", || async {
         let status = seen_by.status().await;
         let is_whole = |one: &cluster_raft::status::ShardStatus| {
@@ -203,12 +210,12 @@ fn wrong_state_is_kept(machine: &Machine, group: cluster::store::GroupId) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_corrupted_follower_is_fenced_and_heals_while_clients_go_on() {
+async fn a_corrupted_follower_is_fenced_and_rebuilt_under_load() {
     heals(|leader| (leader + 1) % 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_corrupted_leader_is_fenced_and_heals_while_clients_go_on() {
+async fn a_corrupted_leader_is_fenced_and_rebuilt_under_load() {
     heals(|leader| leader).await;
 }
 
@@ -244,29 +251,32 @@ async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
     let to = address("Counter", 0);
     let shard = shard_of(&to, SHARDS);
     let leader = cluster.leader(shard).await;
-    let struck = (leader + 1) % 3;
+    let corrupted = (leader + 1) % 3;
     let node = cluster.nodes[leader].clone();
-    let say = |sequence| send(&node, sequence, to.clone(), Do::body(&[Do::Add(1)]));
-    node.submit(shard, vec![say(1)], PATIENCE).await.unwrap();
+    let add = |sequence| send(&node, sequence, to.clone(), Do::body(&[Do::Add(1)]));
+    node.submit(shard, vec![add(1)], TIMEOUT).await.unwrap();
     agree(&cluster.all()).await;
-    let stopped = cluster.nodes.remove(struck);
+    let stopped = cluster.nodes.remove(corrupted);
     stopped.shutdown().await;
     drop(stopped);
     let group = group_of(shard);
     eventually("the store is closed", || async {
-        cluster.machines[struck].stores().open(group).is_ok()
+        cluster.machines[corrupted].stores().open(group).is_ok()
     })
     .await;
-    corrupt_store(&cluster.machines[struck], &to);
-    let label = cluster.machines[struck].label.0;
-    let back = cluster.machines[struck].start(eager(label)).await.unwrap();
-    assert!(back.wait_ready(PATIENCE).await);
-    node.submit(shard, vec![say(2)], PATIENCE).await.unwrap();
+    corrupt_store(&cluster.machines[corrupted], &to);
+    let label = cluster.machines[corrupted].label.0;
+    let back = cluster.machines[corrupted]
+        .start(eager(label))
+        .await
+        .unwrap();
+    assert!(back.wait_ready(TIMEOUT).await);
+    node.submit(shard, vec![add(2)], TIMEOUT).await.unwrap();
     eventually("the replica is found", || async {
-        cluster.evidence(struck) == 1
+        cluster.evidence(corrupted) == 1
     })
     .await;
-    whole(&node, &back).await;
+    await_all_replicas(&node, &back).await;
     agree(&[&cluster.nodes[0], &cluster.nodes[1], &back]).await;
     let reader = back.read(shard, true).await.unwrap();
     assert_eq!(count(&*reader, &to), 2);
@@ -278,9 +288,9 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
     let to = address("Counter", 0);
     let shard = shard_of(&to, SHARDS);
     let leader = cluster.leader(shard).await;
-    cluster.faults[(leader + 1) % 3].strike(1_000);
-    cluster.faults[(leader + 2) % 3].strike(2_000);
-    let say = |sequence: u64| {
+    cluster.faults[(leader + 1) % 3].arm(1_000);
+    cluster.faults[(leader + 2) % 3].arm(2_000);
+    let add = |sequence: u64| {
         send(
             &cluster.nodes[0],
             sequence,
@@ -289,7 +299,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
         )
     };
     let node = &cluster.nodes[0];
-    node.submit(shard, vec![say(1)], PATIENCE).await.unwrap();
+    node.submit(shard, vec![add(1)], TIMEOUT).await.unwrap();
     eventually("all nodes report that the shard has stopped", || async {
         let mut all = true;
         for node in &cluster.nodes {
@@ -300,22 +310,19 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
         all
     })
     .await;
-    let began = Instant::now();
-    let refused = node
-        .submit(shard, vec![say(2)], PATIENCE)
-        .await
-        .unwrap_err();
+    let started_at = Instant::now();
+    let refused = node.submit(shard, vec![add(2)], TIMEOUT).await.unwrap_err();
     assert!(matches!(refused, ProposeError::Halted { .. }), "{refused}");
     assert!(refused.to_string().starts_with("E-disagreement"));
     assert!(
-        began.elapsed() < PATIENCE / 2,
+        started_at.elapsed() < TIMEOUT / 2,
         "the client gets the error immediately"
     );
     for node in &cluster.nodes {
         let read = node.read(shard, false).await;
         assert!(matches!(read, Err(ProposeError::Halted { .. })));
         let other = ShardId((shard.0 + 1) % SHARDS);
-        node.submit(other, vec![change(7)], PATIENCE).await.unwrap();
+        node.submit(other, vec![change(7)], TIMEOUT).await.unwrap();
     }
     assert_eq!((0..3).map(|at| cluster.evidence(at)).sum::<usize>(), 0);
 
@@ -330,9 +337,9 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
     let started = futures::future::join_all(starts).await;
     let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
     for node in &nodes {
-        assert!(node.wait_ready(PATIENCE).await);
+        assert!(node.wait_ready(TIMEOUT).await);
     }
-    let refused = nodes[0].submit(shard, vec![change(8)], PATIENCE).await;
+    let refused = nodes[0].submit(shard, vec![change(8)], TIMEOUT).await;
     assert!(
         matches!(refused, Err(ProposeError::Halted { .. })),
         "{refused:?}"
@@ -345,32 +352,35 @@ async fn a_fence_holds_over_a_crash_and_the_replica_heals_after_it() {
         let mut cluster = Cluster::start().await;
         let to = address("Counter", 0);
         let shard = shard_of(&to, SHARDS);
-        let struck = (cluster.leader(shard).await + 1) % 3;
-        cluster.faults[struck].strike(1_000_000);
+        let corrupted = (cluster.leader(shard).await + 1) % 3;
+        cluster.faults[corrupted].arm(1_000_000);
         let command = send(&cluster.nodes[0], 1, to.clone(), Do::body(&[Do::Add(1)]));
         let node = &cluster.nodes[0];
-        node.submit(shard, vec![command], PATIENCE).await.unwrap();
+        node.submit(shard, vec![command], TIMEOUT).await.unwrap();
         eventually("the replica is found", || async {
-            cluster.evidence(struck) == 1
+            cluster.evidence(corrupted) == 1
         })
         .await;
         tokio::time::sleep(Duration::from_millis(seed * 60)).await;
-        let node = cluster.nodes.remove(struck);
-        cluster.machines[struck].crash(node, seed);
-        cluster.machines[struck].reconnect();
-        let label = cluster.machines[struck].label.0;
-        let back = cluster.machines[struck].start(eager(label)).await.unwrap();
-        assert!(back.wait_ready(PATIENCE).await);
-        whole(&cluster.nodes[0], &back).await;
+        let node = cluster.nodes.remove(corrupted);
+        cluster.machines[corrupted].crash(node, seed);
+        cluster.machines[corrupted].reconnect();
+        let label = cluster.machines[corrupted].label.0;
+        let back = cluster.machines[corrupted]
+            .start(eager(label))
+            .await
+            .unwrap();
+        assert!(back.wait_ready(TIMEOUT).await);
+        await_all_replicas(&cluster.nodes[0], &back).await;
         agree(&[&cluster.nodes[0], &cluster.nodes[1], &back]).await;
         let reader = back.read(shard, true).await.unwrap();
         assert_eq!(count(&*reader, &to), 1);
-        assert_eq!(cluster.evidence(struck), 1);
+        assert_eq!(cluster.evidence(corrupted), 1);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_word_of_a_replica_that_was_away_settles_a_shard_that_stopped() {
+async fn a_returning_replica_resumes_a_halted_shard() {
     let hasty = |label: u64| {
         let mut config = eager(label);
         config.driver_limits.agreement_ms = 1_000;
@@ -380,18 +390,18 @@ async fn the_word_of_a_replica_that_was_away_settles_a_shard_that_stopped() {
     let to = address("Counter", 0);
     let shard = shard_of(&to, SHARDS);
     let leader = cluster.leader(shard).await;
-    let (struck, away) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (corrupted, away) = ((leader + 1) % 3, (leader + 2) % 3);
     let absent = cluster.nodes[away].clone();
     absent.shutdown().await;
-    cluster.faults[struck].strike(1_000);
-    let say =
+    cluster.faults[corrupted].arm(1_000);
+    let add =
         |node: &Groups, sequence: u64| send(node, sequence, to.clone(), Do::body(&[Do::Add(1)]));
     let node = cluster.nodes[leader].clone();
-    node.submit(shard, vec![say(&node, 1)], PATIENCE)
+    node.submit(shard, vec![add(&node, 1)], TIMEOUT)
         .await
         .unwrap();
     eventually("the shard stops", || async {
-        let tried = node.submit(shard, vec![change(1)], PATIENCE).await;
+        let tried = node.submit(shard, vec![change(1)], TIMEOUT).await;
         matches!(tried, Err(ProposeError::Halted { .. }))
     })
     .await;
@@ -401,34 +411,34 @@ async fn the_word_of_a_replica_that_was_away_settles_a_shard_that_stopped() {
     let back = cluster.machines[away].start(hasty(label)).await.unwrap();
     cluster.nodes.insert(away, back);
     eventually("the shard resumes", || async {
-        node.submit(shard, vec![say(&node, 2)], PATIENCE)
+        node.submit(shard, vec![add(&node, 2)], TIMEOUT)
             .await
             .is_ok()
     })
     .await;
-    whole(&node, &cluster.nodes[struck]).await;
+    await_all_replicas(&node, &cluster.nodes[corrupted]).await;
     agree(&cluster.all()).await;
     for node in &cluster.nodes {
         let reader = node.read(shard, true).await.unwrap();
         assert_eq!(count(&*reader, &to), 2);
     }
-    assert_eq!(cluster.evidence(struck), 1);
+    assert_eq!(cluster.evidence(corrupted), 1);
 }
 
 /// All three replicas differ. An operator chooses one, and the shard continues from it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shard_without_a_majority_goes_on_from_the_replica_that_is_chosen() {
+async fn a_shard_without_a_majority_recovers_from_the_chosen_replica() {
     let cluster = Cluster::start().await;
     let to = address("Counter", 0);
     let shard = shard_of(&to, SHARDS);
     let leader = cluster.leader(shard).await;
-    cluster.faults[(leader + 1) % 3].strike(1_000);
-    cluster.faults[(leader + 2) % 3].strike(2_000);
+    cluster.faults[(leader + 1) % 3].arm(1_000);
+    cluster.faults[(leader + 2) % 3].arm(2_000);
     let node = &cluster.nodes[0];
-    let say = |sequence: u64| send(node, sequence, to.clone(), Do::body(&[Do::Add(1)]));
-    node.submit(shard, vec![say(1)], PATIENCE).await.unwrap();
+    let add = |sequence: u64| send(node, sequence, to.clone(), Do::body(&[Do::Add(1)]));
+    node.submit(shard, vec![add(1)], TIMEOUT).await.unwrap();
     eventually("the shard stops", || async {
-        let tried = node.submit(shard, vec![change(1)], PATIENCE).await;
+        let tried = node.submit(shard, vec![change(1)], TIMEOUT).await;
         matches!(tried, Err(ProposeError::Halted { .. }))
     })
     .await;
@@ -438,14 +448,14 @@ async fn a_shard_without_a_majority_goes_on_from_the_replica_that_is_chosen() {
         incarnation,
         from: transport::NodeId(cluster.nodes[leader].local()),
     };
-    node.propose_system(vec![recover], PATIENCE).await.unwrap();
+    node.propose_system(vec![recover], TIMEOUT).await.unwrap();
     eventually("the shard resumes", || async {
-        let said = node.submit(shard, vec![say(2)], PATIENCE).await;
-        said.is_ok()
+        let submitted = node.submit(shard, vec![add(2)], TIMEOUT).await;
+        submitted.is_ok()
     })
     .await;
-    whole(node, &cluster.nodes[(leader + 1) % 3]).await;
-    whole(node, &cluster.nodes[(leader + 2) % 3]).await;
+    await_all_replicas(node, &cluster.nodes[(leader + 1) % 3]).await;
+    await_all_replicas(node, &cluster.nodes[(leader + 2) % 3]).await;
     agree(&cluster.all()).await;
     for node in &cluster.nodes {
         let reader = node.read(shard, true).await.unwrap();

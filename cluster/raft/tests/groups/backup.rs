@@ -3,7 +3,7 @@
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, PATIENCE, config, eventually, start_all};
+use crate::common::{Machine, TIMEOUT, config, eventually, start_all};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Command, Outcome, query, shard_of};
@@ -25,17 +25,17 @@ async fn spread(machines: &[Machine]) -> Vec<Groups> {
     let started = futures::future::join_all(starts).await;
     let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
     for node in &nodes {
-        assert!(node.wait_ready(PATIENCE).await);
+        assert!(node.wait_ready(TIMEOUT).await);
     }
     nodes
 }
 
 async fn read(node: &Groups) -> Vec<u8> {
-    rest(&mut node.begin_backup("test").await.unwrap()).await
+    read_to_end(&mut node.begin_backup("test").await.unwrap()).await
 }
 
 /// Reads the remaining bytes of a backup.
-async fn rest(backup: &mut Backup) -> Vec<u8> {
+async fn read_to_end(backup: &mut Backup) -> Vec<u8> {
     let mut file = Vec::new();
     while let Some(bytes) = backup.read().await.unwrap() {
         file.extend_from_slice(&bytes);
@@ -44,11 +44,11 @@ async fn rest(backup: &mut Backup) -> Vec<u8> {
 }
 
 /// Returns the offset of each group's section.
-fn beginnings(file: &[u8]) -> Vec<u64> {
+fn section_offsets(file: &[u8]) -> Vec<u64> {
     let mut reader = Reader::new(file).unwrap();
     let mut offsets = Vec::new();
     while let Some(record) = reader.read().unwrap() {
-        if matches!(record, Record::Head(_) | Record::GroupEnd { .. }) {
+        if matches!(record, Record::Header(_) | Record::GroupEnd { .. }) {
             offsets.push(reader.offset());
         }
     }
@@ -70,26 +70,30 @@ async fn restore_onto(machine: &Machine, file: &[u8]) -> Restored {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_that_broke_off_goes_on_at_every_group_with_the_same_bytes() {
+async fn a_backup_resumes_at_every_group_with_the_same_bytes() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let nodes = spread(&machines).await;
     deploy(&nodes[0], SHARDS).await;
     let mut work = Work::new();
-    work.go_on(&nodes[1], 500).await;
+    work.send_many(&nodes[1], 500).await;
     let mut first = nodes[0].begin_backup("test").await.unwrap();
     let cut = first.head().cut;
-    let file = rest(&mut first).await;
-    let beginnings = beginnings(&file);
+    let file = read_to_end(&mut first).await;
+    let beginnings = section_offsets(&file);
     assert_eq!(beginnings.len(), SHARDS as usize + 1);
-    work.go_on(&nodes[1], 500).await;
+    work.send_many(&nodes[1], 500).await;
     for at in beginnings.iter().rev() {
         let mut again = nodes[0].resume_backup(cut, *at).unwrap();
         let half = again.read().await.unwrap().unwrap();
         assert!(file[*at as usize..].starts_with(&half));
         drop(again);
         let mut again = nodes[0].resume_backup(cut, *at).unwrap();
-        assert_eq!(rest(&mut again).await, file[*at as usize..], "at {at}");
+        assert_eq!(
+            read_to_end(&mut again).await,
+            file[*at as usize..],
+            "at {at}"
+        );
     }
     let gone = |cut, at| nodes[0].resume_backup(cut, at).is_err();
     assert!(gone(cut, beginnings[1] + 1) && gone(cut + 1, beginnings[1]));
@@ -99,16 +103,16 @@ async fn a_backup_that_broke_off_goes_on_at_every_group_with_the_same_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_restored_has_all_that_was_acknowledged_before_once() {
+async fn a_restore_contains_every_acknowledged_message_once() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let nodes = spread(&machines).await;
     assert!((0..SHARDS).any(|shard| !nodes[0].holds(ShardId(shard))));
     deploy(&nodes[0], SHARDS).await;
     let mut work = Work::new();
-    work.go_on(&nodes[1], 100).await;
-    let before = work.said.clone();
-    let (file, ()) = tokio::join!(read(&nodes[0]), work.go_on(&nodes[1], 2_000));
+    work.send_many(&nodes[1], 100).await;
+    let before = work.sent.clone();
+    let (file, ()) = tokio::join!(read(&nodes[0]), work.send_many(&nodes[1], 2_000));
 
     let machine = Machine::new(&MemoryNetwork::default(), 9);
     let restored = restore_onto(&machine, &file).await;
@@ -116,15 +120,22 @@ async fn what_is_restored_has_all_that_was_acknowledged_before_once() {
     assert_eq!(restored.from.cluster, nodes[0].cluster().unwrap());
     let started = machine.start(config(9, Discovery::Alone, SHARDS)).await;
     let node = started.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     assert_eq!(node.cluster(), Some(restored.cluster));
     eventually("all earlier messages are restored", || async {
-        let Some((counted, told)) = work.both(&node).await else {
+        let Some((counted, forwarded)) = work.both(&node).await else {
             return false;
         };
-        let over = counted.iter().zip(&told).any(|(got, told)| got > told);
-        assert!(!over, "more than was sent: {counted:?} of {told:?}");
-        counted == told && told.iter().zip(&before).all(|(told, said)| told >= said)
+        let over = counted
+            .iter()
+            .zip(&forwarded)
+            .any(|(got, forwarded)| got > forwarded);
+        assert!(!over, "more than was sent: {counted:?} of {forwarded:?}");
+        counted == forwarded
+            && forwarded
+                .iter()
+                .zip(&before)
+                .all(|(forwarded, sent)| forwarded >= sent)
     })
     .await;
     eventually("the node to be known by its name", || async {
@@ -137,14 +148,14 @@ async fn what_is_restored_has_all_that_was_acknowledged_before_once() {
     // Back up the restored cluster and restore it again, into yet another incarnation.
     let mut more = Work::new();
     let counted = work.counted(&node).await;
-    more.go_on(&node, 50).await;
+    more.send_many(&node, 50).await;
     let file = read(&node).await;
     let again = Machine::new(&MemoryNetwork::default(), 10);
     restore_onto(&again, &file).await;
     let started = again.start(config(10, Discovery::Alone, SHARDS)).await;
     let last = started.unwrap();
-    assert!(last.wait_ready(PATIENCE).await);
-    let expected: Vec<i64> = counted.iter().zip(&more.said).map(|(a, b)| a + b).collect();
+    assert!(last.wait_ready(TIMEOUT).await);
+    let expected: Vec<i64> = counted.iter().zip(&more.sent).map(|(a, b)| a + b).collect();
     eventually("the messages of both rounds are restored", || async {
         let both = more.both(&last).await;
         both == Some((expected.clone(), expected.clone()))
@@ -158,9 +169,9 @@ fn pair() -> (ShardId, ShardId, Address, Body) {
     let apart = |(from, to): &(Address, Address)| shard_of(from, SHARDS) != shard_of(to, SHARDS);
     let (from, to) = pairs.find(apart).unwrap();
     let key = to.key().unwrap().to_owned();
-    let tell = Do::Send("Sink".into(), Some(key), vec![Do::Add(1)]);
+    let submit = Do::Send("Sink".into(), Some(key), vec![Do::Add(1)]);
     let shards = (shard_of(&from, SHARDS), shard_of(&to, SHARDS));
-    (shards.0, shards.1, from, Do::body(&[tell]))
+    (shards.0, shards.1, from, Do::body(&[submit]))
 }
 
 async fn last_cut(node: &Groups, shard: ShardId) -> u64 {
@@ -181,14 +192,13 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
     let machine = Machine::new(&MemoryNetwork::default(), 1);
     let started = machine.start(config(1, Discovery::Alone, SHARDS)).await;
     let node = started.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, SHARDS).await;
     let (from, to, counter, body) = pair();
-    let cut =
-        |shard: ShardId, number: u64| node.submit(shard, vec![Command::Cut(number)], PATIENCE);
-    let tell = |sequence: u64| {
+    let cut = |shard: ShardId, number: u64| node.submit(shard, vec![Command::Cut(number)], TIMEOUT);
+    let submit = |sequence: u64| {
         let command = send(&node, sequence, counter.clone(), body.clone());
-        node.submit(from, vec![command], PATIENCE)
+        node.submit(from, vec![command], TIMEOUT)
     };
     let acknowledged = |parcels: u64| {
         let node = &node;
@@ -197,7 +207,7 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
         })
     };
 
-    tell(1).await.unwrap();
+    submit(1).await.unwrap();
     acknowledged(1).await;
     cut(from, 7).await.unwrap();
     assert_eq!(
@@ -205,7 +215,7 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
         0,
         "nothing was sent since the cut"
     );
-    tell(2).await.unwrap();
+    submit(2).await.unwrap();
     acknowledged(2).await;
     assert_eq!(last_cut(&node, to).await, 7, "a parcel brought it");
 
@@ -215,7 +225,7 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
         7,
         "nothing was sent since the cut"
     );
-    tell(3).await.unwrap();
+    submit(3).await.unwrap();
     acknowledged(3).await;
     assert_eq!(
         last_cut(&node, from).await,
@@ -227,21 +237,21 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_has_what_stands_beside_the_log() {
+async fn a_backup_includes_external_payloads() {
     let machine = Machine::new(&MemoryNetwork::default(), 1);
     let started = machine.start(config(1, Discovery::Alone, SHARDS)).await;
     let node = started.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, SHARDS).await;
     let counter = address("Counter", 1);
     let shard = shard_of(&counter, SHARDS);
     let large = Do::body(&[Do::Key("a".repeat(300_000)), Do::Add(1)]);
-    let tell = async |sequence| {
+    let submit = async |sequence| {
         let command = send(&node, sequence, counter.clone(), large.clone());
-        let done = node.submit(shard, vec![command], PATIENCE).await.unwrap();
+        let done = node.submit(shard, vec![command], TIMEOUT).await.unwrap();
         assert!(matches!(done[..], [Outcome::Accepted(_)]), "{done:?}");
     };
-    tell(1).await;
+    submit(1).await;
     assert!(
         node.payload_statistics().count > 0,
         "there is no external payload"
@@ -249,7 +259,7 @@ async fn a_backup_has_what_stands_beside_the_log() {
     // Some of these end up in the log tail of the backup.
     let more = async {
         for sequence in 2..30 {
-            tell(sequence).await;
+            submit(sequence).await;
         }
     };
     let (file, ()) = tokio::join!(read(&node), more);
@@ -258,7 +268,7 @@ async fn a_backup_has_what_stands_beside_the_log() {
     restore_onto(&other, &file).await;
     let started = other.start(config(9, Discovery::Alone, SHARDS)).await;
     let restored = started.unwrap();
-    assert!(restored.wait_ready(PATIENCE).await);
+    assert!(restored.wait_ready(TIMEOUT).await);
     eventually("the large message is processed", || async {
         let Ok(reader) = restored.read(shard, true).await else {
             return false;
@@ -280,8 +290,11 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
     // A version without backup support does not respond, just like a stopped node.
     machines[2].crash(nodes.pop().unwrap(), 1);
     let refused = nodes[0].begin_backup("test").await.map(drop).unwrap_err();
-    let said = refused.to_string();
-    assert!(said.contains("node-3") && said.contains("older"), "{said}");
+    let message = refused.to_string();
+    assert!(
+        message.contains("node-3") && message.contains("older"),
+        "{message}"
+    );
     for shard in (0..SHARDS).map(ShardId) {
         assert_eq!(last_cut(&nodes[0], shard).await, 0, "nothing was written");
     }
@@ -289,7 +302,7 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
     machines[2].reconnect();
     let settings = config(3, Discovery::Expect(3), SHARDS);
     let third = machines[2].start(settings).await.unwrap();
-    assert!(third.wait_ready(PATIENCE).await);
+    assert!(third.wait_ready(TIMEOUT).await);
     nodes[0].begin_backup("test").await.unwrap();
 
     // All members have now applied a cut, so the check is skipped.

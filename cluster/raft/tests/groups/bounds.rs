@@ -1,7 +1,7 @@
 //! Tests of the limits on unflushed state and on history.
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, PATIENCE, agree, change, config, eventually};
+use crate::common::{Machine, TIMEOUT, agree, change, config, eventually};
 use cluster::engine::model::Do;
 use cluster::query;
 use cluster::store::{GroupId, StoreProvider};
@@ -18,7 +18,7 @@ async fn behind_a_slow_disk(machine: &Machine) -> Groups {
     let mut config = config(1, Discovery::Alone, 1);
     config.memory_limits.unflushed_bytes_max = UNFLUSHED_MAX;
     let node = machine.start(config).await.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, 1).await;
     node
 }
@@ -33,11 +33,11 @@ fn catch_up(machine: &Machine) {
 async fn add(node: &Groups, sequence: u64) -> Result<(), ProposeError> {
     let to = address("Counter", 1);
     let message = send(node, sequence, to, Do::body(&[Do::Add(1)]));
-    node.submit(SHARD, vec![message], PATIENCE).await.map(drop)
+    node.submit(SHARD, vec![message], TIMEOUT).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_wait_for_a_slow_disk_and_what_shards_do_goes_on() {
+async fn a_slow_disk_rejects_clients_but_not_internal_commands() {
     let mut machine = Machine::new(&MemoryNetwork::default(), 1);
     machine.never_flush();
     let node = behind_a_slow_disk(&machine).await;
@@ -55,7 +55,7 @@ async fn clients_wait_for_a_slow_disk_and_what_shards_do_goes_on() {
     assert!(accepted > 10, "{accepted} were accepted before");
     let behind = node.memory_statistics().unflushed_bytes;
     assert!(behind < 2 * UNFLUSHED_MAX, "{behind} bytes are held");
-    let of_a_shard = node.submit(SHARD, vec![change(7)], PATIENCE);
+    let of_a_shard = node.submit(SHARD, vec![change(7)], TIMEOUT);
     of_a_shard.await.unwrap();
     catch_up(&machine);
     add(&node, accepted + 1).await.unwrap();
@@ -69,7 +69,7 @@ async fn clients_wait_for_a_slow_disk_and_what_shards_do_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn apply_waits_where_refusing_clients_does_not_help() {
+async fn apply_waits_if_rejecting_clients_does_not_help() {
     let mut machine = Machine::new(&MemoryNetwork::default(), 1);
     machine.never_flush();
     let node = behind_a_slow_disk(&machine).await;
@@ -77,7 +77,7 @@ async fn apply_waits_where_refusing_clients_does_not_help() {
         let node = node.clone();
         async move {
             for number in 0..1_000 {
-                let change = node.submit(SHARD, vec![change(number)], PATIENCE);
+                let change = node.submit(SHARD, vec![change(number)], TIMEOUT);
                 change.await.unwrap();
             }
         }
@@ -102,12 +102,12 @@ fn bounded(label: u64, nodes: usize, bytes: u64) -> Config {
     let mut config = config(label, Discovery::Expect(nodes), 2);
     config.driver_limits.history_bytes_max = bytes;
     config.driver_limits.history_floor_steps = 5;
-    config.driver_limits.history_look_ms = 20;
+    config.driver_limits.history_check_ms = 20;
     config
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_history_goes_on_all_replicas_alike() {
+async fn all_replicas_prune_the_same_history() {
     const BYTES_MAX: u64 = 128 << 10;
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
@@ -117,7 +117,7 @@ async fn old_history_goes_on_all_replicas_alike() {
     let started = futures::future::join_all(starts).await;
     let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
     for node in &nodes {
-        assert!(node.wait_ready(PATIENCE).await);
+        assert!(node.wait_ready(TIMEOUT).await);
     }
     deploy(&nodes[0], 2).await;
     let counter = address("Counter", 1);
@@ -127,7 +127,7 @@ async fn old_history_goes_on_all_replicas_alike() {
             let body = Do::body(&[Do::Add(1)]);
             send(&nodes[0], round * 50 + number, counter.clone(), body)
         });
-        let submitted = nodes[0].submit(shard, adds.collect(), PATIENCE);
+        let submitted = nodes[0].submit(shard, adds.collect(), TIMEOUT);
         submitted.await.unwrap();
     }
     eventually("each shard stays within its share of history", || async {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, PATIENCE, agree, config, eventually, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, write};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -42,10 +42,10 @@ async fn add_to_all(node: &Groups, round: u64) -> Duration {
             to.clone(),
             Do::body(&[Do::Add(1)]),
         );
-        let began = Instant::now();
-        let submitted = node.submit(shard_of(&to, SHARDS), vec![command], PATIENCE);
+        let started_at = Instant::now();
+        let submitted = node.submit(shard_of(&to, SHARDS), vec![command], TIMEOUT);
         submitted.await.unwrap();
-        longest = longest.max(began.elapsed());
+        longest = longest.max(started_at.elapsed());
     }
     longest
 }
@@ -81,7 +81,7 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
     let started = futures::future::join_all(starts).await;
     let mut nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
     for node in &nodes {
-        assert!(node.wait_ready(PATIENCE).await);
+        assert!(node.wait_ready(TIMEOUT).await);
     }
     deploy(&nodes[0], SHARDS).await;
     let away = nodes.pop().unwrap();
@@ -94,7 +94,7 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
     }
     let (nodes, is_over) = (Arc::new(nodes), Arc::new(AtomicBool::new(false)));
     let watching = tokio::spawn(watch(Arc::clone(&nodes), Arc::clone(&is_over)));
-    let began = Instant::now();
+    let started_at = Instant::now();
     let back = machines[2].start(tiny(3)).await.unwrap();
     let meanwhile = add_to_all(&nodes[0], 1).await;
     eventually("it has caught up", || async {
@@ -108,7 +108,7 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
         status.shards.iter().all(is_whole)
     })
     .await;
-    let took = began.elapsed();
+    let took = started_at.elapsed();
     is_over.store(true, Ordering::Relaxed);
     let seen = watching.await.unwrap();
     let waited: u64 = nodes.iter().map(|node| node.snapshots().waited).sum();

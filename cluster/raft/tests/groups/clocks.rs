@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, PATIENCE, config, eventually};
+use crate::common::{Machine, TIMEOUT, config, eventually};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -69,7 +69,7 @@ fn beside(of: &transport::Address, number: usize) -> transport::Address {
 async fn delay(node: &Groups, sequence: u64, to: &transport::Address, ms: u64) {
     let body = Do::body(&[Do::Delay(ms, vec![Do::Add(1)])]);
     let command = send(node, sequence, to.clone(), body);
-    let submitted = node.submit(shard_of(to, SHARDS), vec![command], PATIENCE);
+    let submitted = node.submit(shard_of(to, SHARDS), vec![command], TIMEOUT);
     submitted.await.unwrap();
 }
 
@@ -80,15 +80,15 @@ async fn fired(node: &Groups, of: &transport::Address) -> bool {
 
 /// Waits for a timer of `ms` and asserts that it did not fire early.
 async fn fires_in_time(node: &Groups, sequence: u64, to: &transport::Address, ms: u64) {
-    let began = Instant::now();
+    let started_at = Instant::now();
     delay(node, sequence, to, ms).await;
     eventually("a timer fires", || fired(node, to)).await;
     // Slewing may make time run an eighth faster.
     let least = Duration::from_millis(ms) * 7 / 8;
     assert!(
-        began.elapsed() >= least,
+        started_at.elapsed() >= least,
         "{ms} ms were over in {:?}",
-        began.elapsed()
+        started_at.elapsed()
     );
 }
 
@@ -98,7 +98,7 @@ async fn three(ahead_ms: [i64; 3]) -> (Vec<Groups>, Vec<Arc<SetClock>>, Vec<Mach
     let machine = |at: usize| {
         let mut machine = Machine::new(&network, at as u64 + 1);
         clocks[at].set_ahead(ahead_ms[at]);
-        machine.go_by(Arc::clone(&clocks[at]) as Arc<dyn Clock>);
+        machine.set_clock(Arc::clone(&clocks[at]) as Arc<dyn Clock>);
         machine
     };
     let machines: Vec<Machine> = (0..3).map(machine).collect();
@@ -108,7 +108,7 @@ async fn three(ahead_ms: [i64; 3]) -> (Vec<Groups>, Vec<Arc<SetClock>>, Vec<Mach
     let started = futures::future::join_all(starts).await;
     let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
     for node in &nodes {
-        assert!(node.wait_ready(PATIENCE).await);
+        assert!(node.wait_ready(TIMEOUT).await);
     }
     deploy(&nodes[0], SHARDS).await;
     (nodes, clocks, machines)
@@ -161,7 +161,7 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_clock_steps_is_believed_again_when_it_is_set_right() {
+async fn a_node_leads_again_after_its_clock_is_corrected() {
     let (nodes, clocks, _machines) = three([0, 0, 0]).await;
     let workers = workers();
     let first = shard_of(&workers[0], SHARDS);
@@ -189,13 +189,13 @@ async fn a_leader_whose_clock_steps_is_believed_again_when_it_is_set_right() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_node_whose_clock_steps_back_goes_on_also_after_a_restart() {
+async fn timers_of_a_single_node_survive_a_clock_step_and_a_restart() {
     let network = MemoryNetwork::default();
     let clock = Arc::new(SetClock::default());
     let mut machine = Machine::new(&network, 1);
-    machine.go_by(Arc::clone(&clock) as Arc<dyn Clock>);
+    machine.set_clock(Arc::clone(&clock) as Arc<dyn Clock>);
     let node = machine.start(quick(1, Discovery::Alone)).await.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, SHARDS).await;
     let worker = &workers()[0];
     delay(&node, 1, worker, 1_500).await;
@@ -204,7 +204,7 @@ async fn a_single_node_whose_clock_steps_back_goes_on_also_after_a_restart() {
     node.shutdown().await;
     drop(node);
     let node = machine.start(quick(1, Discovery::Alone)).await.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     fires_in_time(&node, 3, &beside(worker, 2), 400).await;
     eventually("the timer set before the clock step fires", || {
         fired(&node, worker)

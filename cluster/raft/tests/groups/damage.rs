@@ -8,7 +8,7 @@ use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
 use crate::common::{
-    Machine, PATIENCE, agree, agree_after_loss, config, eventually, start_with, write,
+    Machine, TIMEOUT, agree, agree_after_loss, config, eventually, start_with, write,
 };
 
 const SHARD: ShardId = ShardId(0);
@@ -35,8 +35,8 @@ async fn three(settings: fn(u64) -> Config) -> (Vec<Machine>, Vec<Groups>) {
 /// Writes to the shard and to the system group.
 async fn write_both(node: &Groups, number: u64) {
     write(node, 0, number).await;
-    let nothing = vec![SystemCommand::Place(Vec::new())];
-    node.propose_system(nothing, PATIENCE).await.unwrap();
+    let nothing = vec![SystemCommand::SetPlacements(Vec::new())];
+    node.propose_system(nothing, TIMEOUT).await.unwrap();
 }
 
 /// Waits until `node` has the same states as `other`, and `other` reports `count` finished repairs of it.
@@ -62,7 +62,7 @@ async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
     // Long election timeouts: a new leader would not know which entries the follower had acknowledged.
     fn steady(label: u64) -> Config {
         let mut config = settings(label);
-        config.reach(200);
+        config.set_round_trip(200);
         config
     }
     let (mut machines, mut nodes) = three(steady).await;

@@ -19,13 +19,13 @@ const QUIET: u64 = 100;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quiet_shard_of_distant_nodes_keeps_its_leader() {
     let network = MemoryNetwork::default();
-    let asked = Arc::new(AtomicU64::new(0));
+    let heartbeats = Arc::new(AtomicU64::new(0));
     let machine = |label| {
         let mut machine = Machine::new(&network, label);
-        let asked = Arc::clone(&asked);
-        machine.ask_by(Arc::new(move |subject, _| {
+        let heartbeats = Arc::clone(&heartbeats);
+        machine.set_request_rule(Arc::new(move |subject, _| {
             if subject.as_str().ends_with("raft.vote") {
-                asked.fetch_add(1, Ordering::Relaxed);
+                heartbeats.fetch_add(1, Ordering::Relaxed);
             }
             match subject.as_str().contains(".raft.") {
                 true => Fate::IsLate(Duration::from_millis(ROUND_TRIP_MS)),
@@ -44,9 +44,9 @@ async fn a_quiet_shard_of_distant_nodes_keeps_its_leader() {
     for round in 0..3 {
         write(&nodes[0], 0, round).await;
         let leader = nodes[0].leader_of(SHARD);
-        let until = asked.load(Ordering::Relaxed) + QUIET;
+        let until = heartbeats.load(Ordering::Relaxed) + QUIET;
         eventually("it is quiet for several leases", || async {
-            asked.load(Ordering::Relaxed) > until
+            heartbeats.load(Ordering::Relaxed) > until
         })
         .await;
         let read = nodes[1].read(SHARD, true).await;

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::common::workers::{address, deploy, message_id, send};
-use crate::common::{Machine, PATIENCE, config, eventually};
+use crate::common::{Machine, TIMEOUT, config, eventually};
 use bytes::Bytes;
 use cluster::engine::model::Do;
 use cluster::record::MessageFate;
@@ -12,7 +12,7 @@ use cluster::{Body, query, shard_of};
 use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
-use cluster_raft::state_machine::news::News;
+use cluster_raft::state_machine::events::ShardEvent;
 use futures::future::BoxFuture;
 use transport::span::{Span, SpanSink};
 use transport::{Address, Bus, Headers, HopKind, Namespace, NodeId, Pattern, SubscribeOptions};
@@ -25,24 +25,24 @@ async fn start(machine: &Machine) -> Groups {
         .start(config(1, Discovery::Alone, SHARDS))
         .await
         .unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, SHARDS).await;
     node
 }
 
-async fn say(node: &Groups, sequence: u64, to: &Address, body: Body) {
+async fn submit(node: &Groups, sequence: u64, to: &Address, body: Body) {
     let command = send(node, sequence, to.clone(), body);
-    let submitted = node.submit(shard_of(to, SHARDS), vec![command], PATIENCE);
+    let submitted = node.submit(shard_of(to, SHARDS), vec![command], TIMEOUT);
     submitted.await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn turns_and_outputs_are_told_and_timers_fire() {
+async fn turns_and_outputs_are_published_and_timers_fire() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
     let node = start(&machine).await;
     let to = address("Counter", 7);
-    let mut news = node.subscribe(shard_of(&to, SHARDS)).unwrap();
+    let mut events = node.subscribe(shard_of(&to, SHARDS)).unwrap();
     let outside = network.bus(NodeId(99));
     let subject = node.subjects().outbox(&to);
     let mut outputs = outside
@@ -50,16 +50,16 @@ async fn turns_and_outputs_are_told_and_timers_fire() {
         .await
         .unwrap();
     let late = vec![Do::Add(1), Do::Emit(vec![Do::Add(9)])];
-    say(&node, 1, &to, Do::body(&[Do::Delay(30, late)])).await;
+    submit(&node, 1, &to, Do::body(&[Do::Delay(30, late)])).await;
     let mut turns = 0;
     let emitted = loop {
-        match tokio::time::timeout(PATIENCE, news.recv()).await.unwrap() {
-            Ok(News::Turn(turn)) => {
+        match tokio::time::timeout(TIMEOUT, events.recv()).await.unwrap() {
+            Ok(ShardEvent::Turn(turn)) => {
                 assert_eq!(turn.instance, to);
                 turns += 1;
             }
-            Ok(News::Output(output)) => break output,
-            other => assert!(matches!(other, Ok(News::RunEnded(_))), "{other:?}"),
+            Ok(ShardEvent::Output(output)) => break output,
+            other => assert!(matches!(other, Ok(ShardEvent::RunEnded(_))), "{other:?}"),
         }
     };
     assert_eq!(emitted.instance, to);
@@ -70,14 +70,14 @@ async fn turns_and_outputs_are_told_and_timers_fire() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_external_service_is_asked_until_it_answers() {
+async fn an_external_service_is_retried_until_it_replies() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
     let node = start(&machine).await;
     let to = Address::bare(Namespace::default(), "Mailer").unwrap();
     let shard = shard_of(&to, SHARDS);
     let body = Body::from_data(vm::Data::text("hello"));
-    say(&node, 1, &to, body).await;
+    submit(&node, 1, &to, body).await;
     let id = message_id(&node, 1);
     let fate = || async {
         let reader = node.read(shard, true).await.unwrap();
@@ -94,7 +94,7 @@ async fn an_external_service_is_asked_until_it_answers() {
         .subscribe(subject.pattern(), SubscribeOptions::default())
         .await
         .unwrap();
-    let call = tokio::time::timeout(PATIENCE, calls.receive())
+    let call = tokio::time::timeout(TIMEOUT, calls.receive())
         .await
         .unwrap()
         .unwrap();
@@ -112,9 +112,9 @@ async fn an_external_service_is_asked_until_it_answers() {
 
 /// An HTTP client that records its requests and responds with `created`.
 #[derive(Default)]
-struct Asked(Mutex<Vec<HttpRequest>>);
+struct RecordingClient(Mutex<Vec<HttpRequest>>);
 
-impl HttpClient for Asked {
+impl HttpClient for RecordingClient {
     fn public_url(&self) -> &str {
         "https://troupe.example.com"
     }
@@ -145,12 +145,12 @@ fn value(json: &str) -> Body {
 async fn http_is_performed_with_the_id_of_the_message() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);
-    let client = Arc::new(Asked::default());
+    let client = Arc::new(RecordingClient::default());
     machine.request_with(Arc::clone(&client) as Arc<dyn HttpClient>);
     let node = start(&machine).await;
     let to = Address::bare(Namespace::default(), "Http").unwrap();
     let order = r#"{ "method": "PUT", "url": "http://shop.example/orders/1", "body": { "n": 1 } }"#;
-    say(&node, 1, &to, value(order)).await;
+    submit(&node, 1, &to, value(order)).await;
     eventually("the response is in the log", || async {
         matches!(
             fate_of(&node, &to, 1).await,
@@ -158,12 +158,12 @@ async fn http_is_performed_with_the_id_of_the_message() {
         )
     })
     .await;
-    let asked = client.0.lock().unwrap();
-    assert_eq!(asked.len(), 1);
-    assert_eq!(asked[0].url, "http://shop.example/orders/1");
+    let requests = client.0.lock().unwrap();
+    assert_eq!(requests.len(), 1);
+    assert_eq!(requests[0].url, "http://shop.example/orders/1");
     let id = message_id(&node, 1).to_string();
     assert!(
-        asked[0]
+        requests[0]
             .headers
             .contains(&("idempotency-key".to_owned(), id))
     );
@@ -177,14 +177,14 @@ async fn bus_publishes_in_order_and_waits_for_a_connection() {
     let to = Address::bare(Namespace::default(), "Bus").unwrap();
     let outside = network.bus(NodeId(99));
     let pattern = Pattern::new("prices.*").unwrap();
-    let mut heard = outside
+    let mut published = outside
         .subscribe(pattern, SubscribeOptions::default())
         .await
         .unwrap();
     network.cut(machine.label);
     for number in 1..=40 {
         let message = format!(r#"{{ "subject": "prices.a", "message": [{number}] }}"#);
-        say(&node, number, &to, value(&message)).await;
+        submit(&node, number, &to, value(&message)).await;
     }
     eventually("a missing connection is noticed", || async {
         matches!(
@@ -195,7 +195,7 @@ async fn bus_publishes_in_order_and_waits_for_a_connection() {
     .await;
     machine.reconnect();
     for number in 1..=40 {
-        let next = tokio::time::timeout(PATIENCE, heard.receive())
+        let next = tokio::time::timeout(TIMEOUT, published.receive())
             .await
             .unwrap()
             .unwrap();
@@ -213,9 +213,9 @@ async fn bus_publishes_in_order_and_waits_for_a_connection() {
 
 /// A sink that records spans.
 #[derive(Default)]
-struct Kept(Mutex<Vec<Span>>);
+struct RecordingSink(Mutex<Vec<Span>>);
 
-impl SpanSink for Kept {
+impl SpanSink for RecordingSink {
     fn is_enabled(&self) -> bool {
         true
     }
@@ -229,8 +229,8 @@ impl SpanSink for Kept {
 async fn one_story_is_one_trace() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);
-    let kept = Arc::new(Kept::default());
-    machine.trace_to(Arc::clone(&kept) as Arc<dyn SpanSink>);
+    let sink = Arc::new(RecordingSink::default());
+    machine.trace_to(Arc::clone(&sink) as Arc<dyn SpanSink>);
     let node = start(&machine).await;
     let to = address("Counter", 1);
     let elsewhere = (0..)
@@ -241,10 +241,10 @@ async fn one_story_is_one_trace() {
         Some(elsewhere.to_string()),
         vec![Do::Add(1)],
     );
-    say(&node, 1, &to, Do::body(&[next])).await;
+    submit(&node, 1, &to, Do::body(&[next])).await;
     let root = message_id(&node, 1);
     eventually("all hops have spans", || async {
-        let spans = kept.0.lock().unwrap();
+        let spans = sink.0.lock().unwrap();
         let story = spans.iter().filter(|span| span.context.trace_id == root.0);
         let hops: Vec<HopKind> = story.map(|span| span.hop).collect();
         let count = |hop: HopKind| hops.iter().filter(|one| **one == hop).count();
@@ -254,7 +254,7 @@ async fn one_story_is_one_trace() {
             && count(HopKind::Deliver) == 1
     })
     .await;
-    let spans = kept.0.lock().unwrap();
+    let spans = sink.0.lock().unwrap();
     let story: Vec<&Span> = spans
         .iter()
         .filter(|span| span.context.trace_id == root.0)
@@ -277,8 +277,8 @@ async fn one_story_is_one_trace() {
 async fn each_leg_of_a_routed_message_has_spans_of_its_own() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);
-    let kept = Arc::new(Kept::default());
-    machine.trace_to(Arc::clone(&kept) as Arc<dyn SpanSink>);
+    let sink = Arc::new(RecordingSink::default());
+    machine.trace_to(Arc::clone(&sink) as Arc<dyn SpanSink>);
     let node = start(&machine).await;
     let name = Address::bare(Namespace::default(), "Sink").unwrap();
     let home = shard_of(&name, SHARDS);
@@ -290,10 +290,10 @@ async fn each_leg_of_a_routed_message_has_spans_of_its_own() {
     let key = Do::Key(elsewhere("Sink").to_string());
     let next = Do::Send("Sink".to_owned(), None, vec![key, Do::Add(1)]);
     let to = address("Counter", elsewhere("Counter"));
-    say(&node, 1, &to, Do::body(&[next])).await;
+    submit(&node, 1, &to, Do::body(&[next])).await;
     let root = message_id(&node, 1);
     let story = || {
-        let spans = kept.0.lock().unwrap();
+        let spans = sink.0.lock().unwrap();
         let mine = spans
             .iter()
             .filter(|span| span.context.trace_id == root.0)

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Machine, PATIENCE, agree, config, eventually, start_all, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all, write};
 use bytes::Bytes;
 use cluster::system::Semantics;
 use cluster::{SystemCommand, SystemOutcome};
@@ -21,8 +21,8 @@ fn machines(network: &MemoryNetwork, count: u64) -> Vec<Machine> {
         .collect()
 }
 
-async fn why(node: &Groups) -> String {
-    timeout(PATIENCE, node.failed()).await.unwrap()
+async fn fatal_error(node: &Groups) -> String {
+    timeout(TIMEOUT, node.failed()).await.unwrap()
 }
 
 fn refused(started: Result<Groups, StartError>, code: &str) {
@@ -44,7 +44,7 @@ async fn a_failed_flush_ends_the_node_and_loses_nothing() {
     for number in 0..60 {
         write(&nodes[0], number as u32 % SHARDS, 100 + number).await;
     }
-    let reason = why(&nodes[1]).await;
+    let reason = fatal_error(&nodes[1]).await;
     assert!(reason.starts_with("E-log-poisoned"), "{reason}");
     machines[1].crash(nodes.remove(1), 5);
     for number in 0..30 {
@@ -69,7 +69,7 @@ async fn a_failed_write_of_the_state_ends_the_node_and_loses_nothing() {
     for number in 0..60 {
         write(&nodes[0], number as u32 % SHARDS, 100 + number).await;
     }
-    let reason = why(&nodes[2]).await;
+    let reason = fatal_error(&nodes[2]).await;
     assert!(reason.starts_with("E-store-stopped"), "{reason}");
     machines[2].crash(nodes.remove(2), 6);
     machines[2].reconnect();
@@ -95,8 +95,8 @@ async fn a_copy_of_a_node_that_runs_does_not_start() {
         "E-node-twice",
     );
     write(&nodes[1], 0, 1).await;
-    let goes_on = timeout(Duration::from_millis(600), nodes[1].failed());
-    assert!(goes_on.await.is_err(), "the node itself is not disturbed");
+    let failure = timeout(Duration::from_millis(600), nodes[1].failed());
+    assert!(failure.await.is_err(), "the node itself is not disturbed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,12 +112,12 @@ async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     let second = second.await.unwrap();
     write(&second, 0, 2).await;
     network.heal(NodeId(2));
-    let reason = why(&nodes[1]).await;
+    let reason = fatal_error(&nodes[1]).await;
     assert!(reason.starts_with("E-node-twice"), "{reason}");
     assert!(reason.contains("node-2"), "{reason}");
     nodes[1].abort();
-    let goes_on = timeout(Duration::from_millis(600), second.failed());
-    assert!(goes_on.await.is_err(), "one of the two keeps running");
+    let failure = timeout(Duration::from_millis(600), second.failed());
+    assert!(failure.await.is_err(), "one of the two keeps running");
     for number in 3..20 {
         write(&second, number as u32 % SHARDS, number).await;
     }
@@ -130,7 +130,7 @@ async fn the_data_of_another_clusters_name_is_refused() {
     let machine = Machine::new(&network, 1);
     let node = machine.start(config(1, Discovery::Expect(1), 1)).await;
     let node = node.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     write(&node, 0, 1).await;
     node.shutdown().await;
     drop(node);
@@ -138,36 +138,39 @@ async fn the_data_of_another_clusters_name_is_refused() {
     other.cluster = ClusterName::new("elsewhere").unwrap();
     refused(machine.start(other).await, "E-cluster-name");
     let back = machine.start(config(1, Discovery::Expect(1), 1)).await;
-    assert!(back.unwrap().wait_ready(PATIENCE).await);
+    assert!(back.unwrap().wait_ready(TIMEOUT).await);
 }
 
 /// Returns the configuration of a node that supports the given semantics versions.
-fn meaning(label: u64, oldest: u32, latest: u32) -> Config {
+fn with_semantics(label: u64, oldest: u32, latest: u32) -> Config {
     let mut config = config(label, Discovery::Expect(3), SHARDS);
     config.founding.semantics = Semantics { oldest, latest };
     config
 }
 
 async fn raise(node: &Groups, to: u32) -> SystemOutcome {
-    let raised = node.propose_system(vec![SystemCommand::RaiseSemantics { to }], PATIENCE);
+    let raised = node.propose_system(vec![SystemCommand::RaiseSemantics { to }], TIMEOUT);
     raised.await.unwrap().remove(0)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_scripts_mean_changes_once_all_programs_were_upgraded() {
+async fn the_semantics_version_rises_once_all_nodes_are_upgraded() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 4);
-    let starts = (0..3).map(|at| machines[at].start(meaning(at as u64 + 1, 1, 1)));
+    let starts = (0..3).map(|at| machines[at].start(with_semantics(at as u64 + 1, 1, 1)));
     let started = futures::future::join_all(starts).await;
     let mut nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    refused(machines[3].start(meaning(4, 2, 2)).await, "E-semantics");
+    refused(
+        machines[3].start(with_semantics(4, 2, 2)).await,
+        "E-semantics",
+    );
     for at in 0..3 {
-        assert!(nodes[at].wait_ready(PATIENCE).await);
+        assert!(nodes[at].wait_ready(TIMEOUT).await);
         let refused = raise(&nodes[at], 2).await;
-        assert!(matches!(refused, SystemOutcome::Refused(_)), "{refused:?}");
+        assert!(matches!(refused, SystemOutcome::Rejected(_)), "{refused:?}");
         nodes[at].shutdown().await;
         nodes[at] = machines[at]
-            .start(meaning(at as u64 + 1, 1, 2))
+            .start(with_semantics(at as u64 + 1, 1, 2))
             .await
             .unwrap();
         write(&nodes[at], 0, at as u64).await;
@@ -183,21 +186,24 @@ async fn what_scripts_mean_changes_once_all_programs_were_upgraded() {
     drop(nodes.pop());
     // Each failed start must close its stores, or the next would find them in use.
     for _ in 0..10 {
-        refused(machines[2].start(meaning(3, 1, 1)).await, "E-semantics");
+        refused(
+            machines[2].start(with_semantics(3, 1, 1)).await,
+            "E-semantics",
+        );
     }
-    let back = machines[2].start(meaning(3, 1, 2)).await.unwrap();
+    let back = machines[2].start(with_semantics(3, 1, 2)).await.unwrap();
     write(&back, 1, 9).await;
     agree(&[&nodes[0], &nodes[1], &back]).await;
 }
 
 /// Broadcasts heartbeats with an unknown protocol version.
-fn speak_strangely(network: &MemoryNetwork) -> tokio::task::JoinHandle<()> {
+fn broadcast_unknown_version(network: &MemoryNetwork) -> tokio::task::JoinHandle<()> {
     let bus = network.bus(NodeId(99));
     let subject = Subjects::new(&ClusterName::new("test").unwrap()).hello();
     tokio::spawn(async move {
         loop {
-            let said = Bytes::from_static(&[201, 1, 2, 3]);
-            let sent = bus.publish(subject.clone(), Headers::default(), said);
+            let heartbeat = Bytes::from_static(&[201, 1, 2, 3]);
+            let sent = bus.publish(subject.clone(), Headers::default(), heartbeat);
             sent.await.unwrap();
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -210,8 +216,8 @@ async fn a_node_beside_nodes_of_another_version_does_not_start() {
     let machines = machines(&network, 2);
     let node = machines[0].start(config(1, Discovery::Expect(1), 1)).await;
     let node = node.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
-    let stranger = speak_strangely(&network);
+    assert!(node.wait_ready(TIMEOUT).await);
+    let stranger = broadcast_unknown_version(&network);
     refused(
         machines[1].start(config(2, Discovery::Expect(1), 1)).await,
         "E-other-version",

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, PATIENCE, agree, eventually, start_all};
+use crate::common::{Machine, TIMEOUT, agree, eventually, start_all};
 use cluster::engine::model::{Do, ModelRun};
 use cluster::{Command, Outcome, query, shard_of};
 use cluster_raft::Groups;
@@ -32,7 +32,7 @@ fn request(node: &Groups, sequence: u64) -> (ShardId, Command) {
 async fn client(node: Arc<Groups>, client: u64) {
     for number in 0..MESSAGES {
         let (shard, command) = request(&node, client * MESSAGES + number);
-        let outcomes = node.submit(shard, vec![command], PATIENCE).await.unwrap();
+        let outcomes = node.submit(shard, vec![command], TIMEOUT).await.unwrap();
         assert!(
             matches!(outcomes.first(), Some(Outcome::Accepted(_))),
             "{outcomes:?}"
@@ -42,7 +42,7 @@ async fn client(node: Arc<Groups>, client: u64) {
 
 /// Returns the total count of the workers called `name`.
 async fn total(node: &Groups, name: &str) -> i64 {
-    let began = Instant::now();
+    let started_at = Instant::now();
     let mut counts = BTreeMap::new();
     for key in 0..KEYS {
         let address = address(name, key);
@@ -51,7 +51,7 @@ async fn total(node: &Groups, name: &str) -> i64 {
             // The shard may briefly have no leader.
             match node.read(shard, true).await {
                 Ok(reader) => break reader,
-                Err(error) => assert!(began.elapsed() < PATIENCE, "{error}"),
+                Err(error) => assert!(started_at.elapsed() < TIMEOUT, "{error}"),
             }
         };
         let view = query::instance(&*reader, &address).unwrap();
@@ -64,19 +64,19 @@ async fn total(node: &Groups, name: &str) -> i64 {
 }
 
 /// The source of a node's message sequence numbers.
-struct Door {
+struct Gateway {
     node: Arc<Groups>,
     sequence: AtomicU64,
     first_key: u64,
 }
 
 /// Sends each message to a new worker until `until`, and returns the keys of the acknowledged ones.
-async fn send_while(door: Arc<Door>, until: Instant) -> Vec<u64> {
+async fn send_while(gateway: Arc<Gateway>, until: Instant) -> Vec<u64> {
     let mut acknowledged = Vec::new();
-    let node = &door.node;
+    let node = &gateway.node;
     while Instant::now() < until {
-        let sequence = door.sequence.fetch_add(1, Ordering::Relaxed);
-        let key = door.first_key + sequence;
+        let sequence = gateway.sequence.fetch_add(1, Ordering::Relaxed);
+        let key = gateway.first_key + sequence;
         let to = address("Counter", key);
         let next = vec![Do::Add(1)];
         let list = [
@@ -84,8 +84,8 @@ async fn send_while(door: Arc<Door>, until: Instant) -> Vec<u64> {
             Do::Send("Sink".to_owned(), Some(key.to_string()), next),
         ];
         let command = send(node, sequence, to.clone(), Do::body(&list));
-        let patience = Duration::from_millis(700);
-        let sent = node.submit(shard_of(&to, SHARDS), vec![command], patience);
+        let timeout = Duration::from_millis(700);
+        let sent = node.submit(shard_of(&to, SHARDS), vec![command], timeout);
         if let Ok(outcomes) = sent.await {
             assert!(matches!(outcomes[0], Outcome::Accepted(_)), "{outcomes:?}");
             acknowledged.push(key);
@@ -106,7 +106,7 @@ async fn counted(node: &Groups, name: &str, key: u64) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_acknowledged_on_a_bus_that_drops_half_is_there_once() {
+async fn acknowledged_messages_apply_once_if_half_are_dropped() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let nodes: Vec<Arc<Groups>> = start_all(&machines, SHARDS)
@@ -121,15 +121,15 @@ async fn what_is_acknowledged_on_a_bus_that_drops_half_is_there_once() {
         delay_max: Duration::from_millis(3),
     }));
     let until = Instant::now() + Duration::from_secs(4);
-    let doors = nodes.iter().zip(0..).map(|(node, at)| Door {
+    let gateways = nodes.iter().zip(0..).map(|(node, at)| Gateway {
         node: Arc::clone(node),
         sequence: AtomicU64::new(1),
         first_key: at * 1_000_000,
     });
-    let doors: Vec<Arc<Door>> = doors.map(Arc::new).collect();
+    let gateways: Vec<Arc<Gateway>> = gateways.map(Arc::new).collect();
     let clients = (0..CLIENTS).map(|client| {
-        let door = Arc::clone(&doors[client as usize % 3]);
-        tokio::spawn(send_while(door, until))
+        let gateway = Arc::clone(&gateways[client as usize % 3]);
+        tokio::spawn(send_while(gateway, until))
     });
     let done = join_all(clients.collect::<Vec<_>>()).await;
     network.set_faults(None);
@@ -170,14 +170,14 @@ async fn every_message_is_applied_once_on_a_lossy_network() {
         .iter()
         .position(|node| node.leads(ShardId(0)))
         .unwrap();
-    let doors: Vec<Arc<Groups>> = (0..3)
+    let gateways: Vec<Arc<Groups>> = (0..3)
         .filter(|at| *at != lost)
         .map(|at| Arc::clone(&nodes[at]))
         .collect();
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let door = Arc::clone(&doors[number as usize % doors.len()]);
-            tokio::spawn(client(door, number))
+            let gateway = Arc::clone(&gateways[number as usize % gateways.len()]);
+            tokio::spawn(client(gateway, number))
         })
         .collect();
     let gone = nodes.remove(lost);

@@ -5,17 +5,19 @@
 
 mod common;
 
+mod abandoned_moves;
 mod agreement;
 mod backup;
 mod bounds;
 mod catching_up;
 mod clocks;
+mod commit_notices;
 mod damage;
+mod disk_space;
 mod distance;
 mod driver;
 mod failures;
-mod given_up;
-mod handover;
+mod leadership_transfer;
 mod lossy;
 mod newcomers;
 mod overtaking;
@@ -24,7 +26,5 @@ mod recovery;
 mod removed;
 mod restarts;
 mod returning;
-mod riding;
-mod room;
-mod single;
-mod three;
+mod single_node;
+mod three_nodes;

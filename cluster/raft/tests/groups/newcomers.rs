@@ -5,7 +5,7 @@ use cluster_raft::membership::discovery::Discovery;
 use transport::ClusterId;
 use transport_memory::MemoryNetwork;
 
-use crate::common::{Machine, PATIENCE, config, eventually, start_all};
+use crate::common::{Machine, TIMEOUT, config, eventually, start_all};
 
 /// Returns the three machines of a cluster, all of them down.
 async fn outage(network: &MemoryNetwork) -> (Vec<Machine>, Option<ClusterId>) {
@@ -30,7 +30,7 @@ async fn an_empty_cluster_dissolves_and_joins_the_nodes_that_return() {
     let (machines, cluster) = outage(&network).await;
     let mut machine = Machine::new(&network, 4);
     let newcomer = start_empty(&machine).await;
-    assert!(newcomer.wait_ready(PATIENCE).await);
+    assert!(newcomer.wait_ready(TIMEOUT).await);
     assert_ne!(newcomer.cluster(), cluster);
     let rejoin = async {
         let reason = newcomer.failed().await;
@@ -40,7 +40,7 @@ async fn an_empty_cluster_dissolves_and_joins_the_nodes_that_return() {
         start_empty(&machine).await
     };
     let both = async { tokio::join!(start_all(&machines, 1), rejoin) };
-    let (nodes, newcomer) = tokio::time::timeout(PATIENCE, both).await.unwrap();
+    let (nodes, newcomer) = tokio::time::timeout(TIMEOUT, both).await.unwrap();
     assert_eq!((nodes[0].cluster(), newcomer.cluster()), (cluster, cluster));
     eventually("the members know the newcomer", || async {
         nodes[0].system().borrow().members.len() == 4
@@ -56,18 +56,18 @@ async fn an_empty_node_founds_nothing_beside_a_member_that_waits_for_its_quorum(
         config(1, Discovery::Expect(3), 1),
         config(4, Discovery::Expect(1), 1),
     );
-    let (member, empty) = (first.beginning.clone(), fourth.beginning.clone());
+    let (member, empty) = (first.startup.clone(), fourth.startup.clone());
     let machine = Machine::new(&network, 4);
     let newcomer = async {
         eventually("the member waits", || async {
-            member.waits().contains("no quorum")
+            member.waiting_for().contains("no quorum")
         })
         .await;
         machine.start(fourth).await.unwrap()
     };
     let others = async {
         eventually("the newcomer waits", || async {
-            empty.waits().contains("waiting to join")
+            empty.waiting_for().contains("waiting to join")
         })
         .await;
         crate::common::start_with(&machines[1..], |label| {

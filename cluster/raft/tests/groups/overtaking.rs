@@ -17,13 +17,13 @@ const HELD: u64 = 5;
 const BY: Duration = Duration::from_millis(4);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_goes_on_where_appends_overtake_each_other() {
+async fn a_leader_survives_reordered_appends() {
     let network = MemoryNetwork::default();
     let appends = Arc::new(AtomicU64::new(0));
     let machine = |label| {
         let mut machine = Machine::new(&network, label);
         let appends = Arc::clone(&appends);
-        machine.ask_by(Arc::new(move |subject, _| {
+        machine.set_request_rule(Arc::new(move |subject, _| {
             let is_append = subject.as_str().ends_with("raft.append");
             match is_append && appends.fetch_add(1, Ordering::Relaxed).is_multiple_of(HELD) {
                 true => Fate::IsHeld(BY),

@@ -1,7 +1,7 @@
 //! Tests that values larger than a bus message are replicated, retained, and sent to a replica that was down.
 
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, PATIENCE, agree, config, eventually, start_with, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_with, write};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Outcome, query};
@@ -19,7 +19,7 @@ fn machines(network: &MemoryNetwork) -> Vec<Machine> {
 }
 
 /// Purges the log early, so that a returning node needs a snapshot.
-fn forgetful(label: u64) -> Config {
+fn short_log(label: u64) -> Config {
     let mut config = config(label, Discovery::Expect(3), 1);
     config.log_limits.segment_bytes = 8 << 20;
     config.log_limits.write_bytes_max = 2 << 20;
@@ -45,12 +45,12 @@ async fn send_bytes(node: &Groups, sequence: u64, bytes: usize) {
         address("Counter", 1),
         large(sequence, bytes),
     );
-    let done = node.submit(SHARD, vec![command], PATIENCE).await.unwrap();
+    let done = node.submit(SHARD, vec![command], TIMEOUT).await.unwrap();
     assert!(matches!(done[..], [Outcome::Accepted(_)]), "{done:?}");
 }
 
 /// Returns the bodies of the messages that an instance processed, from the local replica.
-async fn taken(node: &Groups, shard: ShardId, of: &Address) -> Vec<Body> {
+async fn processed(node: &Groups, shard: ShardId, of: &Address) -> Vec<Body> {
     let reader = node.read(shard, true).await.unwrap();
     let steps = query::history(&*reader, of, 0, 100).unwrap();
     let bodies = steps.into_iter().filter_map(|(_, step)| match step.input {
@@ -82,7 +82,7 @@ async fn a_large_message_is_on_a_quorum_before_its_entry_and_outlives_its_leader
     let gone = nodes.remove(leader);
     machines[leader].crash(gone, 3);
     for node in &nodes {
-        let bodies = taken(node, SHARD, &address("Counter", 1)).await;
+        let bodies = processed(node, SHARD, &address("Counter", 1)).await;
         assert_eq!(bodies, [large(1, 5 << 20)]);
     }
     agree(&[&nodes[0], &nodes[1]]).await;
@@ -96,7 +96,7 @@ async fn a_large_message_is_on_a_quorum_before_its_entry_and_outlives_its_leader
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_was_away_gets_the_payload_with_its_entry_and_who_lost_it_fetches_it() {
+async fn a_payload_is_sent_with_its_entry_and_fetched_if_lost() {
     let network = MemoryNetwork::default();
     let mut machines = machines(&network);
     // Without flushes, entries are applied again after a crash.
@@ -131,7 +131,7 @@ async fn who_was_away_gets_the_payload_with_its_entry_and_who_lost_it_fetches_it
     let back = machines[late].start(usual(label)).await.unwrap();
     agree(&[&nodes[0], &nodes[1], &back]).await;
     assert_eq!(back.payload_statistics().fetched, 1);
-    let bodies = taken(&back, SHARD, &address("Counter", 1)).await;
+    let bodies = processed(&back, SHARD, &address("Counter", 1)).await;
     assert_eq!(bodies, [large(1, 3 << 20)]);
 }
 
@@ -144,59 +144,59 @@ async fn large_messages_pass_between_shards() {
     let shard_of = |key: u64| cluster::shard_of(&address("Counter", key), 4);
     let from = (1..).find(|key| shard_of(*key) == ShardId(0)).unwrap();
     let to = (1..).find(|key| shard_of(*key) == ShardId(3)).unwrap();
-    let said = vec![Do::Key("z".repeat(3 << 20)), Do::Add(1)];
-    let sends = |_| Do::Send("Counter".to_owned(), Some(to.to_string()), said.clone());
+    let actions = vec![Do::Key("z".repeat(3 << 20)), Do::Add(1)];
+    let sends = |_| Do::Send("Counter".to_owned(), Some(to.to_string()), actions.clone());
     // Two in one turn: together they are larger than a batch of a channel.
     let body = Do::body(&(0..2).map(sends).collect::<Vec<Do>>());
     let command = send(&nodes[0], 1, address("Counter", from), body);
-    let sent = nodes[0].submit(ShardId(0), vec![command], PATIENCE);
+    let sent = nodes[0].submit(ShardId(0), vec![command], TIMEOUT);
     let sent = sent.await.unwrap();
     assert!(matches!(sent[..], [Outcome::Accepted(_)]), "{sent:?}");
     let target = address("Counter", to);
     eventually("both arrive", || async {
-        taken(&nodes[1], ShardId(3), &target).await.len() == 2
+        processed(&nodes[1], ShardId(3), &target).await.len() == 2
     })
     .await;
-    let bodies = taken(&nodes[1], ShardId(3), &target).await;
-    assert_eq!(bodies, [Do::body(&said), Do::body(&said)]);
+    let bodies = processed(&nodes[1], ShardId(3), &target).await;
+    assert_eq!(bodies, [Do::body(&actions), Do::body(&actions)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_leader_sends_all_that_its_channels_owe() {
+async fn a_new_leader_sends_all_pending_parcels() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);
     let node = machine.start(config(1, Discovery::Alone, 2)).await.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, 2).await;
     let shard_of = |key: u64| cluster::shard_of(&address("Counter", key), 2);
     let from = (1..).find(|key| shard_of(*key) == ShardId(0)).unwrap();
     let to = (1..).find(|key| shard_of(*key) == ShardId(1)).unwrap();
-    let said = vec![Do::Key("z".repeat(400 << 10)), Do::Add(1)];
-    let sends = |_| Do::Send("Counter".to_owned(), Some(to.to_string()), said.clone());
+    let actions = vec![Do::Key("z".repeat(400 << 10)), Do::Add(1)];
+    let sends = |_| Do::Send("Counter".to_owned(), Some(to.to_string()), actions.clone());
     let body = Do::body(&(0..12).map(sends).collect::<Vec<Do>>());
     let command = send(&node, 1, address("Counter", from), body);
-    let sent = node.submit(ShardId(0), vec![command], PATIENCE);
+    let sent = node.submit(ShardId(0), vec![command], TIMEOUT);
     assert!(matches!(sent.await.unwrap()[..], [Outcome::Accepted(_)]));
     // Several batches are pending now, and no later message triggers them.
     machine.crash(node, 1);
     machine.reconnect();
     let node = machine.start(config(1, Discovery::Alone, 2)).await.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     let target = address("Counter", to);
     eventually("all arrive", || async {
-        taken(&node, ShardId(1), &target).await.len() == 12
+        processed(&node, ShardId(1), &target).await.len() == 12
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_log_names_no_more_is_removed() {
+async fn unreferenced_payloads_are_removed() {
     let network = MemoryNetwork::default();
     let machines = machines(&network);
     let settings = |label: u64| {
-        let mut config = forgetful(label);
+        let mut config = short_log(label);
         config.payload_limits.grace_ms = 300;
-        config.payload_limits.look_ms = 20;
+        config.payload_limits.collect_interval_ms = 20;
         config
     };
     let nodes = start_with(&machines, settings).await;
@@ -215,23 +215,27 @@ async fn what_the_log_names_no_more_is_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_room_for_a_payload_nothing_is_logged() {
+async fn nothing_is_logged_if_the_payload_disk_is_full() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
     let alone = config(1, Discovery::Alone, 1);
     let node = machine.start(alone).await.unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
+    assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, 1).await;
     machine.payloads().set_capacity_bytes(130 << 20);
     let held = node.log_statistics().bytes;
     let command = send(&node, 1, address("Counter", 1), large(1, 5 << 20));
     let refused = node
-        .submit(SHARD, vec![command], PATIENCE)
+        .submit(SHARD, vec![command], TIMEOUT)
         .await
         .unwrap_err();
     assert!(refused.to_string().starts_with("E-disk-full"), "{refused}");
     assert_eq!(files(&machine), 0);
-    assert!(taken(&node, SHARD, &address("Counter", 1)).await.is_empty());
+    assert!(
+        processed(&node, SHARD, &address("Counter", 1))
+            .await
+            .is_empty()
+    );
     assert!(node.log_statistics().bytes < held + (64 << 10));
     machine.payloads().set_capacity_bytes(1 << 30);
     send_bytes(&node, 1, 5 << 20).await;
@@ -241,7 +245,7 @@ async fn without_room_for_a_payload_nothing_is_logged() {
 async fn a_snapshot_with_values_larger_than_a_message_arrives() {
     let network = MemoryNetwork::default();
     let machines = machines(&network);
-    let mut nodes = start_with(&machines, forgetful).await;
+    let mut nodes = start_with(&machines, short_log).await;
     deploy(&nodes[0], 1).await;
     let late = nodes.iter().position(|node| !node.leads(SHARD)).unwrap();
     let absent = nodes.remove(late);
@@ -254,7 +258,7 @@ async fn a_snapshot_with_values_larger_than_a_message_arrives() {
         write(&nodes[0], 0, number).await;
     }
     let label = machines[late].label.0;
-    let back = machines[late].start(forgetful(label)).await.unwrap();
+    let back = machines[late].start(short_log(label)).await.unwrap();
     write(&back, 0, 1_000).await;
     agree(&[&nodes[0], &nodes[1], &back]).await;
     let received = machines[late].spool().counters().written_bytes;

@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::deploy;
-use crate::common::{Machine, PATIENCE, agree, config, eventually, start_all};
-use cluster::outcome::Refusal;
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all};
+use cluster::outcome::Rejection;
 use cluster::{SystemCommand, SystemOutcome};
 use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
 use transport::{Incarnation, NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
-async fn propose(node: &Groups, command: SystemCommand) -> Result<(), Refusal> {
-    let done = node.propose_system(vec![command], PATIENCE).await.unwrap();
+async fn propose(node: &Groups, command: SystemCommand) -> Result<(), Rejection> {
+    let done = node.propose_system(vec![command], TIMEOUT).await.unwrap();
     match done.into_iter().next() {
         Some(SystemOutcome::Done { .. }) => Ok(()),
-        Some(SystemOutcome::Refused(refusal)) => Err(refusal),
+        Some(SystemOutcome::Rejected(refusal)) => Err(refusal),
         None => panic!("no outcome"),
     }
 }
@@ -54,7 +54,7 @@ async fn two_of_three_lost(network: &MemoryNetwork, work: &mut Work) -> (Groups,
     let mut machines: Vec<Machine> = (1..=3).map(|label| Machine::new(network, label)).collect();
     let mut nodes = start_all(&machines, SHARDS).await;
     deploy(&nodes[0], SHARDS).await;
-    work.go_on(&nodes[0], 60).await;
+    work.send_many(&nodes[0], 60).await;
     work.await_all(&nodes[0]).await;
     agree(&nodes.iter().collect::<Vec<_>>()).await;
     for at in [2, 1] {
@@ -82,14 +82,14 @@ async fn all_whole(node: &Groups) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_goes_on_from_one_node_and_new_nodes_join() {
+async fn a_cluster_recovers_from_one_node_and_new_nodes_join() {
     let network = MemoryNetwork::default();
     let mut work = Work::new();
     let (left, _lost) = two_of_three_lost(&network, &mut work).await;
     left.recover_system().await.unwrap();
     recover_shards(&left).await;
     work.await_all(&left).await;
-    work.go_on(&left, 60).await;
+    work.send_many(&left, 60).await;
     work.await_all(&left).await;
     let members = left.system().borrow().members.clone();
     for member in members.into_keys() {
@@ -106,23 +106,27 @@ async fn a_cluster_goes_on_from_one_node_and_new_nodes_join() {
         joined.push(started.await.unwrap());
     }
     all_whole(&left).await;
-    work.go_on(&joined[0], 0).await;
-    work.go_on(&left, 60).await;
+    work.send_many(&joined[0], 0).await;
+    work.send_many(&left, 60).await;
     work.await_all(&left).await;
     agree(&[&left, &joined[0], &joined[1]]).await;
     let status = joined[1].status().await;
-    let lives = status.shards.iter().map(|one| one.incarnation);
-    assert!(lives.into_iter().all(|life| life == Incarnation(2)));
+    let incarnations = status.shards.iter().map(|one| one.incarnation);
+    assert!(
+        incarnations
+            .into_iter()
+            .all(|incarnation| incarnation == Incarnation(2))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_nodes_that_come_back_begin_anew() {
+async fn lost_nodes_that_return_are_rebuilt() {
     let network = MemoryNetwork::default();
     let mut work = Work::new();
     let (left, lost) = two_of_three_lost(&network, &mut work).await;
     left.recover_system().await.unwrap();
     recover_shards(&left).await;
-    work.go_on(&left, 60).await;
+    work.send_many(&left, 60).await;
     let starts = lost.iter().map(|machine| {
         machine.reconnect();
         machine.start(config(machine.label.0, Discovery::Expect(3), SHARDS))
@@ -130,7 +134,7 @@ async fn lost_nodes_that_come_back_begin_anew() {
     let back = futures::future::join_all(starts).await;
     let back: Vec<Groups> = back.into_iter().map(Result::unwrap).collect();
     all_whole(&left).await;
-    work.go_on(&left, 60).await;
+    work.send_many(&left, 60).await;
     work.await_all(&left).await;
     agree(&[&left, &back[0], &back[1]]).await;
     assert!(!left.system_has_no_quorum());
@@ -143,13 +147,13 @@ async fn lost_nodes_that_come_back_begin_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_started_again_goes_on_alone_where_it_is_told_to() {
+async fn a_node_recovers_the_system_group_at_startup() {
     let network = MemoryNetwork::default();
     let mut work = Work::new();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let nodes = start_all(&machines, SHARDS).await;
     deploy(&nodes[0], SHARDS).await;
-    work.go_on(&nodes[0], 30).await;
+    work.send_many(&nodes[0], 30).await;
     work.await_all(&nodes[0]).await;
     agree(&nodes.iter().collect::<Vec<_>>()).await;
     for node in &nodes {
@@ -158,17 +162,17 @@ async fn a_node_that_was_started_again_goes_on_alone_where_it_is_told_to() {
     drop(nodes);
     let mut config = config(1, Discovery::Expect(3), SHARDS);
     config.recover_system = true;
-    let started = tokio::time::timeout(PATIENCE, machines[0].start(config)).await;
+    let started = tokio::time::timeout(TIMEOUT, machines[0].start(config)).await;
     let left = started.expect("it does not wait for the others").unwrap();
     recover_shards(&left).await;
     work.sequence += 1000;
-    work.go_on(&left, 30).await;
+    work.send_many(&left, 30).await;
     work.await_all(&left).await;
 }
 
 /// Two of five nodes are lost: some shards lose their quorum, and the system group keeps its own.
 #[tokio::test(flavor = "multi_thread")]
-async fn shards_go_on_while_the_system_group_has_its_quorum() {
+async fn shards_recover_while_the_system_group_has_its_quorum() {
     let network = MemoryNetwork::default();
     let mut machines: Vec<Machine> = (1..=5).map(|label| Machine::new(&network, label)).collect();
     let mut nodes = start_all(&machines, 10).await;
@@ -211,7 +215,7 @@ async fn shards_go_on_while_the_system_group_has_its_quorum() {
         crate::common::write(&nodes[0], shard.0, 7).await;
     }
     all_whole(&nodes[0]).await;
-    tokio::time::timeout(PATIENCE, agree(&nodes.iter().collect::<Vec<_>>()))
+    tokio::time::timeout(TIMEOUT, agree(&nodes.iter().collect::<Vec<_>>()))
         .await
         .unwrap();
     assert!(nodes[0].wait_ready(Duration::from_secs(10)).await);

@@ -1,6 +1,6 @@
 //! Tests that a removed node which returns with its data never serves, and reports why.
 
-use crate::common::{Machine, PATIENCE, config, eventually, start_all, write};
+use crate::common::{Machine, TIMEOUT, config, eventually, start_all, write};
 use cluster::SystemCommand;
 use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
@@ -28,7 +28,7 @@ async fn drained(network: &MemoryNetwork) -> (Vec<Machine>, Vec<Groups>) {
 async fn remove(by: &Groups, node: u64) {
     let node = NodeId(node);
     let remove = SystemCommand::Remove { node };
-    by.propose_system(vec![remove], PATIENCE).await.unwrap();
+    by.propose_system(vec![remove], TIMEOUT).await.unwrap();
     let system = by.system();
     eventually("it is no member", || async {
         !system.borrow().members.contains_key(&node)
@@ -39,14 +39,14 @@ async fn remove(by: &Groups, node: u64) {
 /// Starts a removed node and asserts that it does not serve.
 async fn is_refused(machine: &Machine) {
     let config = config(machine.label.0, Discovery::Expect(3), SHARDS);
-    let beginning = config.beginning.clone();
-    let told = eventually("the node reports that it was removed", || async {
-        let known = beginning.status().await;
-        beginning.waits() == REMOVED && known.is_some_and(|(_, status)| status.is_removed)
+    let startup = config.startup.clone();
+    let reported = eventually("the node reports that it was removed", || async {
+        let known = startup.status().await;
+        startup.waiting_for() == REMOVED && known.is_some_and(|(_, status)| status.is_removed)
     });
     tokio::select! {
         started = machine.start(config) => panic!("it serves: {}", started.is_ok()),
-        () = told => {}
+        () = reported => {}
     }
 }
 
@@ -84,7 +84,7 @@ async fn a_node_that_was_removed_after_a_recovery_does_not_serve() {
             incarnation: assignment.incarnation,
             from: NodeId(ids[0]),
         };
-        let done = nodes[0].propose_system(vec![recover], PATIENCE);
+        let done = nodes[0].propose_system(vec![recover], TIMEOUT);
         done.await.unwrap();
     }
     remove(&nodes[0], ids[2]).await;

@@ -23,15 +23,15 @@ async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
     let node_id = ReplicaId::from(99);
     let last = LogId::new(LeaderId { term, node_id }, 1_000_000);
     let vote = VoteRequest::<Config>::new(Vote::new(term, node_id), Some(last));
-    let asked = Request::PreVote(WireVoteRequest::new(&vote));
+    let request = Request::PreVote(WireVoteRequest::new(&vote));
     let system = ReplicaAddress::new(GroupId(0), Incarnation(1));
-    let payload = encoding::encode(&vec![(system, asked)]);
+    let payload = encoding::encode(&vec![(system, request)]);
     loop {
         let subject = subjects.raft(NodeId(node), RaftChannel::Vote);
         let headers = Headers::default();
-        let answer = bus.request(subject, headers, payload.clone(), Duration::from_secs(1));
-        if let Ok(answer) = answer.await
-            && let Some(Response::Vote(vote)) = encoding::decode::<Vec<Response>>(&answer.payload)
+        let response = bus.request(subject, headers, payload.clone(), Duration::from_secs(1));
+        if let Ok(response) = response.await
+            && let Some(Response::Vote(vote)) = encoding::decode::<Vec<Response>>(&response.payload)
                 .unwrap()
                 .pop()
         {
@@ -43,7 +43,7 @@ async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_starts_again_keeps_what_it_promised() {
+async fn a_restarted_follower_honours_the_lease() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let nodes = start_all(&machines, 1).await;
@@ -55,17 +55,20 @@ async fn a_follower_that_starts_again_keeps_what_it_promised() {
     drop(nodes);
     let mut refused = 0;
     for (at, node) in ids.into_iter().enumerate() {
-        for (pledge, place) in [(LONG, 10), (Duration::ZERO, 20)] {
-            let alone = machines[at].copy(place + at as u64);
+        for (lease_guard, label_base) in [(LONG, 10), (Duration::ZERO, 20)] {
+            let alone = machines[at].copy(label_base + at as u64);
             let mut config = config(at as u64 + 1, Discovery::Expect(3), 1);
-            config.timing.pledge = pledge;
+            config.timing.lease_guard = lease_guard;
             let votes = tokio::select! {
                 started = alone.start(config) => panic!("it has no quorum: {}", started.is_ok()),
                 votes = would_vote(&network, node) => votes,
             };
             // Disconnect the tasks that remain of this node.
             network.cut(alone.label);
-            assert!(votes || pledge > Duration::ZERO, "nothing holds it back");
+            assert!(
+                votes || lease_guard > Duration::ZERO,
+                "nothing holds it back"
+            );
             refused += u32::from(!votes);
         }
     }

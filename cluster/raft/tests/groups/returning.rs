@@ -34,28 +34,28 @@ fn one_replica(label: u64) -> Config {
 
 /// Lets one append with entries through to a node, and no other.
 #[derive(Default)]
-struct Gate {
-    closes_to: Mutex<Option<NodeId>>,
+struct AppendFilter {
+    target: Mutex<Option<NodeId>>,
     appends: AtomicU64,
     heartbeats: AtomicU64,
 }
 
-impl Gate {
+impl AppendFilter {
     fn rule(self: &Arc<Self>) -> Rule {
-        let gate = Arc::clone(self);
+        let filter = Arc::clone(self);
         Arc::new(move |subject, payload| {
-            let closes_to = *gate.closes_to.lock().unwrap();
+            let target = *filter.target.lock().unwrap();
             let is_to = |channel: &str| {
-                let to = closes_to.map(|node| format!("node.{node}.raft.{channel}"));
+                let to = target.map(|node| format!("node.{node}.raft.{channel}"));
                 to.is_some_and(|to| subject.as_str().ends_with(&to))
             };
-            if is_to("vote") && gate.appends.load(Ordering::SeqCst) > 0 {
-                gate.heartbeats.fetch_add(1, Ordering::SeqCst);
+            if is_to("vote") && filter.appends.load(Ordering::SeqCst) > 0 {
+                filter.heartbeats.fetch_add(1, Ordering::SeqCst);
             }
             if !is_to("append") || payload.len() < ENTRIES_BYTES {
                 return Fate::Passes;
             }
-            match gate.appends.fetch_add(1, Ordering::SeqCst) {
+            match filter.appends.fetch_add(1, Ordering::SeqCst) {
                 0 => Fate::Passes,
                 _ => Fate::IsLost,
             }
@@ -77,12 +77,12 @@ async fn leads(nodes: &[Groups], at: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_comes_back_reads_nothing_of_itself_in_the_log() {
+async fn a_returning_replica_ignores_its_old_membership() {
     let network = MemoryNetwork::default();
-    let gate = Arc::new(Gate::default());
+    let filter = Arc::new(AppendFilter::default());
     let machine = |label| {
         let mut machine = Machine::new(&network, label);
-        machine.ask_by(gate.rule());
+        machine.set_request_rule(filter.rule());
         machine
     };
     let machines: Vec<Machine> = (1..=3).map(machine).collect();
@@ -99,17 +99,17 @@ async fn a_replica_that_comes_back_reads_nothing_of_itself_in_the_log() {
         write(&nodes[second], 0, 1_000 + number).await;
     }
 
-    *gate.closes_to.lock().unwrap() = Some(NodeId(nodes[first].local()));
+    *filter.target.lock().unwrap() = Some(NodeId(nodes[first].local()));
     drain(&nodes, first, false).await;
     drain(&nodes, second, true).await;
     eventually("it has the first entries and no more", || async {
         assert!(!nodes[first].leads(SHARD), "it leads with an old log");
-        gate.heartbeats.load(Ordering::SeqCst) > HEARTBEATS
+        filter.heartbeats.load(Ordering::SeqCst) > HEARTBEATS
     })
     .await;
     write(&nodes[second], 0, 2_000).await;
 
-    *gate.closes_to.lock().unwrap() = None;
+    *filter.target.lock().unwrap() = None;
     leads(&nodes, first).await;
     write(&nodes[third], 0, 3_000).await;
     agree(&nodes.iter().collect::<Vec<_>>()).await;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::standing::{Emitted, Played, Standing};
+use super::results::{Emitted, FinalState, PlaybackResult};
 use crate::Status;
 
 /// The messages of two runs, split at each sender's first difference.
@@ -21,7 +21,7 @@ pub struct Comparison<'a> {
 impl<'a> Comparison<'a> {
     /// Compares the messages.
     #[must_use]
-    pub fn new(then: &'a Played, now: &'a Played) -> Comparison<'a> {
+    pub fn new(then: &'a PlaybackResult, now: &'a PlaybackResult) -> Comparison<'a> {
         let now_by_sender = by_sender(now);
         let common: BTreeMap<&str, usize> = by_sender(then)
             .into_iter()
@@ -35,9 +35,9 @@ impl<'a> Comparison<'a> {
                 )
             })
             .collect();
-        let rest = |played: &'a Played| {
+        let rest = |result: &'a PlaybackResult| {
             let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
-            let rest = played.emitted.iter().filter(|sent| {
+            let rest = result.emitted.iter().filter(|sent| {
                 let seen = seen.entry(&sent.from).or_default();
                 *seen += 1;
                 *seen > common.get(sent.from.as_str()).copied().unwrap_or_default()
@@ -53,7 +53,7 @@ impl<'a> Comparison<'a> {
 }
 
 /// Returns the recorded instances whose messages, state or status differ.
-pub(super) fn diverging(then: &Played, now: &Played) -> BTreeSet<String> {
+pub(super) fn diverging(then: &PlaybackResult, now: &PlaybackResult) -> BTreeSet<String> {
     let messages = Comparison::new(then, now);
     let senders = messages.then.iter().chain(&messages.now);
     let senders: BTreeSet<&str> = senders.map(|sent| sent.from.as_str()).collect();
@@ -67,16 +67,16 @@ pub(super) fn diverging(then: &Played, now: &Played) -> BTreeSet<String> {
     diverging.map(|then| then.instance.clone()).collect()
 }
 
-fn ends_alike(then: &Standing, now: &Standing) -> bool {
+fn ends_alike(then: &FinalState, now: &FinalState) -> bool {
     match then.status {
         Status::Waiting => now.status == Status::Waiting && then.states == now.states,
         ended => now.status == ended && then.result == now.result,
     }
 }
 
-fn by_sender(played: &Played) -> BTreeMap<&str, Vec<&Emitted>> {
+fn by_sender(result: &PlaybackResult) -> BTreeMap<&str, Vec<&Emitted>> {
     let mut senders: BTreeMap<&str, Vec<&Emitted>> = BTreeMap::new();
-    for sent in &played.emitted {
+    for sent in &result.emitted {
         senders.entry(&sent.from).or_default().push(sent);
     }
     senders

@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, End, Engine, Input, Program, Ran, Remarks, Run, Target, Thrown, WorkerFacts,
-    script,
+    Context, Effect, End, Engine, Input, Program, Remarks, Run, Target, Thrown, TurnResult,
+    WorkerFacts, script,
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord};
-use cluster::shard::MADE_KEY_PREFIX;
+use cluster::shard::GENERATED_KEY_PREFIX;
 use transport::Address;
 use vm::reactive::Part;
 use vm::schedule::Schedule;
@@ -23,7 +23,7 @@ use vm::{CallId, Counts, Limits, Worker};
 use super::{Input as RecordedInput, Step};
 
 /// The snapshot of an unrecorded instance.
-const SILENT: &[u8] = b"not recorded";
+const UNRECORDED: &[u8] = b"not recorded";
 
 /// An id or a seed.
 type Bytes16 = [u8; 16];
@@ -34,13 +34,13 @@ pub(super) struct Runs {
     /// The instances of the recording.
     pub(super) instances: BTreeSet<String>,
     /// Their runs, in order.
-    pub(super) begun: Mutex<BTreeMap<String, Vec<Begun>>>,
+    pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
     /// Seed and input id of each turn, by run and number of preceding turns.
-    pub(super) chances: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16)>,
+    pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16)>,
     /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
     /// Recorded source updates, as run, subscription number and version.
-    pub(super) told: BTreeSet<(Bytes16, u64, u64)>,
+    pub(super) source_updates: BTreeSet<(Bytes16, u64, u64)>,
 }
 
 /// The maximum delay at which a recorded firing still counts as the same timer.
@@ -48,32 +48,32 @@ const LATE_MS_MAX: u64 = 1000;
 
 /// The starting point of a run.
 #[derive(Clone, Default)]
-pub(super) struct Begun {
+pub(super) struct RunStart {
     pub(super) run: [u8; 16],
     /// For a restart: the states and counters carried over from the previous run.
-    pub(super) left: Option<(Vec<KeptState>, Counts)>,
+    pub(super) carried_over: Option<(Vec<KeptState>, Counts)>,
     /// For a run in progress: its snapshot, and its pending timers and subscriptions.
-    pub(super) stood: Option<(Bytes, Vec<Effect>)>,
+    pub(super) in_progress: Option<(Bytes, Vec<Effect>)>,
 }
 
 impl Runs {
     /// Stores a step's seed and timer firing or source update. `turns` is the number of preceding turns of the run.
-    pub(super) fn note(&mut self, step: &Step, turns: u64) {
+    pub(super) fn add_step(&mut self, step: &Step, turns: u64) {
         let run = step.run.0;
-        let chance = (step.seed.0, step.id.0);
-        self.chances.entry((run, turns)).or_insert(chance);
+        let seed_and_id = (step.seed.0, step.id.0);
+        self.seeds.entry((run, turns)).or_insert(seed_and_id);
         match step.input {
             RecordedInput::Timer { timer } => drop(self.fired.insert((run, timer), step.time)),
             RecordedInput::Told { watch, version, .. } => {
-                self.told.insert((run, watch.0.number, version));
+                self.source_updates.insert((run, watch.0.number, version));
             }
             _ => {}
         }
     }
 
     /// Returns `false` for a source update that the sandbox generated only because the source is not simulated.
-    fn says(&self, run: Bytes16, input: &Input<'_>) -> bool {
-        let Input::Told {
+    fn is_genuine(&self, run: Bytes16, input: &Input<'_>) -> bool {
+        let Input::SourceUpdate {
             watch,
             version,
             from,
@@ -82,19 +82,19 @@ impl Runs {
         else {
             return true;
         };
-        let is_played = from.is_some_and(|from| self.has(from));
-        is_played || self.told.contains(&(run, watch.number, *version))
+        let is_simulated = from.is_some_and(|from| self.has(from));
+        is_simulated || self.source_updates.contains(&(run, watch.number, *version))
     }
 
     /// Returns whether an instance was recorded or has a generated key, as spawned children do.
     pub(super) fn has(&self, address: &Address) -> bool {
-        let is_made = |key: &str| key.starts_with(MADE_KEY_PREFIX);
-        self.instances.contains(&address.to_string()) || address.key().is_some_and(is_made)
+        let is_generated = |key: &str| key.starts_with(GENERATED_KEY_PREFIX);
+        self.instances.contains(&address.to_string()) || address.key().is_some_and(is_generated)
     }
 
-    fn next(&self, address: &Address) -> Option<Begun> {
-        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
-        let runs = begun.get_mut(&address.to_string())?;
+    fn next(&self, address: &Address) -> Option<RunStart> {
+        let mut starts = self.starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let runs = starts.get_mut(&address.to_string())?;
         (!runs.is_empty()).then(|| runs.remove(0))
     }
 }
@@ -125,8 +125,8 @@ impl Recorded {
             inner,
             run,
             turns,
-            left: None,
-            waits_with: None,
+            carried_over: None,
+            pending_effects: None,
             runs: Arc::clone(&self.runs),
         }
     }
@@ -151,12 +151,12 @@ impl Program for Recorded {
         self.script.key_of(worker, body, limits, semantics)
     }
 
-    fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
-        self.script.rest_after_ms(worker, failures)
+    fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
+        self.script.backoff_after_ms(worker, failures)
     }
 
-    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
-        self.script.gives_up(worker, thrown, limits, semantics)
+    fn is_fatal(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+        self.script.is_fatal(worker, thrown, limits, semantics)
     }
 
     /// Scheduled starts are already in the recording.
@@ -168,35 +168,35 @@ impl Program for Recorded {
         if !self.runs.has(address) {
             return Some(Box::new(self.run(None, run, 0)));
         }
-        let Some(begun) = self.runs.next(address) else {
+        let Some(start) = self.runs.next(address) else {
             let inner = self.script.start(worker, address, run)?;
             return Some(Box::new(self.run(Some(inner), run, 0)));
         };
-        if let Some((snapshot, waits_with)) = begun.stood {
+        if let Some((snapshot, pending_effects)) = start.in_progress {
             let worker = script::run(&self.program, &snapshot).ok()?;
             let inner = self.script.resume(&snapshot).ok()?;
-            let mut run = self.run(Some(inner), begun.run, worker.counts().turns);
-            run.waits_with = Some(waits_with);
+            let mut run = self.run(Some(inner), start.run, worker.counts().turns);
+            run.pending_effects = Some(pending_effects);
             return Some(Box::new(run));
         }
-        let Some((states, counts)) = begun.left else {
-            let inner = self.script.start(worker, address, begun.run)?;
-            return Some(Box::new(self.run(Some(inner), begun.run, 0)));
+        let Some((states, counts)) = start.carried_over else {
+            let inner = self.script.start(worker, address, start.run)?;
+            return Some(Box::new(self.run(Some(inner), start.run, 0)));
         };
         let identity = vm::Identity {
-            address: super::again::address(&address.to_string()),
-            run: begun.run,
+            address: super::replay::address(&address.to_string()),
+            run: start.run,
         };
-        let begins = Worker::new(&self.program, worker, identity).ok()?;
-        let snapshot = begins.counting_from(counts).encode(&self.program);
+        let fresh = Worker::new(&self.program, worker, identity).ok()?;
+        let snapshot = fresh.counting_from(counts).encode(&self.program);
         let inner = self.script.resume(&snapshot).ok()?;
-        let mut run = self.run(Some(inner), begun.run, counts.turns);
-        run.left = Some(states);
+        let mut run = self.run(Some(inner), start.run, counts.turns);
+        run.carried_over = Some(states);
         Some(Box::new(run))
     }
 
     fn resume(&self, snapshot: &[u8]) -> Result<Box<dyn Run>, String> {
-        if snapshot == SILENT {
+        if snapshot == UNRECORDED {
             return Ok(Box::new(self.run(None, [0; 16], 0)));
         }
         let worker = script::run(&self.program, snapshot)?;
@@ -216,16 +216,16 @@ struct RecordedRun {
     run: [u8; 16],
     turns: u64,
     /// The states that its first turn starts with.
-    left: Option<Vec<KeptState>>,
+    carried_over: Option<Vec<KeptState>>,
     /// For a run in progress: the timers and subscriptions to restore, which is all that its first turn does.
-    waits_with: Option<Vec<Effect>>,
+    pending_effects: Option<Vec<Effect>>,
     runs: Arc<Runs>,
 }
 
 impl Run for RecordedRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran {
-        if let Some(effects) = self.waits_with.take() {
-            return Ran {
+    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+        if let Some(effects) = self.pending_effects.take() {
+            return TurnResult {
                 effects,
                 ..waiting()
             };
@@ -233,19 +233,19 @@ impl Run for RecordedRun {
         let Some(inner) = &mut self.inner else {
             return waiting();
         };
-        if !self.runs.says(self.run, &input) {
+        if !self.runs.is_genuine(self.run, &input) {
             return waiting();
         }
-        let chance = self.runs.chances.get(&(self.run, self.turns)).copied();
+        let seed_and_id = self.runs.seeds.get(&(self.run, self.turns)).copied();
         let (seed, id) =
-            chance.map_or((context.seed, context.input), |(seed, id)| (seed, Some(id)));
+            seed_and_id.map_or((context.seed, context.input), |(seed, id)| (seed, Some(id)));
         let context = Context {
             seed,
             input: id,
             ..*context
         };
-        let left = self.left.take();
-        let input = match (input, &left) {
+        let carried_over = self.carried_over.take();
+        let input = match (input, &carried_over) {
             (Input::Start { config, outbox }, Some(states)) => Input::Restart {
                 config,
                 outbox,
@@ -253,14 +253,14 @@ impl Run for RecordedRun {
             },
             // The shard knows the run by a different id.
             (
-                Input::Told {
+                Input::SourceUpdate {
                     watch,
                     body,
                     version,
                     from,
                 },
                 _,
-            ) => Input::Told {
+            ) => Input::SourceUpdate {
                 watch: CallId {
                     run: self.run,
                     ..watch
@@ -279,7 +279,7 @@ impl Run for RecordedRun {
                 *at_ms = fired.unwrap_or(*at_ms);
             }
         }
-        if !matches!(ran.end, End::Kept | End::Trapped(_)) {
+        if !matches!(ran.end, End::Deferred | End::Trapped(_)) {
             self.turns += 1;
         }
         ran
@@ -304,7 +304,7 @@ impl Run for RecordedRun {
 
     fn snapshot(&self) -> Bytes {
         let inner = self.inner.as_ref();
-        inner.map_or(Bytes::from_static(SILENT), |run| run.snapshot())
+        inner.map_or(Bytes::from_static(UNRECORDED), |run| run.snapshot())
     }
 
     fn copy(&self) -> Box<dyn Run> {
@@ -312,17 +312,17 @@ impl Run for RecordedRun {
             inner: self.inner.as_ref().map(|run| run.copy()),
             run: self.run,
             turns: self.turns,
-            left: self.left.clone(),
-            waits_with: self.waits_with.clone(),
+            carried_over: self.carried_over.clone(),
+            pending_effects: self.pending_effects.clone(),
             runs: Arc::clone(&self.runs),
         })
     }
 
-    fn go_back_to(&mut self, before: &dyn Run) {
+    fn roll_back_to(&mut self, before: &dyn Run) {
         let before = before.as_any().downcast_ref::<RecordedRun>();
         let before = before.and_then(|before| before.inner.as_ref());
         if let (Some(run), Some(before)) = (&mut self.inner, before) {
-            run.go_back_to(&**before);
+            run.roll_back_to(&**before);
         }
     }
 
@@ -331,8 +331,8 @@ impl Run for RecordedRun {
         inner.map_or_else(Vec::new, |run| run.kept_states())
     }
 
-    fn told(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
-        self.inner.as_ref()?.told(part, limits, semantics)
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+        self.inner.as_ref()?.read_part(part, limits, semantics)
     }
 
     fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
@@ -345,8 +345,8 @@ impl Run for RecordedRun {
 }
 
 /// Returns the result of a turn without effects.
-fn waiting() -> Ran {
-    Ran {
+fn waiting() -> TurnResult {
+    TurnResult {
         end: End::Waiting,
         effects: Vec::new(),
         dropped: false,

@@ -14,9 +14,9 @@ const SCRIPTS_CHECKSUM: &str = "scripts_checksum";
 /// Serializes a recording.
 #[must_use]
 pub fn write(recording: &Recording) -> String {
-    let whole = serde_json::to_value(recording).unwrap_or_default();
+    let document = serde_json::to_value(recording).unwrap_or_default();
     let lines = |name: &str| {
-        let all = whole[name].as_array().into_iter().flatten();
+        let all = document[name].as_array().into_iter().flatten();
         let all: Vec<String> = all.map(|each| format!("    {each}")).collect();
         format!("  \"{name}\": [\n{}\n  ]", all.join(",\n"))
     };
@@ -24,21 +24,21 @@ pub fn write(recording: &Recording) -> String {
         true => String::new(),
         false => format!(
             ",\n  \"{SCRIPTS_CHECKSUM}\": \"{}\",\n{}",
-            checksum(&whole["scripts"]),
+            checksum(&document["scripts"]),
             lines("scripts")
         ),
     };
     format!(
         "{{\n  \"recording\": {FORMAT},\n  \"checksum\": \"{}\",\n{},\n{}{scripts}\n}}\n",
-        checksum(&played(&whole)),
+        checksum(&core_parts(&document)),
         lines("instances"),
         lines("steps")
     )
 }
 
 /// Returns the parts that every version replays and that the main checksum covers.
-fn played(whole: &Value) -> Value {
-    json!({ "instances": whole["instances"], "steps": whole["steps"] })
+fn core_parts(document: &Value) -> Value {
+    json!({ "instances": document["instances"], "steps": document["steps"] })
 }
 
 /// Parses a recording.
@@ -46,13 +46,13 @@ fn played(whole: &Value) -> Value {
 /// # Errors
 /// Fails if the text is not a recording, has a newer format, or was truncated or modified.
 pub fn read(text: &str) -> Result<Recording, RecordingError> {
-    let unreadable = |what: String| RecordingError::Unreadable(what);
-    let whole: Value = serde_json::from_str(text).map_err(|error| {
+    let unreadable = |message: String| RecordingError::Unreadable(message);
+    let document: Value = serde_json::from_str(text).map_err(|error| {
         unreadable(format!(
             "the recording is invalid or truncated JSON: {error}"
         ))
     })?;
-    match whole["recording"].as_u64() {
+    match document["recording"].as_u64() {
         Some(FORMAT) => {}
         Some(other) => {
             return Err(unreadable(format!(
@@ -66,14 +66,14 @@ pub fn read(text: &str) -> Result<Recording, RecordingError> {
             ));
         }
     }
-    let mut parts = played(&whole);
-    let is_whole = |name: &str, part: &Value| whole[name].as_str() == Some(&checksum(part));
-    let scripts = whole.get("scripts");
-    let has_scripts = scripts.is_none_or(|scripts| is_whole(SCRIPTS_CHECKSUM, scripts));
-    if !is_whole("checksum", &parts) || !has_scripts {
-        let what =
+    let mut parts = core_parts(&document);
+    let is_intact = |name: &str, part: &Value| document[name].as_str() == Some(&checksum(part));
+    let scripts = document.get("scripts");
+    let has_scripts = scripts.is_none_or(|scripts| is_intact(SCRIPTS_CHECKSUM, scripts));
+    if !is_intact("checksum", &parts) || !has_scripts {
+        let message =
             "the recording was modified after it was created (checksum mismatch); record it again";
-        return Err(unreadable(what.to_owned()));
+        return Err(unreadable(message.to_owned()));
     }
     if let Some(scripts) = scripts {
         parts["scripts"] = scripts.clone();

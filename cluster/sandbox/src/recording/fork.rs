@@ -12,19 +12,19 @@ use cluster::engine::{Effect, Target};
 use transport::{Address, MessageId, RunId};
 use vm::{CallId, Data, Program, Worker};
 
-use super::again::Again;
-use super::anew::{address, sandbox};
-use super::answers::{Answers, Question};
 use super::comparison::diverging;
-use super::engine::{Begun, Runs};
-use super::standing::{Emitted, Played, Standing, emitted, states};
-use super::{Anew, Call, Input, Outcome, Recording, RecordingError, Said, Step};
+use super::engine::{RunStart, Runs};
+use super::replay::Replay;
+use super::replies::{ExternalCall, RecordedReplies};
+use super::results::{Emitted, FinalState, PlaybackResult, emitted, states};
+use super::simulate::{address, sandbox};
+use super::{Call, Input, Outcome, RecordedValue, Recording, RecordingError, Simulation, Step};
 use crate::event::data;
 use crate::{Event, Status};
 
 /// An instance at the fork point, and its later history.
 #[derive(Clone)]
-pub struct Stood {
+pub struct ForkedInstance {
     /// `NAME/KEY`.
     pub instance: String,
     /// Its program.
@@ -36,7 +36,7 @@ pub struct Stood {
     /// Its open subscriptions.
     pub sources: Vec<Subscription>,
     /// Its recorded inputs after the fork point.
-    pub later: Vec<Later>,
+    pub later: Vec<LaterInput>,
 }
 
 /// A subscription of a run.
@@ -63,42 +63,42 @@ impl From<(u64, (Target, Body))> for Subscription {
 
 /// A recorded input after the fork point.
 #[derive(Clone)]
-pub struct Later {
+pub struct LaterInput {
     /// The step.
     pub step: Step,
     /// Whether it was sent before the fork point.
     pub was_sent: bool,
     /// Its replacement in the fork.
-    pub instead: Instead,
+    pub replacement: Replacement,
     /// Whether it is an idle timeout. A recording does not distinguish that from a kill.
     pub is_idle_end: bool,
 }
 
 /// The replacement of a recorded input in a fork.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub enum Instead {
+pub enum Replacement {
     /// The input is unchanged.
     #[default]
     Same,
     /// The input is dropped.
-    Nothing,
+    Dropped,
     /// The input has a different body.
-    Message(Said),
+    Message(RecordedValue),
 }
 
-impl Later {
+impl LaterInput {
     /// Returns the step with its replacement applied, or `None` if it is dropped.
-    fn comes(&self) -> Option<Step> {
+    fn replaced_step(&self) -> Option<Step> {
         let mut step = self.step.clone();
-        match (&self.instead, &mut step.input) {
-            (Instead::Same, _) => {}
+        match (&self.replacement, &mut step.input) {
+            (Replacement::Same, _) => {}
             (
-                Instead::Message(other),
+                Replacement::Message(other),
                 Input::Message { message, .. } | Input::Reply { message, .. },
             ) => {
                 message.clone_from(other);
             }
-            (Instead::Nothing | Instead::Message(_), _) => return None,
+            (Replacement::Dropped | Replacement::Message(_), _) => return None,
         }
         Some(step)
     }
@@ -106,49 +106,49 @@ impl Later {
 
 /// The starting point and options of a fork.
 #[derive(Clone, Default)]
-pub struct Forking {
+pub struct ForkSetup {
     /// The fork point, in milliseconds since 1970.
     pub at_ms: u64,
     /// The simulated duration in milliseconds.
     pub for_ms: u64,
     /// The instances loaded from history.
-    pub stood: Vec<Stood>,
+    pub loaded: Vec<ForkedInstance>,
     /// Instances known not to have existed at the fork point.
     pub fresh: BTreeSet<String>,
     /// Instances that only a later request started. Their messages count as external inputs.
-    pub outside: BTreeSet<String>,
+    pub external: BTreeSet<String>,
     /// The program of each worker name.
     pub names: BTreeMap<String, Arc<Program>>,
     /// Messages to inject at the fork point.
-    pub given: Vec<(String, Data)>,
+    pub injected: Vec<(String, Data)>,
     /// Replies that override all calls to a service, by service name.
-    pub answers: BTreeMap<String, Data>,
+    pub reply_overrides: BTreeMap<String, Data>,
     /// Whether later external inputs are delivered too.
     pub is_live: bool,
     /// Whether it stops at the last recorded step, so that its end can be compared with history.
     pub stops_with_history: bool,
     /// Set by the caller to abort the fork.
-    pub is_given_up: Arc<AtomicBool>,
+    pub is_aborted: Arc<AtomicBool>,
 }
 
 /// The result of a fork.
 #[derive(Clone, Debug, Default)]
-pub struct Forked {
+pub struct ForkResult {
     /// The actual history.
-    pub then: Played,
+    pub then: PlaybackResult,
     /// The result in the fork.
-    pub now: Played,
+    pub now: PlaybackResult,
     /// Instances that received a message but were not loaded.
     pub instances: BTreeSet<Address>,
     /// Names that received a message but have no known program.
     pub names: BTreeSet<String>,
     /// Calls without a reply.
-    pub questions: Vec<Question>,
+    pub unanswered_calls: Vec<ExternalCall>,
     /// Reasons why the result may be incomplete or wrong, and requested changes that had no effect.
     pub warnings: Vec<String>,
 }
 
-impl Forked {
+impl ForkResult {
     /// Returns the recorded instances whose messages, state or status differ from history.
     #[must_use]
     pub fn diverging(&self) -> BTreeSet<String> {
@@ -156,46 +156,46 @@ impl Forked {
     }
 }
 
-impl Forking {
+impl ForkSetup {
     /// Runs the fork.
     ///
     /// # Errors
     /// Fails if the simulation exceeds its limits or a recorded value is invalid.
-    pub fn run(&self) -> Result<Forked, RecordingError> {
-        let mut forked = Forked::default();
+    pub fn run(&self) -> Result<ForkResult, RecordingError> {
+        let mut forked = ForkResult::default();
         let recording = self.then(&mut forked)?;
-        let mut anew = self.begin(&recording)?;
-        let mut asked = BTreeSet::new();
-        while let Some(question) = anew.go_on()? {
-            asked.insert(question.to.name().to_owned());
-            match self.answers.get(question.to.name()) {
-                Some(answer) => anew.answer(question, answer.clone()),
-                None => forked.questions.push(question),
+        let mut simulation = self.simulation(&recording)?;
+        let mut called = BTreeSet::new();
+        while let Some(call) = simulation.advance()? {
+            called.insert(call.to.name().to_owned());
+            match self.reply_overrides.get(call.to.name()) {
+                Some(answer) => simulation.reply(call, answer.clone()),
+                None => forked.unanswered_calls.push(call),
             }
         }
-        forked.questions.append(&mut anew.unanswered);
-        forked.warnings = self.ineffective(asked, &|text| {
-            anew.names.contains(text) || anew.runs.instances.contains(text)
+        forked.unanswered_calls.append(&mut simulation.unanswered);
+        forked.warnings = self.ineffective(called, &|text| {
+            simulation.names.contains(text) || simulation.runs.instances.contains(text)
         });
-        forked.now = Played {
-            instances: anew.standing()?,
-            emitted: anew.events().iter().filter_map(emitted).collect(),
+        forked.now = PlaybackResult {
+            instances: simulation.final_states()?,
+            emitted: simulation.events().iter().filter_map(emitted).collect(),
         };
-        for stood in &self.stood {
-            let has_history = stood.worker.is_some() || !stood.later.is_empty();
-            let end = anew
+        for loaded in &self.loaded {
+            let has_history = loaded.worker.is_some() || !loaded.later.is_empty();
+            let end = simulation
                 .sandbox
-                .end_of(&stood.program, &address(&stood.instance)?)?;
+                .summary_of(&loaded.program, &address(&loaded.instance)?)?;
             // The instance ended before the fork point and ran on neither side.
             if !has_history && end.is_none() {
                 for side in [&mut forked.then, &mut forked.now] {
-                    side.instances.retain(|one| one.instance != stood.instance);
+                    side.instances.retain(|one| one.instance != loaded.instance);
                 }
             }
         }
-        let mut known = anew.runs.instances.clone();
-        known.extend(self.outside.iter().cloned());
-        for event in anew.events() {
+        let mut known = simulation.runs.instances.clone();
+        known.extend(self.external.iter().cloned());
+        for event in simulation.events() {
             match event {
                 Event::Spawned { child, .. } => drop(known.insert(child.to_string())),
                 Event::Sent { to, .. } if to.contains('/') && !known.contains(to) => {
@@ -204,34 +204,39 @@ impl Forking {
                 _ => {}
             }
         }
-        forked.names.clone_from(&anew.sandbox.outside().names);
+        forked
+            .names
+            .clone_from(&simulation.sandbox.services().names);
         Ok(forked)
     }
 
     /// Describes the requested changes that had no effect. `called` has the names that were called in the fork.
     fn ineffective(
         &self,
-        mut asked: BTreeSet<String>,
-        is_played: &dyn Fn(&str) -> bool,
+        mut called: BTreeSet<String>,
+        is_simulated: &dyn Fn(&str) -> bool,
     ) -> Vec<String> {
         let mut warnings = Vec::new();
-        for stood in &self.stood {
-            let pending = stood.worker.iter().flat_map(Worker::requests);
-            asked.extend(pending.map(|(_, service)| service.name));
-            for later in &stood.later {
-                let sender = later.step.input.from().filter(|from| is_played(from));
+        for loaded in &self.loaded {
+            let pending = loaded.worker.iter().flat_map(Worker::requests);
+            called.extend(pending.map(|(_, service)| service.name));
+            for later in &loaded.later {
+                let sender = later.step.input.from().filter(|from| is_simulated(from));
                 if let Some(sender) =
-                    sender.filter(|_| later.instead != Instead::Same && !later.was_sent)
+                    sender.filter(|_| later.replacement != Replacement::Same && !later.was_sent)
                 {
                     warnings.push(format!(
                         "step {} of {} was not changed: its sender {sender} runs in the fork and produces its own \
                          messages",
-                        later.step.step, stood.instance
+                        later.step.step, loaded.instance
                     ));
                 }
             }
         }
-        let unused = self.answers.keys().filter(|name| !asked.contains(*name));
+        let unused = self
+            .reply_overrides
+            .keys()
+            .filter(|name| !called.contains(*name));
         warnings.extend(unused.map(|name| {
             format!("the answer for `{name}` was not used: no service of that name was called")
         }));
@@ -239,35 +244,35 @@ impl Forking {
     }
 
     /// Replays the actual history after the fork point, and returns its steps with their sent messages.
-    fn then(&self, forked: &mut Forked) -> Result<Recording, RecordingError> {
+    fn then(&self, forked: &mut ForkResult) -> Result<Recording, RecordingError> {
         let mut steps = Vec::new();
-        for stood in &self.stood {
-            let programs = |_: &Step, _: &str| Some(Arc::clone(&stood.program));
-            let mut again = Again::new(&programs);
-            if let Some(worker) = &stood.worker {
-                again.stand(&stood.instance, &stood.program, worker.clone());
+        for loaded in &self.loaded {
+            let programs = |_: &Step, _: &str| Some(Arc::clone(&loaded.program));
+            let mut replay = Replay::new(&programs);
+            if let Some(worker) = &loaded.worker {
+                replay.resume(&loaded.instance, &loaded.program, worker.clone());
             }
             let (mut status, mut result) = (Status::Waiting, Data::Undefined);
-            for later in &stood.later {
+            for later in &loaded.later {
                 let mut step = later.step.clone();
-                let done = again.step(&step)?;
+                let done = replay.step(&step)?;
                 (status, result) = match &done.outcome {
-                    Outcome::Completed(said) => (
+                    Outcome::Completed(value) => (
                         Status::Completed,
-                        said.data().map_err(RecordingError::Unreadable)?,
+                        value.data().map_err(RecordingError::Unreadable)?,
                     ),
                     Outcome::Failed { code, .. } if code == vm::CANCELLED => {
                         (Status::Cancelled, Data::Undefined)
                     }
                     _ if later.is_idle_end => (Status::Completed, Data::Undefined),
-                    _ => (again.status(&stood.instance), Data::Undefined),
+                    _ => (replay.status(&loaded.instance), Data::Undefined),
                 };
                 (step.outcome, step.sent) = (done.outcome, done.sent);
                 steps.push(step);
             }
-            let found = again.worker(&stood.instance);
-            forked.then.instances.push(Standing {
-                instance: stood.instance.clone(),
+            let found = replay.worker(&loaded.instance);
+            forked.then.instances.push(FinalState {
+                instance: loaded.instance.clone(),
                 status,
                 result,
                 error: None,
@@ -299,49 +304,50 @@ impl Forking {
     }
 
     /// Creates a simulation with all instances in their state at the fork point.
-    pub(super) fn begin(&self, recording: &Recording) -> Result<Anew, RecordingError> {
+    pub(super) fn simulation(&self, recording: &Recording) -> Result<Simulation, RecordingError> {
         let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms)?;
         let names: BTreeSet<String> = self.names.keys().cloned().collect();
-        for stood in &self.stood {
+        for loaded in &self.loaded {
             // The instance may run a different program than its name is routed to.
-            sandbox.deploy(&stood.program, &[])?;
-            let Some(worker) = &stood.worker else {
+            sandbox.deploy(&loaded.program, &[])?;
+            let Some(worker) = &loaded.worker else {
                 continue;
             };
             let outbox = worker.outbox().map(ToString::to_string);
             let outbox = outbox.as_deref().map(address).transpose()?;
-            sandbox.start_for(&stood.program, &address(&stood.instance)?, outbox)?;
+            sandbox.start_with_outbox(&loaded.program, &address(&loaded.instance)?, outbox)?;
         }
         for (name, program) in &self.names {
             sandbox.deploy(program, &[name])?;
         }
-        let is_played = |text: &str| names.contains(text) || runs.instances.contains(text);
-        let mut replies = Answers::of(&self.with_changes(recording), &is_played)?;
-        replies.leave(&self.answers);
+        let is_simulated = |text: &str| names.contains(text) || runs.instances.contains(text);
+        let mut replies = RecordedReplies::of(&self.with_changes(recording), &is_simulated)?;
+        replies.remove_overridden(&self.reply_overrides);
         let mut inputs: Vec<Step> = self
-            .stood
+            .loaded
             .iter()
-            .flat_map(|stood| self.inputs(stood, &is_played))
+            .flat_map(|loaded| self.inputs(loaded, &is_simulated))
             .collect();
         // Inputs are popped from the end, and inputs of the same millisecond must keep their order.
         inputs.sort_by_key(|step| step.time);
         inputs.reverse();
         inputs.extend(
-            self.given
+            self.injected
                 .iter()
                 .rev()
                 .map(|(to, message)| self.message(to, message)),
         );
-        let programs = self.stood.iter();
-        let programs = programs.map(|stood| (stood.instance.clone(), Arc::clone(&stood.program)));
+        let programs = self.loaded.iter();
+        let programs =
+            programs.map(|loaded| (loaded.instance.clone(), Arc::clone(&loaded.program)));
         let recorded_ms = recording
             .steps
             .last()
             .map_or(0, |last| last.time.saturating_sub(self.at_ms));
-        Ok(Anew {
+        Ok(Simulation {
             sandbox,
             inputs,
-            began_ms: self.at_ms,
+            started_ms: self.at_ms,
             ends_ms: match self.stops_with_history {
                 true => self.for_ms.min(recorded_ms),
                 false => self.for_ms,
@@ -349,13 +355,13 @@ impl Forking {
             names,
             runs,
             programs: programs.collect(),
-            answers: replies,
+            replies: replies,
             due: Vec::new(),
             open: Vec::new(),
             unanswered: Vec::new(),
             events: Vec::new(),
             rounds: 0,
-            is_given_up: Arc::clone(&self.is_given_up),
+            is_aborted: Arc::clone(&self.is_aborted),
         })
     }
 
@@ -363,12 +369,12 @@ impl Forking {
     /// have recorded replies.
     fn with_changes(&self, recording: &Recording) -> Recording {
         let mut changed = recording.clone();
-        let later = self.stood.iter().flat_map(|stood| &stood.later);
-        for later in later.filter(|later| later.instead != Instead::Same) {
-            let is_it =
+        let later = self.loaded.iter().flat_map(|loaded| &loaded.later);
+        for later in later.filter(|later| later.replacement != Replacement::Same) {
+            let is_same_step =
                 |step: &&mut Step| (&step.of, step.step) == (&later.step.of, later.step.step);
-            if let Some(step) = changed.steps.iter_mut().find(is_it) {
-                step.input = later.comes().map_or(Input::End, |step| step.input);
+            if let Some(step) = changed.steps.iter_mut().find(is_same_step) {
+                step.input = later.replaced_step().map_or(Input::End, |step| step.input);
             }
         }
         changed
@@ -378,26 +384,27 @@ impl Forking {
     /// all other external inputs.
     fn inputs<'a>(
         &'a self,
-        stood: &'a Stood,
-        is_played: &'a dyn Fn(&str) -> bool,
+        loaded: &'a ForkedInstance,
+        is_simulated: &'a dyn Fn(&str) -> bool,
     ) -> impl Iterator<Item = Step> + 'a {
-        let awaited: BTreeSet<CallId> = stood.worker.iter().flat_map(Worker::calls).collect();
-        let asked = stood.worker.as_ref();
-        let asked = asked.map(|worker| (worker.identity().run, worker.counts().calls));
+        let awaited: BTreeSet<CallId> = loaded.worker.iter().flat_map(Worker::calls).collect();
+        let call_counter = loaded.worker.as_ref();
+        let call_counter =
+            call_counter.map(|worker| (worker.identity().run, worker.counts().calls));
         // The number of a call that can time out or be refused carries flags, so it cannot be compared with the count.
-        let had_asked = move |call: CallId| {
+        let was_called_before = move |call: CallId| {
             awaited.contains(&call)
-                || asked.is_some_and(|(run, calls)| call.run == run && call.number < calls)
+                || call_counter.is_some_and(|(run, calls)| call.run == run && call.number < calls)
         };
         // Calls in flight at the fork point get the overriding reply too.
-        let pending = stood.worker.iter().flat_map(Worker::requests);
+        let pending = loaded.worker.iter().flat_map(Worker::requests);
         let overridden: Vec<(CallId, Step)> = pending
             .filter_map(|(call, service)| {
-                let answer = self.answers.get(&service.name)?;
-                let mut step = self.message(&stood.instance, answer);
+                let answer = self.reply_overrides.get(&service.name)?;
+                let mut step = self.message(&loaded.instance, answer);
                 step.input = Input::Reply {
                     from: Some(service.to_string()),
-                    message: Said::of(answer),
+                    message: RecordedValue::of(answer),
                     call: Call(call),
                 };
                 Some((call, step))
@@ -405,41 +412,49 @@ impl Forking {
             .collect();
         let (calls, replies): (Vec<CallId>, Vec<Step>) = overridden.into_iter().unzip();
         let is_overridden = move |call: CallId| calls.contains(&call);
-        let comes = move |later: &&Later| {
-            let is_outside = !later.step.input.from().is_some_and(is_played);
+        let is_injected = move |later: &&LaterInput| {
+            let is_external = !later.step.input.from().is_some_and(is_simulated);
             match &later.step.input {
                 Input::Reply { call, .. } | Input::Progress { call, .. } => {
-                    !is_overridden(call.0) && (later.was_sent || is_outside && had_asked(call.0))
+                    !is_overridden(call.0)
+                        && (later.was_sent || is_external && was_called_before(call.0))
                 }
                 Input::Message { .. } | Input::Told { .. } => {
-                    later.was_sent || is_outside && self.is_live
+                    later.was_sent || is_external && self.is_live
                 }
                 // The sandbox runs its own idle timer.
                 Input::End | Input::Cancel => self.is_live && !later.is_idle_end,
                 Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
-        let recorded = stood.later.iter().filter(comes).filter_map(Later::comes);
+        let recorded = loaded
+            .later
+            .iter()
+            .filter(is_injected)
+            .filter_map(LaterInput::replaced_step);
         replies
             .into_iter()
-            .chain(recorded.map(|step| without_limiter(stood, step)))
+            .chain(recorded.map(|step| without_limiter(loaded, step)))
     }
 
     fn runs(&self, recording: &Recording) -> Runs {
         let mut runs = Runs::default();
-        let stood = self.stood.iter().map(|stood| &stood.instance);
-        runs.instances = stood.chain(&self.fresh).cloned().collect();
+        let loaded = self.loaded.iter().map(|loaded| &loaded.instance);
+        runs.instances = loaded.chain(&self.fresh).cloned().collect();
         let begun = self
-            .stood
+            .loaded
             .iter()
-            .map(|stood| (stood.instance.clone(), begun(stood)));
-        runs.begun = Mutex::new(begun.collect());
-        let workers = self.stood.iter().filter_map(|stood| stood.worker.as_ref());
+            .map(|loaded| (loaded.instance.clone(), run_starts(loaded)));
+        runs.starts = Mutex::new(begun.collect());
+        let workers = self
+            .loaded
+            .iter()
+            .filter_map(|loaded| loaded.worker.as_ref());
         let turns = workers.map(|worker| (worker.identity().run, worker.counts().turns));
         let mut turns: BTreeMap<[u8; 16], u64> = turns.collect();
         for step in &recording.steps {
             let turn = turns.entry(step.run.0).or_default();
-            runs.note(step, *turn);
+            runs.add_step(step, *turn);
             *turn += 1;
         }
         runs
@@ -452,7 +467,7 @@ impl Forking {
             time: self.at_ms,
             input: Input::Message {
                 from: None,
-                message: Said::of(message),
+                message: RecordedValue::of(message),
                 call: None,
             },
             outcome: Outcome::Waiting,
@@ -467,9 +482,9 @@ impl Forking {
 
 /// Removes the sender from the permit that a run under a `limit` waits for. The sandbox's shard knows the run by a
 /// different id and would return the permit to its limiter.
-fn without_limiter(stood: &Stood, mut step: Step) -> Step {
-    let worker = stood.worker.as_ref();
-    if let Some(worker) = worker.filter(|worker| worker.waits_for_place(&stood.program))
+fn without_limiter(loaded: &ForkedInstance, mut step: Step) -> Step {
+    let worker = loaded.worker.as_ref();
+    if let Some(worker) = worker.filter(|worker| worker.waits_for_slot(&loaded.program))
         && let Input::Reply { from, call, .. } = &mut step.input
         && worker.calls().any(|awaited| awaited == call.0)
     {
@@ -479,13 +494,13 @@ fn without_limiter(stood: &Stood, mut step: Step) -> Step {
 }
 
 /// Returns the effects that restore an instance's timers and subscriptions.
-fn waits_with(stood: &Stood) -> Vec<Effect> {
-    let timers = stood.timers.iter();
+fn pending_effects(loaded: &ForkedInstance) -> Vec<Effect> {
+    let timers = loaded.timers.iter();
     let timers = timers.map(|(timer, at_ms)| Effect::SetTimer {
         timer: *timer,
         at_ms: *at_ms,
     });
-    let sources = stood.sources.iter().map(|source| Effect::Subscribe {
+    let sources = loaded.sources.iter().map(|source| Effect::Subscribe {
         watch: source.watch,
         to: Target {
             name: source.to.name.clone(),
@@ -497,17 +512,20 @@ fn waits_with(stood: &Stood) -> Vec<Effect> {
 }
 
 /// Returns the runs of an instance: the one in progress, then those that started later.
-fn begun(stood: &Stood) -> Vec<Begun> {
-    let first = stood.worker.as_ref().map(|worker| Begun {
+fn run_starts(loaded: &ForkedInstance) -> Vec<RunStart> {
+    let first = loaded.worker.as_ref().map(|worker| RunStart {
         run: worker.identity().run,
-        left: None,
-        stood: Some((worker.encode(&stood.program).into(), waits_with(stood))),
+        carried_over: None,
+        in_progress: Some((
+            worker.encode(&loaded.program).into(),
+            pending_effects(loaded),
+        )),
     });
-    let later = stood.later.iter().map(|later| &later.step);
+    let later = loaded.later.iter().map(|later| &later.step);
     let later = later.filter(|step| matches!(step.input, Input::Start { .. }));
-    let later = later.map(|step| Begun {
+    let later = later.map(|step| RunStart {
         run: step.run.0,
-        ..Begun::default()
+        ..RunStart::default()
     });
     first.into_iter().chain(later).collect()
 }

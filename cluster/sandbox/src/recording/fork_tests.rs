@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use cluster::Body;
-use cluster::dispatch::{Dispatch, Word};
+use cluster::dispatch::{Dispatch, RequestEvent};
 use cluster::query;
 use transport::{Address, MessageId, Namespace};
 use vm::{BuildLimits, Data, Intent, Source};
 
 use super::*;
-use crate::{Given, Outside, Sandbox, Settings};
+use crate::{ExternalServices, InjectedMessage, Sandbox, Settings};
 
 const JOB: &str = "
 export const Job = act(() => withState(() => [], seen => {
@@ -25,8 +25,8 @@ export const Job = act(() => withState(() => [], seen => {
 #[derive(Default)]
 struct Encoder(Option<MessageId>);
 
-impl Outside for Encoder {
-    fn ask(&mut self, request: &Dispatch) -> Option<Word> {
+impl ExternalServices for Encoder {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         self.0 = Some(request.stamp.id);
         None
     }
@@ -34,87 +34,90 @@ impl Outside for Encoder {
 
 /// Returns a live fork after `step` of this history: 1 start, 2 message and call, 3 progress, 4 reply, 5 and 6
 /// messages.
-fn forking(step: usize) -> Forking {
+fn fork_after(step: usize) -> ForkSetup {
     let compiled = compiler::compile(&Source::new("job.js", JOB), &BuildLimits::default());
     let program = Arc::new(compiled.unwrap().program);
     let job = Address::parse(Namespace::default(), "Job/1").unwrap();
     let mut sandbox = Sandbox::empty(Settings::default(), Encoder::default()).unwrap();
     sandbox.deploy(&program, &[]).unwrap();
     sandbox.start(&program, &job, Data::Undefined).unwrap();
-    let message = |text: &str| Given {
+    let message = |text: &str| InjectedMessage {
         to: job.clone(),
         from: None,
         body: Data::text(text),
         intent: Intent::Tell,
     };
-    sandbox.give(message("go")).unwrap();
-    let request = sandbox.outside().0.unwrap();
+    sandbox.inject(message("go")).unwrap();
+    let request = sandbox.services().0.unwrap();
     let body = |text: &str| Body::from_data(Data::text(text));
-    let progress = Word::Progress {
+    let progress = RequestEvent::Progress {
         for_ms: 1000,
         body: body("half"),
     };
-    for (at_ms, word) in [(10, progress), (20, Word::Answer(Some(body("done"))))] {
+    for (at_ms, report) in [
+        (10, progress),
+        (20, RequestEvent::Answer(Some(body("done")))),
+    ] {
         sandbox.advance(at_ms).unwrap();
-        assert!(sandbox.hear(request, word).unwrap());
+        assert!(sandbox.report(request, report).unwrap());
     }
     sandbox.advance(30).unwrap();
-    sandbox.give(message("a")).unwrap();
-    sandbox.give(message("b")).unwrap();
+    sandbox.inject(message("a")).unwrap();
+    sandbox.inject(message("b")).unwrap();
     let history = query::history(sandbox.state(), &job, 1, 100).unwrap();
     let steps = history
         .iter()
         .filter_map(|(number, record)| step_of(&job, *number, record).unwrap());
     let mut steps: Vec<Step> = steps.collect();
     assert_eq!(steps.len(), 6);
-    let later = steps.split_off(step).into_iter().map(|step| Later {
+    let later = steps.split_off(step).into_iter().map(|step| LaterInput {
         step,
         was_sent: false,
-        instead: Instead::Same,
+        replacement: Replacement::Same,
         is_idle_end: false,
     });
     let programs = |_: &Step, _: &str| Some(Arc::clone(&program));
-    let mut again = Again::new(&programs);
+    let mut replay = Replay::new(&programs);
     for step in &steps {
-        again.step(step).unwrap();
+        replay.step(step).unwrap();
     }
-    Forking {
+    ForkSetup {
         at_ms: steps[step - 1].time,
         for_ms: 100,
-        stood: vec![Stood {
+        loaded: vec![ForkedInstance {
             instance: "Job/1".to_owned(),
             program: Arc::clone(&program),
-            worker: again.worker("Job/1").map(|(worker, _)| worker.clone()),
+            worker: replay.worker("Job/1").map(|(worker, _)| worker.clone()),
             timers: Vec::new(),
             sources: Vec::new(),
             later: later.collect(),
         }],
         is_live: true,
-        ..Forking::default()
+        ..ForkSetup::default()
     }
 }
 
-fn seen(forked: &Forked) -> String {
+fn seen(forked: &ForkResult) -> String {
     forked.now.instances[0].states[0].1.to_json()
 }
 
 #[test]
 fn an_unchanged_fork_gets_progress_and_simultaneous_messages_in_order() {
     for step in 1..=5 {
-        let forked = forking(step).run().unwrap();
+        let forked = fork_after(step).run().unwrap();
         assert_eq!(seen(&forked), r#"["half","done","a","b"]"#, "step {step}");
         assert!(forked.diverging().is_empty(), "step {step}");
-        assert!(forked.questions.is_empty() && forked.warnings.is_empty());
+        assert!(forked.unanswered_calls.is_empty() && forked.warnings.is_empty());
     }
 }
 
 #[test]
 fn answers_are_changed_before_the_call_and_while_it_is_in_flight() {
     for step in [1, 2] {
-        let mut overridden = forking(step);
+        let mut overridden = fork_after(step);
         for name in ["Encoder", "Encodr"] {
             overridden
-                .answers
+                .reply_overrides
                 .insert(name.to_owned(), Data::text("other"));
         }
         let forked = overridden.run().unwrap();
@@ -122,14 +125,15 @@ fn answers_are_changed_before_the_call_and_while_it_is_in_flight() {
         assert_eq!(forked.warnings.len(), 1);
         assert!(forked.warnings[0].contains("`Encodr` was not used"));
 
-        let mut changed = forking(step);
+        let mut changed = fork_after(step);
         let answer = 3 - step;
-        changed.stood[0].later[answer].instead = Instead::Message(Said::of(&Data::text("other")));
+        changed.loaded[0].later[answer].replacement =
+            Replacement::Message(RecordedValue::of(&Data::text("other")));
         let forked = changed.run().unwrap();
         assert_eq!(seen(&forked), r#"["half","other","a","b"]"#, "step {step}");
         assert!(forked.diverging().contains("Job/1"));
 
-        changed.stood[0].later[answer].instead = Instead::Nothing;
+        changed.loaded[0].later[answer].replacement = Replacement::Dropped;
         assert_eq!(seen(&changed.run().unwrap()), r#"["half"]"#, "step {step}");
     }
 }

@@ -6,31 +6,31 @@
 //! first message that differs. [`Simulation`] injects only the external inputs into a sandbox, so that changed
 //! behaviour propagates between instances.
 
-mod again;
-mod anew;
-mod answers;
-mod arrived;
 mod call;
-mod compare;
 mod comparison;
+mod difference;
 mod engine;
 mod file;
 mod fork;
 #[cfg(test)]
 mod fork_tests;
-mod hide;
-mod inside;
-mod later;
-mod playing;
-mod said;
-mod scripts;
-mod standing;
-mod steps;
-mod survive;
+mod late_start;
+mod migrated;
+mod migration_check;
 #[cfg(test)]
-mod survive_tests;
+mod migration_tests;
+mod playback;
+mod redact;
+mod replay;
+mod replies;
+mod results;
+mod scripts;
+mod simulate;
+mod step_trace;
+mod steps;
 #[cfg(test)]
 mod tests;
+mod value;
 
 use serde::{Deserialize, Serialize};
 use transport::{MessageId, RunId};
@@ -38,23 +38,23 @@ use vm::Counts;
 
 use crate::SandboxError;
 
-pub use again::{Again, Programs};
-pub use anew::Anew;
-pub use answers::Question;
 pub use call::Call;
-pub use compare::Difference;
 pub use comparison::Comparison;
+pub use difference::Difference;
 pub use file::{read, write};
-pub use fork::{Forked, Forking, Instead, Later, Stood, Subscription};
-pub use hide::hide;
-pub use inside::{Inside, Place, inside};
-pub use later::go_on;
-pub use playing::Playing;
-pub use said::Said;
+pub use fork::{ForkResult, ForkSetup, ForkedInstance, LaterInput, Replacement, Subscription};
+pub use late_start::late_start;
+pub use migration_check::{BlockedWait, MigrationFailure, MigrationOptions, MigrationReport};
+pub use playback::Playback;
+pub use redact::redact;
+pub use replay::{Programs, Replay};
+pub use replies::ExternalCall;
+pub use results::{Emitted, FinalState, PlaybackResult};
 pub use scripts::Script;
-pub use standing::{Emitted, Played, Standing};
-pub use steps::{merge, place_of, step_of};
-pub use survive::{Stayed, Survival, Threw, Wishes};
+pub use simulate::Simulation;
+pub use step_trace::{SourceLine, StepTrace, trace_step};
+pub use steps::{merge, step_of, step_without_input};
+pub use value::RecordedValue;
 
 /// An error in creating or playing a recording.
 #[derive(Debug, thiserror::Error)]
@@ -82,10 +82,10 @@ pub enum RecordingError {
     },
     /// The migration options name a wait or state that does not exist.
     #[error(transparent)]
-    NoPlan(#[from] vm::migration::NoPlan),
+    NoPlan(#[from] vm::migration::PlanError),
     /// The data to redact was not found, or the scripts depend on it.
     #[error("{0}")]
-    NotHidden(String),
+    NotRedacted(String),
     /// The simulation exceeded its limits.
     #[error(
         "the simulation exceeded a sandbox limit: 20,000 points in time, 200,000 messages or 10 seconds"
@@ -105,7 +105,7 @@ impl RecordingError {
             RecordingError::Worker { .. } => cluster::codes::UNKNOWN_WORKER,
             RecordingError::NoPlan(_) => "E-bad-request",
             RecordingError::LateStart(_) => "E-late-start",
-            RecordingError::NotHidden(_) => "E-not-hidden",
+            RecordingError::NotRedacted(_) => "E-not-hidden",
             RecordingError::Full => "E-sandbox-full",
             RecordingError::Sandbox(_) => "E-endless",
         }
@@ -116,7 +116,7 @@ impl RecordingError {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recording {
     /// The final status and state of each instance.
-    pub instances: Vec<Ended>,
+    pub instances: Vec<RecordedInstance>,
     /// The steps in time order.
     pub steps: Vec<Step>,
     /// The scripts of the instances; empty in recordings of earlier versions.
@@ -126,7 +126,7 @@ pub struct Recording {
 
 /// The final status and state of an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Ended {
+pub struct RecordedInstance {
     /// `NAME/KEY`.
     pub instance: String,
     /// `waiting`, `completed`, `failed` or `killed`.
@@ -143,7 +143,7 @@ pub struct State {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Its value.
-    pub value: Said,
+    pub value: RecordedValue,
 }
 
 /// One input of an instance, and its result.
@@ -182,8 +182,8 @@ pub enum Input {
         /// The worker's name.
         worker: String,
         /// Its configuration.
-        #[serde(default, skip_serializing_if = "Said::is_nothing")]
-        config: Said,
+        #[serde(default, skip_serializing_if = "RecordedValue::is_nothing")]
+        config: RecordedValue,
         /// The address that its outbox forwards to.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outbox: Option<String>,
@@ -193,8 +193,8 @@ pub enum Input {
         /// The worker's name.
         worker: String,
         /// Its configuration.
-        #[serde(default, skip_serializing_if = "Said::is_nothing")]
-        config: Said,
+        #[serde(default, skip_serializing_if = "RecordedValue::is_nothing")]
+        config: RecordedValue,
         /// The address that its outbox forwards to.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outbox: Option<String>,
@@ -210,7 +210,7 @@ pub enum Input {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
         /// The message body.
-        message: Said,
+        message: RecordedValue,
         /// The call that waits for a reply.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         call: Option<Call>,
@@ -221,7 +221,7 @@ pub enum Input {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
         /// The reply body.
-        message: Said,
+        message: RecordedValue,
         /// The call.
         call: Call,
     },
@@ -231,7 +231,7 @@ pub enum Input {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
         /// The report body.
-        message: Said,
+        message: RecordedValue,
         /// The call.
         call: Call,
     },
@@ -241,7 +241,7 @@ pub enum Input {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
         /// The update.
-        message: Said,
+        message: RecordedValue,
         /// The subscription.
         watch: Call,
         /// The step of the source.
@@ -261,7 +261,7 @@ pub enum Input {
 impl Input {
     /// Returns whether this is the first input of a run.
     #[must_use]
-    pub fn begins(&self) -> bool {
+    pub fn is_start(&self) -> bool {
         matches!(self, Input::Start { .. } | Input::Restart { .. })
     }
 
@@ -289,7 +289,7 @@ pub enum Outcome {
     /// The run waits, whether or not it accepted the input.
     Waiting,
     /// The run completed.
-    Completed(Said),
+    Completed(RecordedValue),
     /// The script called `fail` or threw an error.
     Failed {
         /// A stable code.
@@ -309,8 +309,8 @@ pub struct Sent {
     /// `outbox`, `NAME/KEY` or a bare name; for a timer, its duration.
     pub to: String,
     /// The message body, or a child's configuration.
-    #[serde(default, skip_serializing_if = "Said::is_nothing")]
-    pub message: Said,
+    #[serde(default, skip_serializing_if = "RecordedValue::is_nothing")]
+    pub message: RecordedValue,
     /// For a call: the id that its reply carries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call: Option<Call>,

@@ -25,7 +25,7 @@ pub(super) struct Scripts(BTreeMap<ProgramHash, Script>);
 
 impl Scripts {
     /// Adds the program that a run starts with.
-    pub(super) fn note(&mut self, run: RunId, program: &Program) {
+    pub(super) fn add(&mut self, run: RunId, program: &Program) {
         let script = self.0.entry(program.hash()).or_insert_with(|| Script {
             runs: Vec::new(),
             files: program.sources().iter().cloned().collect(),
@@ -62,12 +62,12 @@ impl Script {
         compiled
             .map(|compiled| compiled.program)
             .map_err(|rejected| {
-                let why: Vec<String> = rejected.rendered(false).collect();
-                let what = format!(
+                let diagnostics: Vec<String> = rejected.rendered(false).collect();
+                let message = format!(
                     "the recorded `{entry}` does not compile: {}",
-                    why.join("\n\n")
+                    diagnostics.join("\n\n")
                 );
-                RecordingError::Unreadable(what)
+                RecordingError::Unreadable(message)
             })
     }
 }

@@ -6,7 +6,7 @@ use cluster::record::{HistoryRecord, KeptState, TurnInput};
 use transport::{Address, RunId};
 use vm::Counts;
 
-use super::{Call, Input, Outcome, RecordingError, Said, State, Step};
+use super::{Call, Input, Outcome, RecordedValue, RecordingError, State, Step};
 use crate::event::data;
 
 /// Converts a history record to a step. Returns `None` if no script ran and no run ended.
@@ -21,13 +21,13 @@ pub fn step_of(
     let input = input(of, number, &record.input)?;
     Ok(input.map(|input| Step {
         input,
-        ..place_of(of, number, record)
+        ..step_without_input(of, number, record)
     }))
 }
 
 /// Returns a step with the record's number, time and ids, but a placeholder input.
 #[must_use]
-pub fn place_of(of: &Address, number: u64, record: &HistoryRecord) -> Step {
+pub fn step_without_input(of: &Address, number: u64, record: &HistoryRecord) -> Step {
     Step {
         of: of.to_string(),
         step: number,
@@ -52,7 +52,7 @@ fn input(of: &Address, step: u64, input: &TurnInput) -> Result<Option<Input>, Re
             ..
         } => Input::Start {
             worker: worker.clone(),
-            config: Said::of(&data(config)),
+            config: RecordedValue::of(&data(config)),
             outbox: text(outbox),
         },
         TurnInput::Restart {
@@ -63,52 +63,52 @@ fn input(of: &Address, step: u64, input: &TurnInput) -> Result<Option<Input>, Re
             ..
         } => Input::Restart {
             worker: worker.clone(),
-            config: Said::of(&data(config)),
+            config: RecordedValue::of(&data(config)),
             outbox: text(outbox),
-            states: kept(states.as_deref().ok_or_else(|| {
-                let what = format!("{of} started its run at step {step} with more state than history retains; record from a \
+            states: recorded_states(states.as_deref().ok_or_else(|| {
+                let message = format!("{of} started its run at step {step} with more state than history retains; record from a \
                          later step with --from");
-                RecordingError::LateStart(what)
+                RecordingError::LateStart(message)
             })?),
             counts: Counts::default(),
         },
         TurnInput::Message { from, body, call } => Input::Message {
             from: text(from),
-            message: Said::of(&data(body)),
+            message: RecordedValue::of(&data(body)),
             call: call.map(Call),
         },
         TurnInput::Reply { from, body, call } => Input::Reply {
             from: text(from),
-            message: Said::of(&data(body)),
+            message: RecordedValue::of(&data(body)),
             call: Call(*call),
         },
         TurnInput::Progress { from, body, call } => Input::Progress {
             from: text(from),
-            message: Said::of(&data(body)),
+            message: RecordedValue::of(&data(body)),
             call: Call(*call),
         },
-        TurnInput::Told {
+        TurnInput::SourceUpdate {
             from,
             body,
             watch,
             version,
         } => Input::Told {
             from: text(from),
-            message: Said::of(&data(body)),
+            message: RecordedValue::of(&data(body)),
             watch: Call(*watch),
             version: *version,
         },
         TurnInput::Timer { timer } => Input::Timer { timer: *timer },
         TurnInput::Idle | TurnInput::Kill { .. } => Input::End,
         TurnInput::Cancel { .. } => Input::Cancel,
-        TurnInput::Attempt { .. } | TurnInput::Moved { .. } => return Ok(None),
+        TurnInput::Attempt { .. } | TurnInput::Migrated { .. } => return Ok(None),
     }))
 }
 
-fn kept(states: &[KeptState]) -> Vec<State> {
+fn recorded_states(states: &[KeptState]) -> Vec<State> {
     let states = states.iter().map(|state| State {
         name: state.name.clone(),
-        value: Said::of(&data(&state.value)),
+        value: RecordedValue::of(&data(&state.value)),
     });
     states.collect()
 }

@@ -8,7 +8,7 @@ use transport::{Address, Namespace};
 use vm::{BuildLimits, Data, Intent, Program, Source};
 
 use super::*;
-use crate::{Given, Outside, Sandbox, Settings};
+use crate::{ExternalServices, InjectedMessage, Sandbox, Settings};
 
 const BANK: &str = "
 export const Account = act((self, { config }) => withState(() => ({ balance: 100, owner: 'ann@example.org' }), account =>
@@ -36,10 +36,13 @@ fn program(text: &str) -> Arc<Program> {
 /// Replies immediately with a rate of 2.
 struct Rates;
 
-impl Outside for Rates {
-    fn ask(&mut self, _: &cluster::dispatch::Dispatch) -> Option<cluster::dispatch::Word> {
+impl ExternalServices for Rates {
+    fn request(
+        &mut self,
+        _: &cluster::dispatch::Dispatch,
+    ) -> Option<cluster::dispatch::RequestEvent> {
         let answer = Data::object_from([("rate", Data::Number(2.0))]).unwrap();
-        Some(cluster::dispatch::Word::Answer(Some(
+        Some(cluster::dispatch::RequestEvent::Answer(Some(
             cluster::Body::from_data(answer),
         )))
     }
@@ -58,7 +61,7 @@ fn recorded(program: &Arc<Program>) -> Recording {
         .unwrap();
     let message = json!({ "amount": 30, "currency": "USD" });
     sandbox
-        .give(Given {
+        .inject(InjectedMessage {
             to: at("Transfer/t1"),
             from: None,
             body: Data::from_json(&message.to_string(), &vm::Limits::default()).unwrap(),
@@ -79,14 +82,14 @@ fn recorded(program: &Arc<Program>) -> Recording {
         steps,
         ..Recording::default()
     };
-    Again::new(&|_, _| Some(Arc::clone(program)))
+    Replay::new(&|_, _| Some(Arc::clone(program)))
         .record(&mut recording)
         .unwrap();
     recording
 }
 
 #[test]
-fn what_was_recorded_comes_again_also_from_the_file() {
+fn a_recording_survives_serialization_and_replays_identically() {
     let bank = program(BANK);
     let recording = recorded(&bank);
     let balances = &recording.instances[0].state[0].value.0;
@@ -127,34 +130,37 @@ fn a_difference_names_the_sender_and_its_line() {
     };
     let found = differs("m.amount * r.rate", "m.amount");
     assert_eq!(
-        found.what,
+        found.description,
         "Transfer/t1 at step 3, bank.js:10 produces a different call to Account/ann"
     );
     assert_eq!(found.now.unwrap()["amount"], 30);
     let found = differs("delay(50)", "delay(70)");
     assert!(
         found
-            .what
+            .description
             .contains("a timer of 70 ms instead of a timer of 50 ms"),
         "{}",
-        found.what
+        found.description
     );
     let found = differs("s.balance - m.amount", "s.balance + m.amount");
     assert!(
-        found.what.starts_with("Account/ann at step 2, bank.js:5"),
+        found
+            .description
+            .starts_with("Account/ann at step 2, bank.js:5"),
         "{}",
-        found.what
+        found.description
     );
 }
 
 #[test]
-fn other_code_leads_to_what_follows_from_it() {
+fn changed_behaviour_propagates_in_a_simulation() {
     let bank = program(BANK);
     let recording = recorded(&bank);
     let play = |program: &Arc<Program>| {
-        let mut anew = Anew::new(&recording, &|_, _| Some(Arc::clone(program))).unwrap();
-        assert_eq!(anew.go_on().unwrap(), None);
-        anew.standing().unwrap()
+        let mut simulation =
+            Simulation::new(&recording, &|_, _| Some(Arc::clone(program))).unwrap();
+        assert_eq!(simulation.advance().unwrap(), None);
+        simulation.final_states().unwrap()
     };
     let ended = play(&bank);
     assert_eq!(ended[1].result.to_json(), "40", "{ended:?}");
@@ -172,48 +178,48 @@ fn other_code_leads_to_what_follows_from_it() {
 }
 
 #[test]
-fn a_question_that_nobody_had_asked_is_open() {
+fn an_unrecorded_call_is_returned_to_the_caller() {
     let recording = recorded(&program(BANK));
     let other = program(&BANK.replace("call(Rates, ", "call(Courses, "));
-    let mut anew = Anew::new(&recording, &|_, _| Some(Arc::clone(&other))).unwrap();
-    let question = anew.go_on().unwrap().unwrap();
-    assert_eq!(question.to.to_string(), "Courses");
+    let mut simulation = Simulation::new(&recording, &|_, _| Some(Arc::clone(&other))).unwrap();
+    let call = simulation.advance().unwrap().unwrap();
+    assert_eq!(call.to.to_string(), "Courses");
     let answer = Data::object_from([("rate", Data::Number(3.0))]).unwrap();
-    anew.answer(question, answer);
-    assert_eq!(anew.go_on().unwrap(), None);
-    assert_eq!(anew.standing().unwrap()[1].result.to_json(), "10");
+    simulation.reply(call, answer);
+    assert_eq!(simulation.advance().unwrap(), None);
+    assert_eq!(simulation.final_states().unwrap()[1].result.to_json(), "10");
 }
 
 #[test]
-fn hidden_data_stands_nowhere_and_the_rest_stays() {
+fn redaction_removes_only_the_named_data() {
     let bank = program(&BANK.replace("m.currency", "m.currency, note: `for ${m.name}`"));
     let mut recording = recorded(&bank);
     let programs = |_: &Step, _: &str| Some(Arc::clone(&bank));
-    hide(&mut recording, &["currency".to_owned()], &programs).unwrap();
+    redact(&mut recording, &["currency".to_owned()], &programs).unwrap();
     let text = write(&recording);
     assert!(!text.contains("USD"), "{text}");
-    let error = hide(&mut recording, &["amount".to_owned()], &programs).unwrap_err();
+    let error = redact(&mut recording, &["amount".to_owned()], &programs).unwrap_err();
     assert!(
         error.to_string().contains("depend on the hidden data"),
         "{error}"
     );
-    let error = hide(&mut recording, &["age".to_owned()], &programs).unwrap_err();
+    let error = redact(&mut recording, &["age".to_owned()], &programs).unwrap_err();
     assert!(error.to_string().contains("`age`"), "{error}");
 }
 
 #[test]
-fn a_recording_may_begin_where_a_worker_waits_as_after_its_start() {
+fn a_recording_can_start_at_the_first_wait() {
     let bank = program(BANK);
     let recording = recorded(&bank);
     let programs = |_: &Step, _: &str| Some(Arc::clone(&bank));
-    let mut again = Again::new(&programs);
-    let mut begun = None;
+    let mut replay = Replay::new(&programs);
+    let mut first_step = None;
     for step in &recording.steps {
-        again.step(step).unwrap();
-        let (worker, program) = again.worker(&step.of).unwrap();
-        let later = go_on(worker, program, step);
+        replay.step(step).unwrap();
+        let (worker, program) = replay.worker(&step.of).unwrap();
+        let later = late_start(worker, program, step);
         match (step.of.as_str(), step.step) {
-            ("Account/ann", 2) => begun = Some(later.unwrap()),
+            ("Account/ann", 2) => first_step = Some(later.unwrap()),
             ("Transfer/t1", 2) => {
                 let error = later.unwrap_err().to_string();
                 assert!(error.contains("bank.js:9"), "{error}");
@@ -222,15 +228,15 @@ fn a_recording_may_begin_where_a_worker_waits_as_after_its_start() {
         }
     }
     let mut later = Recording {
-        steps: vec![begun.unwrap()],
+        steps: vec![first_step.unwrap()],
         ..Recording::default()
     };
-    Again::new(&programs).record(&mut later).unwrap();
+    Replay::new(&programs).record(&mut later).unwrap();
     assert_eq!(later.instances[0].state, recording.instances[0].state);
 }
 
 #[test]
-fn what_ends_a_worker_from_outside_ends_it_again() {
+fn kills_and_cancellations_are_replayed() {
     let bank = program(BANK);
     let mut recording = recorded(&bank);
     let last = recording
@@ -252,10 +258,13 @@ fn what_ends_a_worker_from_outside_ends_it_again() {
         recording.steps = plain.clone();
         recording.steps.push(ended(input));
         let programs = |_: &Step, _: &str| Some(Arc::clone(&bank));
-        Again::new(&programs).record(&mut recording).unwrap();
+        Replay::new(&programs).record(&mut recording).unwrap();
         assert_eq!(recording.difference(&programs).unwrap(), None);
-        let mut anew = Anew::new(&recording, &programs).unwrap();
-        assert_eq!(anew.go_on().unwrap(), None);
-        assert_ne!(anew.standing().unwrap()[0].status, crate::Status::Waiting);
+        let mut simulation = Simulation::new(&recording, &programs).unwrap();
+        assert_eq!(simulation.advance().unwrap(), None);
+        assert_ne!(
+            simulation.final_states().unwrap()[0].status,
+            crate::Status::Waiting
+        );
     }
 }

@@ -2,14 +2,14 @@
 //!
 //! A mock service sees each attempt once. Errors and progress reports are in `service_errors`.
 
-use cluster::dispatch::Word;
+use cluster::dispatch::RequestEvent;
 use cluster::message::Body;
 use serde_json::Value;
 use transport::Address;
 use vm::{CallId, Data, Intent};
 
-use super::record::Question;
-use super::services::Open;
+use super::record::OriginalCall;
+use super::services::PendingCall;
 use super::{TestError, TestWorker, address, json, listed};
 
 /// The sender of calls that a test makes.
@@ -53,8 +53,8 @@ impl TestWorker {
     pub fn open_calls(&self) -> Vec<OpenCall<'_>> {
         let open = self.services().into_iter();
         let open = open.flat_map(|services| &services.open);
-        let questions = &self.record.questions;
-        open.filter_map(|open| Some(shown(open, questions.get(&open.call)?)))
+        let calls = &self.record.calls;
+        open.filter_map(|open| Some(open_call(open, calls.get(&open.call)?)))
             .collect()
     }
 
@@ -83,7 +83,7 @@ impl TestWorker {
 
     /// Replies to one call. Returns `false` if the call is no longer open.
     pub fn reply_to(&mut self, call: CallId, body: Data) -> Result<bool, TestError> {
-        self.say_to(call, Word::Answer(Some(Body::from_data(body))))
+        self.report_to(call, RequestEvent::Answer(Some(Body::from_data(body))))
     }
 
     /// Installs a mock service that replies immediately to open and future calls. Returning `None` leaves a call
@@ -112,7 +112,7 @@ impl TestWorker {
     ) -> Result<(), TestError> {
         self.served.insert(name.to_owned(), Box::new(answer));
         let open = self.open_calls();
-        let to_it: Vec<CallId> = open
+        let matching: Vec<CallId> = open
             .iter()
             .filter(|open| open.is_to(name))
             .map(|open| open.call)
@@ -122,7 +122,7 @@ impl TestWorker {
             .into_iter()
             .flat_map(|all| &mut all.open)
         {
-            open.is_due |= to_it.contains(&open.call);
+            open.is_due |= matching.contains(&open.call);
         }
         self.settle()
     }
@@ -136,30 +136,30 @@ impl TestWorker {
 
     /// Like [`TestWorker::call`], but with script values.
     pub fn call_data(&mut self, body: Data) -> Result<Option<Data>, TestError> {
-        let call = self.ask(body)?;
-        Ok(self.answer_to(call).cloned())
+        let call = self.start_call(body)?;
+        Ok(self.reply_of(call).cloned())
     }
 
     /// Calls the worker without waiting. Use [`TestWorker::reply_of`] to get the reply.
-    pub fn ask(&mut self, body: Data) -> Result<CallId, TestError> {
-        self.asked += 1;
+    pub fn start_call(&mut self, body: Data) -> Result<CallId, TestError> {
+        self.calls_made += 1;
         let call = CallId {
             run: [0; 16],
-            number: self.asked,
+            number: self.calls_made,
         };
-        self.give(None, address(CALLER), body, Intent::Ask(call))?;
+        self.inject(None, address(CALLER), body, Intent::Ask(call))?;
         Ok(call)
     }
 
     /// Returns the worker's reply to a call of the test, if it has replied.
-    pub fn answer_to(&self, call: CallId) -> Option<&Data> {
-        let mut answers = self.record.answers.iter();
+    pub fn reply_of(&self, call: CallId) -> Option<&Data> {
+        let mut answers = self.record.replies.iter();
         let found = answers.find(|(known, _)| *known == call);
         found.map(|(_, answer)| answer)
     }
 
     /// Passes the next due call to its mock service. Returns `false` if there is none.
-    pub(super) fn answer_next(&mut self) -> Result<bool, TestError> {
+    pub(super) fn serve_next(&mut self) -> Result<bool, TestError> {
         let mut served = std::mem::take(&mut self.served);
         let open = self.open_calls();
         let mut due = open.iter().filter(|open| open.is_due);
@@ -174,18 +174,18 @@ impl TestWorker {
         };
         match answer {
             Some(answer) => {
-                let word = Word::Answer(Some(Body::from_data(self.data_of(&answer)?)));
+                let report = RequestEvent::Answer(Some(Body::from_data(self.data_of(&answer)?)));
                 if let Some(running) = &mut self.running {
-                    running.hear(call, word)?;
+                    running.report(call, report)?;
                 }
             }
-            None => self.is_seen(call),
+            None => self.mark_seen(call),
         }
         Ok(true)
     }
 
     /// Marks the latest attempt of a call as seen by its service.
-    pub(super) fn is_seen(&mut self, call: CallId) {
+    pub(super) fn mark_seen(&mut self, call: CallId) {
         let services = self.services_mut();
         let mut open = services.into_iter().flat_map(|services| &mut services.open);
         if let Some(open) = open.find(|open| open.call == call) {
@@ -195,21 +195,25 @@ impl TestWorker {
 
     /// Delivers a service's report on a call and runs the resulting work. Returns `false` if the call is no longer
     /// open.
-    pub(super) fn say_to(&mut self, call: CallId, word: Word) -> Result<bool, TestError> {
-        let said = match &mut self.running {
-            Some(running) => running.hear(call, word)?,
+    pub(super) fn report_to(
+        &mut self,
+        call: CallId,
+        report: RequestEvent,
+    ) -> Result<bool, TestError> {
+        let was_open = match &mut self.running {
+            Some(running) => running.report(call, report)?,
             None => false,
         };
         self.settle()?;
-        Ok(said)
+        Ok(was_open)
     }
 }
 
-fn shown<'a>(open: &Open, question: &'a Question) -> OpenCall<'a> {
+fn open_call<'a>(open: &PendingCall, original: &'a OriginalCall) -> OpenCall<'a> {
     OpenCall {
-        from: &question.from,
-        to: &question.to,
-        message: &question.message,
+        from: &original.from,
+        to: &original.to,
+        message: &original.message,
         call: open.call,
         attempt: open.request.attempt,
         is_due: open.is_due,

@@ -6,7 +6,7 @@ use vm::Data;
 use vm::data::PropertyTable;
 
 /// 2^53: every integer up to this magnitude is exact as a double.
-const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
+const EXACT_INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Returns the value that [`Data::to_json`] would write.
 pub(super) fn value_of(data: &Data) -> Value {
@@ -23,7 +23,7 @@ pub(super) fn value_of(data: &Data) -> Value {
 
 /// Converts integral numbers to JSON integers, so that they equal the literals in tests.
 fn number_of(number: f64) -> Value {
-    if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
+    if number.fract() == 0.0 && number.abs() <= EXACT_INTEGER_MAX {
         return Value::Number(Number::from(number as i64));
     }
     Number::from_f64(number).map_or(Value::Null, Value::Number)

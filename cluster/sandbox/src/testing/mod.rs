@@ -30,17 +30,17 @@
 
 mod calls;
 mod json;
-mod labels;
 mod options;
+mod overrides;
+mod publish;
 mod record;
-#[cfg(test)]
-mod refusal_tests;
-mod refusals;
 mod running;
 mod script;
+#[cfg(test)]
+mod service_error_tests;
+mod service_errors;
 mod services;
-mod set_sources;
-mod setting;
+mod source_labels;
 #[cfg(test)]
 mod source_tests;
 mod sources;
@@ -60,13 +60,13 @@ use vm::data::JsonError;
 use vm::{Data, Intent, Limits, Program, ScriptError};
 
 use crate::run::{RunError, named_worker};
-use crate::{Given, SandboxError};
+use crate::{InjectedMessage, SandboxError};
 
 pub use calls::OpenCall;
 pub use options::TestOptions;
 pub use record::{DeadLetter, Emitted, Failure, Logged};
-pub use refusals::{Refusal, Work};
 pub use script::{NewWorker, Script};
+pub use service_errors::{MockError, WorkReport};
 pub use sources::TestSource;
 
 use calls::Service;
@@ -160,7 +160,7 @@ pub struct TestWorker {
     /// The worker's name.
     name: String,
     /// The start options, until the instance has started.
-    waiting: Option<TestOptions>,
+    start_options: Option<TestOptions>,
     running: Option<Running>,
     limits: Limits,
     clock_ms: u64,
@@ -168,7 +168,7 @@ pub struct TestWorker {
     /// Mock services by name.
     served: BTreeMap<String, Service>,
     /// Number of calls that the test has made.
-    asked: u64,
+    calls_made: u64,
     /// Whether the key came from the first message.
     keyed_by_message: bool,
 }
@@ -187,12 +187,12 @@ impl TestWorker {
             program,
             name,
             limits: options.limits.clone(),
-            waiting: Some(options),
+            start_options: Some(options),
             running: None,
             clock_ms: 0,
             record: Record::default(),
             served: BTreeMap::new(),
-            asked: 0,
+            calls_made: 0,
             keyed_by_message: false,
         };
         if starts {
@@ -245,7 +245,7 @@ impl TestWorker {
         body: Data,
     ) -> Result<(), TestError> {
         let sender = sender.map(parsed).transpose()?;
-        self.give(child, sender, body, Intent::Tell)
+        self.inject(child, sender, body, Intent::Tell)
     }
 
     /// Advances time, firing timers and restarts after failures in order.
@@ -268,7 +268,7 @@ impl TestWorker {
     /// Cancels the worker or a child, like `troupe cancel`: it undoes its open sagas and ends. If an undo waits, the
     /// test must advance time or reply before the run ends.
     pub fn cancel(&mut self, child: Option<&Address>) -> Result<(), TestError> {
-        let target = self.meant(child)?;
+        let target = self.resolve_target(child)?;
         if let (Some(running), Some(target)) = (&mut self.running, target) {
             running.sandbox.stop(&target, true)?;
         }
@@ -276,7 +276,7 @@ impl TestWorker {
     }
 
     /// Returns the address of the worker or the given child, or `None` if the worker has not started.
-    fn meant(&self, child: Option<&Address>) -> Result<Option<Address>, TestError> {
+    fn resolve_target(&self, child: Option<&Address>) -> Result<Option<Address>, TestError> {
         let Some(running) = &self.running else {
             return Ok(None);
         };
@@ -297,7 +297,7 @@ impl TestWorker {
     }
 
     /// Sends a message to the worker or a child.
-    fn give(
+    fn inject(
         &mut self,
         child: Option<&Address>,
         from: Option<Address>,
@@ -305,10 +305,10 @@ impl TestWorker {
         intent: Intent,
     ) -> Result<(), TestError> {
         self.start(Some(&body))?;
-        let (Some(to), Some(running)) = (self.meant(child)?, &mut self.running) else {
+        let (Some(to), Some(running)) = (self.resolve_target(child)?, &mut self.running) else {
             return Ok(());
         };
-        running.sandbox.give(Given {
+        running.sandbox.inject(InjectedMessage {
             to,
             from,
             body,
@@ -319,7 +319,7 @@ impl TestWorker {
 
     /// Starts the worker unless it has started. Its key may come from `first`.
     fn start(&mut self, first: Option<&Data>) -> Result<(), TestError> {
-        let Some(mut options) = self.waiting.take() else {
+        let Some(mut options) = self.start_options.take() else {
             return Ok(());
         };
         let definition = self.program.worker(&self.name);
@@ -329,7 +329,7 @@ impl TestWorker {
             options.key = Some(key.map_err(|error| TestError::Key(Box::new(error)))?);
             self.keyed_by_message = true;
         }
-        let running = Running::begin(&self.program, &self.name, options)?;
+        let running = Running::start(&self.program, &self.name, options)?;
         let running = self.running.insert(running);
         running.sandbox.advance(self.clock_ms)?;
         self.settle()
@@ -339,12 +339,12 @@ impl TestWorker {
     fn settle(&mut self) -> Result<(), TestError> {
         loop {
             if let Some(running) = &mut self.running {
-                let functions = &running.sandbox.outside().functions.clone();
+                let functions = &running.sandbox.services().functions.clone();
                 for event in running.sandbox.take_events() {
                     self.record.add(&running.root, functions, event);
                 }
             }
-            if !self.answer_next()? {
+            if !self.serve_next()? {
                 return Ok(());
             }
         }

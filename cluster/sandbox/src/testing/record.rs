@@ -21,13 +21,13 @@ pub(super) struct Record {
     /// All descendants, in spawn order.
     pub(super) children: Vec<Address>,
     /// Replies to the test's calls.
-    pub(super) answers: Vec<(CallId, Data)>,
+    pub(super) replies: Vec<(CallId, Data)>,
     /// The original target and body of every call that a worker made.
-    pub(super) questions: BTreeMap<CallId, Question>,
+    pub(super) calls: BTreeMap<CallId, OriginalCall>,
 }
 
 #[derive(Debug)]
-pub(super) struct Question {
+pub(super) struct OriginalCall {
     pub(super) from: Address,
     pub(super) to: String,
     pub(super) message: Data,
@@ -92,7 +92,7 @@ pub struct Logged {
 
 impl Record {
     /// Returns whether `address` is the worker under test or one of its descendants.
-    fn is_inside(&self, root: &Address, address: &Address) -> bool {
+    fn is_under_test(&self, root: &Address, address: &Address) -> bool {
         address == root || self.children.contains(address)
     }
 
@@ -116,7 +116,7 @@ impl Record {
                 },
             ),
             Event::Spawned { parent, child, .. } => {
-                if self.is_inside(root, &parent) && !self.children.contains(&child) {
+                if self.is_under_test(root, &parent) && !self.children.contains(&child) {
                     self.children.push(child);
                 }
             }
@@ -130,8 +130,8 @@ impl Record {
             } => {
                 // A reply to a sender that the test impersonates counts as delivered.
                 let sent = from.filter(|_| !matches!(intent, Intent::Answer(_)));
-                let sent = sent.is_some_and(|from| self.is_inside(root, &from));
-                if sent || self.is_inside(root, &to) {
+                let sent = sent.is_some_and(|from| self.is_under_test(root, &from));
+                if sent || self.is_under_test(root, &to) {
                     self.dead_letters.push(DeadLetter {
                         at_ms,
                         to,
@@ -145,14 +145,14 @@ impl Record {
                 worker,
                 error,
                 restarts_at_ms,
-            } if self.is_inside(root, &worker) => self.failures.push(Failure {
+            } if self.is_under_test(root, &worker) => self.failures.push(Failure {
                 at_ms,
                 worker,
                 error,
                 restarts_at_ms,
             }),
             Event::Console { worker, line, .. }
-                if functions.contains(worker.name()) || self.is_inside(root, &worker) =>
+                if functions.contains(worker.name()) || self.is_under_test(root, &worker) =>
             {
                 self.log.push(Logged { worker, line });
             }
@@ -162,19 +162,19 @@ impl Record {
     }
 
     fn add_sent(&mut self, root: &Address, sent: Emitted) {
-        if let Some(call) = sent.intent.asks() {
-            self.questions.entry(call).or_insert_with(|| Question {
+        if let Some(call) = sent.intent.call_id() {
+            self.calls.entry(call).or_insert_with(|| OriginalCall {
                 from: sent.from.clone(),
                 to: sent.to.clone(),
                 message: sent.message.clone(),
             });
         }
-        let stays = super::address(&sent.to).is_some_and(|to| self.is_inside(root, &to));
-        if stays || !self.is_inside(root, &sent.from) {
+        let is_internal = super::address(&sent.to).is_some_and(|to| self.is_under_test(root, &to));
+        if is_internal || !self.is_under_test(root, &sent.from) {
             return;
         }
         if let Intent::Answer(call) = sent.intent {
-            self.answers.push((call, sent.message.clone()));
+            self.replies.push((call, sent.message.clone()));
         }
         self.emitted.push(sent);
     }

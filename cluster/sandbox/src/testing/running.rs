@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cluster::dispatch::Word;
+use cluster::dispatch::RequestEvent;
 use cluster::query::{self, InstanceView, QueryError};
 use cluster::record::LabelsRecord;
 use transport::Address;
@@ -11,11 +11,11 @@ use vm::{CallId, Data, Program, Worker};
 
 use super::TestError;
 use super::options::TestOptions;
+use super::overrides::SourceOverrides;
 use super::services::Services;
-use super::set_sources::SetSources;
 use super::stand_in::{self, TestEngine};
-use crate::run::{RunError, begin, instance};
-use crate::{End, Sandbox, Settings};
+use crate::run::{RunError, instance, start};
+use crate::{InstanceSummary, Sandbox, Settings};
 
 /// Maximum length of a causal chain of messages, low enough to stop message cycles quickly.
 const CHAIN_HOPS: u32 = 10_000;
@@ -25,12 +25,12 @@ pub(super) struct Running {
     pub(super) sandbox: Sandbox<Services>,
     /// The worker under test.
     pub(super) root: Address,
-    pub(super) set: SetSources,
+    pub(super) overrides: SourceOverrides,
     pub(super) program: Arc<Program>,
 }
 
 impl Running {
-    pub(super) fn begin(
+    pub(super) fn start(
         program: &Arc<Program>,
         name: &str,
         options: TestOptions,
@@ -41,10 +41,10 @@ impl Running {
         let functions: BTreeSet<String> = functions.map(|worker| worker.name.clone()).collect();
         let others = functions.iter().map(String::as_str);
         let others: Vec<&str> = others.filter(|other| *other != name).collect();
-        let set = SetSources::default();
+        let overrides = SourceOverrides::default();
         let engine = TestEngine {
             program: Arc::clone(program),
-            set: set.clone(),
+            overrides: overrides.clone(),
         };
         let settings = Settings {
             now_ms: options.now_ms,
@@ -56,17 +56,17 @@ impl Running {
         let services = Services::of(functions.clone());
         let mut sandbox = Sandbox::with_engine(settings, services, Arc::new(engine))?;
         sandbox.deploy(program, &others)?;
-        begin(&mut sandbox, program, &root, &options.config)?;
+        start(&mut sandbox, program, &root, &options.config)?;
         Ok(Running {
             sandbox,
             root,
-            set,
+            overrides,
             program: Arc::clone(program),
         })
     }
 
-    pub(super) fn end_of(&self, instance: &Address) -> Option<End> {
-        let end = self.sandbox.end_of(&self.program, instance);
+    pub(super) fn summary_of(&self, instance: &Address) -> Option<InstanceSummary> {
+        let end = self.sandbox.summary_of(&self.program, instance);
         end.expect("the sandbox can read its own state")
     }
 
@@ -97,17 +97,17 @@ impl Running {
     }
 
     /// Delivers a service's report on a call. Returns `false` if the call is no longer open.
-    pub(super) fn hear(&mut self, call: CallId, word: Word) -> Result<bool, TestError> {
-        let mut open = self.sandbox.outside_mut().open.iter_mut();
+    pub(super) fn report(&mut self, call: CallId, report: RequestEvent) -> Result<bool, TestError> {
+        let mut open = self.sandbox.services_mut().open.iter_mut();
         let Some(open) = open.find(|open| open.call == call) else {
             return Ok(false);
         };
         open.is_due = false;
         let request = open.request.stamp.id;
-        self.sandbox.hear(request, word)?;
+        self.sandbox.report(request, report)?;
         // A reply or a permanent error closes the call. A call in backoff stays open.
-        if !read(query::is_asked(self.sandbox.state(), request)) {
-            let open = &mut self.sandbox.outside_mut().open;
+        if !read(query::is_open_request(self.sandbox.state(), request)) {
+            let open = &mut self.sandbox.services_mut().open;
             open.retain(|open| open.call != call);
         }
         Ok(true)

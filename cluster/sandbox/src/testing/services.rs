@@ -4,17 +4,17 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use cluster::dispatch::{Dispatch, Word};
+use cluster::dispatch::{Dispatch, RequestEvent};
 use cluster::message::Body;
 use transport::MessageId;
 use vm::{CallId, Data};
 
-use crate::Outside;
+use crate::ExternalServices;
 use crate::event::data;
 
 pub(super) struct Services {
     /// Open calls, oldest first.
-    pub(super) open: VecDeque<Open>,
+    pub(super) open: VecDeque<PendingCall>,
     /// Names of the reactive functions. Their calls are effects, which the test can set.
     pub(super) functions: BTreeSet<String>,
     /// Service, request and reply of each effect that was set.
@@ -22,7 +22,7 @@ pub(super) struct Services {
 }
 
 /// A call that awaits a response.
-pub(super) struct Open {
+pub(super) struct PendingCall {
     pub(super) call: CallId,
     /// Its latest attempt.
     pub(super) request: Dispatch,
@@ -42,7 +42,8 @@ impl Services {
     /// Returns the reply that was set for an effect.
     pub(super) fn effect(&self, service: &str, request: &Data) -> Option<&Data> {
         let mut effects = self.effects.iter();
-        let found = effects.find(|(known, asked, _)| known == service && asked == request);
+        let found =
+            effects.find(|(known, known_request, _)| known == service && known_request == request);
         found.map(|(_, _, answer)| answer)
     }
 
@@ -53,15 +54,15 @@ impl Services {
     }
 }
 
-impl Outside for Services {
-    fn ask(&mut self, request: &Dispatch) -> Option<Word> {
+impl ExternalServices for Services {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         let Some(call) = request.call else {
-            return Some(Word::Answer(None));
+            return Some(RequestEvent::Answer(None));
         };
         if let Some(answer) = self.effect_of(request) {
-            return Some(Word::Answer(Some(Body::from_data(answer.clone()))));
+            return Some(RequestEvent::Answer(Some(Body::from_data(answer.clone()))));
         }
-        let open = Open {
+        let open = PendingCall {
             call,
             request: request.clone(),
             is_due: true,
@@ -73,7 +74,7 @@ impl Outside for Services {
         None
     }
 
-    fn forget(&mut self, request: MessageId) {
+    fn abandon(&mut self, request: MessageId) {
         self.open.retain(|open| open.request.stamp.id != request);
     }
 }

@@ -38,7 +38,7 @@ fn total() -> TestSource {
 }
 
 #[test]
-fn states_and_effects_are_what_the_test_says() {
+fn a_test_sets_states_and_effects() {
     let mut desk = start(DESK, "Desk");
     desk.set_source(&balance("a"), 1).unwrap();
     // The second function makes the same request and gets the same reply.
@@ -64,7 +64,7 @@ fn a_service_of_the_test_answers_effects() {
 }
 
 #[test]
-fn a_function_that_is_set_is_computed_no_more() {
+fn an_overridden_function_is_no_longer_computed() {
     let mut desk = start(DESK, "Desk");
     assert_eq!(
         desk.sources(),
@@ -97,7 +97,7 @@ fn an_error_is_thrown_where_it_is_read() {
 }
 
 #[test]
-fn what_nobody_reads_or_says_itself_is_refused() {
+fn unread_and_computed_sources_cannot_be_set() {
     let mut desk = start(DESK, "Desk");
     let error = desk.set_source(&balance("z"), 1).unwrap_err();
     assert_eq!(
@@ -137,7 +137,7 @@ fn a_worker_that_has_not_started_reads_nothing() {
 }
 
 #[test]
-fn a_value_stays_for_those_who_read_it_later() {
+fn later_readers_receive_a_set_value() {
     let mut limit = start(
         r#"export const Double = reactive((get, key) => 2 * get(stateOf(worker("Account", key), "balance")));
            export const Limit = act((self, { outbox }) => whileLoop(() => waitForValue(Double("ann"), v => v > 5,
@@ -155,7 +155,7 @@ fn a_value_stays_for_those_who_read_it_later() {
 }
 
 #[test]
-fn a_function_that_is_set_stays_so_when_it_begins_again() {
+fn an_overridden_function_stays_overridden_after_a_restart() {
     let mut desk = start(DESK, "Desk");
     desk.set_source(&total(), 12).unwrap();
     desk.set_source(&total(), 1).unwrap();

@@ -4,11 +4,11 @@ use serde::Deserialize;
 use serde_json::Value;
 use vm::Data;
 use vm::data::{ErrorKind, PropertyTable};
-use vm::reactive::{Said, Source};
+use vm::reactive::{Source, SourceValue};
 
+use super::publish::SetSourceError;
 use super::running::Running;
-use super::setting::Refused;
-use super::{TestError, TestWorker, labels};
+use super::{TestError, TestWorker, source_labels};
 
 /// A source: `stateOf(…)`, `Name(…)`, `effect(…)` or `clock(…)` in a script.
 ///
@@ -102,7 +102,7 @@ impl TestWorker {
     /// # Errors
     /// See [`TestWorker::set_source`].
     pub fn set_source_data(&mut self, source: &TestSource, value: Data) -> Result<(), TestError> {
-        self.set_said(source, Said::Value(value))
+        self.set_value_or_error(source, SourceValue::Value(value))
     }
 
     /// Sets a source to an error, which `get` throws and `waitForValue` fails with.
@@ -118,7 +118,7 @@ impl TestWorker {
         let mut properties = PropertyTable::with_capacity(1);
         properties.insert("message".into(), Data::from(message));
         let error = Data::error(kind, properties).unwrap_or_default();
-        self.set_said(source, Said::Error(error))
+        self.set_value_or_error(source, SourceValue::Error(error))
     }
 
     /// Returns the sources that the worker, its children and their reactive functions read, in script syntax, except
@@ -128,24 +128,28 @@ impl TestWorker {
         sources.unwrap_or_default().into_iter().collect()
     }
 
-    fn set_said(&mut self, source: &TestSource, said: Said) -> Result<(), TestError> {
+    fn set_value_or_error(
+        &mut self,
+        source: &TestSource,
+        value: SourceValue,
+    ) -> Result<(), TestError> {
         let source = self.source(source)?;
-        let source_text = labels::of_source(&source);
+        let source_text = source_labels::of_source(&source);
         let set = match &mut self.running {
-            Some(running) => running.set_source(&source, said),
-            None => Err(Refused::NotRead),
+            Some(running) => running.set_source(&source, value),
+            None => Err(SetSourceError::NotRead),
         };
         let why = match set {
             Ok(()) => return self.settle(),
-            Err(Refused::Run(error)) => return Err(error),
-            Err(Refused::NotRead) => {
+            Err(SetSourceError::Run(error)) => return Err(error),
+            Err(SetSourceError::NotRead) => {
                 let read = match self.sources() {
                     read if read.is_empty() => "the worker reads no source".to_owned(),
                     read => format!("the sources being read are `{}`", read.join("`, `")),
                 };
                 return Err(TestError::NotRead { source_text, read });
             }
-            Err(Refused::NotSet(why)) => why,
+            Err(SetSourceError::NotSet(why)) => why,
         };
         Err(TestError::NotSet { source_text, why })
     }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, End, Engine, Input, Program, Ran, Remarks, Run, Target, Thrown, WorkerFacts,
-    script,
+    Context, Effect, End, Engine, Input, Program, Remarks, Run, Target, Thrown, TurnResult,
+    WorkerFacts, script,
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord};
@@ -19,40 +19,40 @@ use vm::reactive::Part;
 use vm::schedule::Schedule;
 use vm::{CallId, Data, Intent, Limits};
 
-use super::set_sources::SetSources;
+use super::overrides::SourceOverrides;
 use crate::event::data;
 
 /// The program of stand-ins. A stand-in's snapshot is these bytes followed by its address.
 pub(super) const PROGRAM: &[u8] = b"stand-in of a test:";
 
 /// A reserved subscription number that notifies an instance that the test has overridden it.
-pub(super) const SET: u64 = u64::MAX;
+pub(super) const OVERRIDE_WATCH: u64 = u64::MAX;
 
 /// Runs the program under test and stand-ins.
 pub(super) struct TestEngine {
     pub(super) program: Arc<vm::Program>,
-    pub(super) set: SetSources,
+    pub(super) overrides: SourceOverrides,
 }
 
 impl Engine for TestEngine {
     /// A test installs only two programs: its own, which is already decoded, and that of the stand-ins.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
         let script = (bytes != PROGRAM).then(|| script::decoded(Arc::clone(&self.program)));
-        let set = self.set.clone();
-        Ok(Arc::new(Tested { script, set }))
+        let overrides = self.overrides.clone();
+        Ok(Arc::new(Tested { script, overrides }))
     }
 }
 
 /// The program under test, or that of the stand-ins if `script` is `None`.
 struct Tested {
     script: Option<Arc<dyn Program>>,
-    set: SetSources,
+    overrides: SourceOverrides,
 }
 
 impl Tested {
     fn run(&self, kind: Kind) -> Box<dyn Run> {
-        let set = self.set.clone();
-        Box::new(TestedRun { kind, set })
+        let overrides = self.overrides.clone();
+        Box::new(TestedRun { kind, overrides })
     }
 }
 
@@ -85,13 +85,13 @@ impl Program for Tested {
         }
     }
 
-    fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
-        self.script.as_ref()?.rest_after_ms(worker, failures)
+    fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
+        self.script.as_ref()?.backoff_after_ms(worker, failures)
     }
 
-    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+    fn is_fatal(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
         let script = self.script.as_ref();
-        script.is_some_and(|script| script.gives_up(worker, thrown, limits, semantics))
+        script.is_some_and(|script| script.is_fatal(worker, thrown, limits, semantics))
     }
 
     fn schedule(&self, worker: &str) -> Option<&Schedule> {
@@ -99,7 +99,10 @@ impl Program for Tested {
     }
 
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>> {
-        let script = self.script.as_ref().filter(|_| !self.set.has(address));
+        let script = self
+            .script
+            .as_ref()
+            .filter(|_| !self.overrides.has(address));
         let kind = match script {
             Some(script) => Kind::Script(script.start(worker, address, run)?),
             None => Kind::StandIn(address.clone()),
@@ -124,7 +127,7 @@ impl Program for Tested {
 /// A run that a stand-in can replace.
 struct TestedRun {
     kind: Kind,
-    set: SetSources,
+    overrides: SourceOverrides,
 }
 
 enum Kind {
@@ -134,7 +137,7 @@ enum Kind {
 
 impl TestedRun {
     /// Turns the run into a stand-in. A reactive function releases the subscriptions whose numbers are in `reads`.
-    fn be_set(&mut self, address: &Address, reads: &Data) -> Ran {
+    fn become_stand_in(&mut self, address: &Address, reads: &Data) -> TurnResult {
         let mut ran = waiting();
         if let Kind::Script(_) = self.kind {
             let reads = reads.as_array().unwrap_or_default().iter();
@@ -150,7 +153,7 @@ impl TestedRun {
 
     /// Handles a message for a worker that does not run in the test: forwards calls to the test and replies to the
     /// caller.
-    fn pass_on(&self, address: &Address, input: Input<'_>) -> Ran {
+    fn forward(&self, address: &Address, input: Input<'_>) -> TurnResult {
         let mut ran = waiting();
         let (to, body, intent) = match input {
             Input::Message {
@@ -158,11 +161,11 @@ impl TestedRun {
                 from: Some(from),
                 call: Some(call),
             } => {
-                self.set.note_caller(call, from);
+                self.overrides.store_caller(call, from);
                 (Some(address.without_key()), body, Intent::Ask(call))
             }
             Input::Reply { call, body, .. } => {
-                (self.set.take_caller(call), body, Intent::Answer(call))
+                (self.overrides.take_caller(call), body, Intent::Answer(call))
             }
             _ => return ran,
         };
@@ -179,21 +182,24 @@ impl TestedRun {
 }
 
 impl Run for TestedRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran {
-        if let Input::Told {
-            watch: CallId { number: SET, .. },
+    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+        if let Input::SourceUpdate {
+            watch: CallId {
+                number: OVERRIDE_WATCH,
+                ..
+            },
             body,
             from: Some(address),
             ..
         } = input
         {
-            return self.be_set(address, &data(body));
+            return self.become_stand_in(address, &data(body));
         }
         match &mut self.kind {
             Kind::Script(run) => run.turn(input, context),
             Kind::StandIn(address) => {
                 let address = address.clone();
-                self.pass_on(&address, input)
+                self.forward(&address, input)
             }
         }
     }
@@ -201,7 +207,7 @@ impl Run for TestedRun {
     fn accepts_messages(&self) -> bool {
         match &self.kind {
             Kind::Script(run) => run.accepts_messages(),
-            Kind::StandIn(address) => !self.set.is_function(address),
+            Kind::StandIn(address) => !self.overrides.is_function(address),
         }
     }
 
@@ -241,16 +247,16 @@ impl Run for TestedRun {
             Kind::Script(run) => Kind::Script(run.copy()),
             Kind::StandIn(address) => Kind::StandIn(address.clone()),
         };
-        let set = self.set.clone();
-        Box::new(TestedRun { kind, set })
+        let overrides = self.overrides.clone();
+        Box::new(TestedRun { kind, overrides })
     }
 
-    fn go_back_to(&mut self, before: &dyn Run) {
+    fn roll_back_to(&mut self, before: &dyn Run) {
         let before = before.as_any().downcast_ref::<TestedRun>();
         if let (Kind::Script(run), Some(Kind::Script(before))) =
             (&mut self.kind, before.map(|before| &before.kind))
         {
-            run.go_back_to(&**before);
+            run.roll_back_to(&**before);
         }
     }
 
@@ -261,10 +267,10 @@ impl Run for TestedRun {
         }
     }
 
-    fn told(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
         match &self.kind {
-            Kind::Script(run) => run.told(part, limits, semantics),
-            Kind::StandIn(address) => Some(Body::from_data(self.set.told(address, part))),
+            Kind::Script(run) => run.read_part(part, limits, semantics),
+            Kind::StandIn(address) => Some(Body::from_data(self.overrides.value(address, part))),
         }
     }
 
@@ -281,8 +287,8 @@ impl Run for TestedRun {
 }
 
 /// Returns the result of a turn without effects.
-fn waiting() -> Ran {
-    Ran {
+fn waiting() -> TurnResult {
+    TurnResult {
         end: End::Waiting,
         effects: Vec::new(),
         dropped: false,

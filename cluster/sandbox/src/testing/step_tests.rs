@@ -43,7 +43,7 @@ fn a_step_has_the_key_that_the_script_gives_it() {
 }
 
 #[test]
-fn a_run_that_begins_anew_has_the_key_again() {
+fn a_restarted_run_reuses_the_key() {
     let order = "sequence(() => [
         send(Bank, 1, { key: 'a' }),
         send(Bank, 2),
@@ -59,7 +59,7 @@ fn a_run_that_begins_anew_has_the_key_again() {
 }
 
 #[test]
-fn a_worker_is_told_no_key() {
+fn messages_to_workers_have_no_step_key() {
     let text = "export const Shop = act(() => send(Bank, 1, { key: 'a' }));
         export const Bank = act(() => waitFor(m => true));";
     let script = Script::compile("shop.js", text).unwrap();

@@ -59,8 +59,10 @@ fn a_key_comes_from_the_first_message_or_from_the_test() {
     );
     let carl = script.worker("Account").key("carl").start().unwrap();
     assert_eq!(carl.address().unwrap().to_string(), "Account/carl");
-    let mut nobody = script.start().unwrap();
-    let error = nobody.process_message(json!({ "name": null })).unwrap_err();
+    let mut invalid = script.start().unwrap();
+    let error = invalid
+        .process_message(json!({ "name": null }))
+        .unwrap_err();
     assert!(matches!(error, TestError::Key(_)), "{error}");
 }
 
@@ -113,7 +115,7 @@ fn the_test_answers_calls() {
 }
 
 #[test]
-fn a_call_that_nobody_answers_times_out_and_is_no_longer_open() {
+fn an_unanswered_call_times_out_and_closes() {
     let mut worker = start(CALLER);
     worker.serve("Prices", |_| None).unwrap();
     assert_eq!(worker.open_calls().len(), 1);
@@ -183,7 +185,7 @@ fn children_are_part_of_the_test() {
         worker.emitted_messages(),
         [json!({ "child": true }), json!("hello")]
     );
-    assert_eq!(worker.end_of(&child).unwrap().status, Status::Completed);
+    assert_eq!(worker.summary_of(&child).unwrap().status, Status::Completed);
     let error = worker
         .process_message_to(&address("Parent/x").unwrap(), json!(1))
         .unwrap_err();
@@ -214,7 +216,7 @@ fn failures_are_recorded_with_their_script_stack() {
 }
 
 #[test]
-fn chance_time_and_config_come_from_the_test() {
+fn the_test_sets_seed_time_and_config() {
     let script = Script::compile(
         "chance.js",
         "export const Chance = act((self, { complete, config }) =>
@@ -245,7 +247,7 @@ fn states_with_names_are_found_by_them() {
 }
 
 #[test]
-fn what_is_wrong_with_a_test_is_said() {
+fn invalid_scripts_workers_and_messages_are_reported() {
     let error = Script::compile("a.js", "export const A = act(() => wait())").unwrap_err();
     assert!(error.to_string().contains("a.js:1:28"), "{error}");
     let script = Script::compile("a.js", "export const A = act(self => waitFor(m => true, m => whileLoop(() => sequence(() => [send(self, 1), waitFor(m => true)]))))").unwrap();
@@ -274,7 +276,7 @@ fn numbers_keep_their_last_bit() {
 }
 
 #[test]
-fn reactive_functions_of_the_script_are_computed_and_put_out_nothing_of_the_worker() {
+fn reactive_functions_are_computed_and_emit_nothing() {
     let script = Script::compile(
         "limit.js",
         "
@@ -310,7 +312,7 @@ fn another_key_of_the_worker_runs_and_is_no_part_of_the_test() {
 }
 
 #[test]
-fn a_worker_whose_state_is_set_can_be_asked_too() {
+fn a_worker_whose_state_is_set_can_be_called() {
     let text = "export const Desk = act((self, { complete }) =>
         waitForValue(stateOf(worker('Account', 'a'), 'balance'), v => v > 1, () =>
           call(worker('Account', 'a'), 'close', r => complete(r))));";
@@ -327,7 +329,7 @@ fn a_worker_whose_state_is_set_can_be_asked_too() {
 }
 
 #[test]
-fn labels_say_what_the_state_was_after_the_last_turn() {
+fn labels_reflect_the_state_after_the_last_turn() {
     let mut order = start(
         "export const Order = act(() => withState(() => ({ phase: 'new' }), order => whileLoop(loop =>
            waitFor(m => true, m => sequence(() => [
@@ -351,7 +353,7 @@ fn labels_say_what_the_state_was_after_the_last_turn() {
 }
 
 #[test]
-fn labels_know_the_last_value_of_a_state_in_a_branch() {
+fn labels_use_the_last_value_of_a_state_in_a_branch() {
     let mut order = start(
         "export const Order = act(() => parallel([
            withState(() => ({ phase: 'new' }), order => waitFor(m => m.phase, m =>
@@ -366,7 +368,7 @@ fn labels_know_the_last_value_of_a_state_in_a_branch() {
 }
 
 #[test]
-fn a_query_looks_at_the_state_and_changes_nothing() {
+fn a_query_reads_the_state_without_changing_it() {
     let mut order = start(
         "export const Order = act((self, { complete }) => withState(() => [], items => sequence(() => [
            waitFor(m => true, m => modifyState(items, items => [...items, 2])),
@@ -379,28 +381,32 @@ fn a_query_looks_at_the_state_and_changes_nothing() {
            none: items => items.find(item => item > 99),
          } });",
     );
-    let ask = |order: &TestWorker, name: &str, asked: &[Data]| order.query(None, name, asked);
+    let query =
+        |order: &TestWorker, name: &str, arguments: &[Data]| order.query(None, name, arguments);
     let number = |value| Data::Number(value);
-    assert_eq!(ask(&order, "count", &[]).unwrap(), number(0.0));
+    assert_eq!(query(&order, "count", &[]).unwrap(), number(0.0));
     order.process_message(json!(1)).unwrap();
-    assert_eq!(ask(&order, "count", &[]).unwrap(), number(1.0));
-    let found = ask(&order, "from", &[number(3.0), Data::Null]).unwrap();
+    assert_eq!(query(&order, "count", &[]).unwrap(), number(1.0));
+    let found = query(&order, "from", &[number(3.0), Data::Null]).unwrap();
     assert_eq!(found.to_json(), r#"{"found":[],"more":[null]}"#);
     assert_eq!(order.state(None), Some(json!([2])));
-    assert_eq!(ask(&order, "none", &[]).unwrap(), Data::Null);
-    assert!(matches!(ask(&order, "now", &[]), Err(TestError::Query(_))));
-    let unknown = ask(&order, "total", &[]).unwrap_err().to_string();
+    assert_eq!(query(&order, "none", &[]).unwrap(), Data::Null);
+    assert!(matches!(
+        query(&order, "now", &[]),
+        Err(TestError::Query(_))
+    ));
+    let unknown = query(&order, "total", &[]).unwrap_err().to_string();
     assert_eq!(
         unknown,
         "`Order` has no query `total`; available queries: count, from, now, none"
     );
     order.process_message(json!(1)).unwrap();
     assert_eq!(order.status(), Status::Completed);
-    assert_eq!(ask(&order, "count", &[]).unwrap(), number(1.0));
+    assert_eq!(query(&order, "count", &[]).unwrap(), number(1.0));
 }
 
 #[test]
-fn a_worker_that_is_cancelled_undoes_what_it_did() {
+fn a_cancelled_worker_undoes_its_saga() {
     let mut trip = start(
         "export const Trip = act(() => saga(() => sequence(() => [
            compensate(send(Hotel, 'book'), call(Hotel, 'cancel')),
@@ -408,22 +414,22 @@ fn a_worker_that_is_cancelled_undoes_what_it_did() {
            waitFor(m => m.paid),
          ])));",
     );
-    let said = |trip: &TestWorker| {
-        let said = trip
+    let sent = |trip: &TestWorker| {
+        let sent = trip
             .emitted()
             .iter()
             .map(|each| format!("{} {}", each.to, each.json()));
-        said.skip(2).collect::<Vec<_>>()
+        sent.skip(2).collect::<Vec<_>>()
     };
     trip.cancel(None).unwrap();
-    assert_eq!(said(&trip), [] as [&str; 0]);
+    assert_eq!(sent(&trip), [] as [&str; 0]);
     trip.advance(10).unwrap();
-    assert_eq!(said(&trip), [r#"Car "cancel""#, r#"Hotel "cancel""#]);
+    assert_eq!(sent(&trip), [r#"Car "cancel""#, r#"Hotel "cancel""#]);
     assert_eq!(trip.status(), Status::Waiting);
     trip.reply("Hotel", json!("done")).unwrap();
     assert_eq!(trip.status().as_str(), "cancelled");
     assert_eq!(trip.failures().len(), 0);
-    let nobody = address("Trip/nobody").unwrap();
-    let unknown = trip.cancel(Some(&nobody));
+    let invalid = address("Trip/nobody").unwrap();
+    let unknown = trip.cancel(Some(&invalid));
     assert!(matches!(unknown, Err(TestError::UnknownChild { .. })));
 }

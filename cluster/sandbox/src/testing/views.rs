@@ -6,7 +6,7 @@ use vm::{Data, Labels, Program, ScriptError};
 
 use super::services::Services;
 use super::{DeadLetter, Emitted, Failure, Logged, TestError, TestWorker, json};
-use crate::{End, Status};
+use crate::{InstanceSummary, Status};
 
 impl TestWorker {
     /// Returns the bodies of the messages that the worker and its children sent to others, in order.
@@ -41,7 +41,7 @@ impl TestWorker {
         &self,
         child: Option<&Address>,
         query: &str,
-        asked: &[Data],
+        arguments: &[Data],
     ) -> Result<Data, TestError> {
         let worker = child.map_or(self.name.as_str(), Address::name);
         let state = match child {
@@ -49,15 +49,15 @@ impl TestWorker {
             None => self.state_data(None),
         };
         let about = (worker, query);
-        let said = self
+        let result = self
             .program
-            .query(about, state.unwrap_or_default(), asked, &self.limits);
-        let said = said.ok_or_else(|| TestError::NoQuery {
+            .query(about, state.unwrap_or_default(), arguments, &self.limits);
+        let result = result.ok_or_else(|| TestError::NoQuery {
             worker: worker.to_owned(),
             query: query.to_owned(),
             known: self.program.queries(worker).join(", "),
         })?;
-        said.map_err(|error| TestError::Query(Box::new(error)))
+        result.map_err(|error| TestError::Query(Box::new(error)))
     }
 
     /// Returns the labels of the worker or a child.
@@ -74,29 +74,29 @@ impl TestWorker {
 
     /// Returns the worker's status. During the backoff after a failure, it is waiting.
     pub fn status(&self) -> Status {
-        self.end().status
+        self.summary().status
     }
 
     /// Returns the argument of `complete`.
     pub fn result(&self) -> Option<Value> {
-        let result = self.end().result;
+        let result = self.summary().result;
         (!matches!(result, Data::Undefined)).then(|| json::value_of(&result))
     }
 
     /// Returns the error that ended the run, with its script stack.
     pub fn error(&self) -> Option<ScriptError> {
-        self.end().error
+        self.summary().error
     }
 
-    fn end(&self) -> End {
+    fn summary(&self) -> InstanceSummary {
         let running = self.running.as_ref();
-        let end = running.and_then(|running| running.end_of(&running.root));
-        end.unwrap_or_default()
+        let summary = running.and_then(|running| running.summary_of(&running.root));
+        summary.unwrap_or_default()
     }
 
     /// Returns the status and outcome of a child.
-    pub fn end_of(&self, child: &Address) -> Option<End> {
-        self.running.as_ref()?.end_of(child)
+    pub fn summary_of(&self, child: &Address) -> Option<InstanceSummary> {
+        self.running.as_ref()?.summary_of(child)
     }
 
     /// Returns all descendants in spawn order.
@@ -151,11 +151,11 @@ impl TestWorker {
     pub(super) fn services(&self) -> Option<&Services> {
         self.running
             .as_ref()
-            .map(|running| running.sandbox.outside())
+            .map(|running| running.sandbox.services())
     }
 
     pub(super) fn services_mut(&mut self) -> Option<&mut Services> {
         let running = self.running.as_mut();
-        running.map(|running| running.sandbox.outside_mut())
+        running.map(|running| running.sandbox.services_mut())
     }
 }

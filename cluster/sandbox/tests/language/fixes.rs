@@ -56,7 +56,7 @@ fn output(case: &Case, program: &Program) -> Option<String> {
     let messages = parse_messages(&case.messages, &Limits::default());
     let (events, end) = Run::new(program, options)
         .ok()?
-        .carry_out(&messages.ok()?)
+        .execute(&messages.ok()?)
         .ok()?;
     let sent: Vec<String> = events.iter().filter_map(|event| event.to_line()).collect();
     let end = end.to_line();
@@ -64,10 +64,10 @@ fn output(case: &Case, program: &Program) -> Option<String> {
 }
 
 #[test]
-fn fixes_keep_what_scripts_do() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang");
+fn fixes_preserve_behaviour() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang");
     let (mut changed, mut ran) = (0, 0);
-    for entry in std::fs::read_dir(folder).unwrap() {
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let document = Document::parse(&std::fs::read_to_string(&path).unwrap());
         for case in &document.cases {
@@ -82,17 +82,17 @@ fn fixes_keep_what_scripts_do() {
             changed += 1;
             let title = &case.title;
             let (before, _, _) = compiled(&entry, &files);
-            let (program, sources, left) = compiled(&entry, &after);
-            let syntax = left.iter().find(|found| found.code.code == "E0101");
+            let (program, sources, remaining) = compiled(&entry, &after);
+            let syntax = remaining.iter().find(|found| found.code.code == "E0101");
             assert!(
                 syntax.is_none(),
                 "{title}: {}",
                 syntax.unwrap().render(&sources, false)
             );
             let is_shorthand = |found: &&Diagnostic| matches!(found.code.code, "W0001" | "W0002");
-            let left = left.iter().find(is_shorthand);
+            let remaining = remaining.iter().find(is_shorthand);
             assert!(
-                left.is_none(),
+                remaining.is_none(),
                 "{title}: a shorthand remains\n{}",
                 after[&entry]
             );

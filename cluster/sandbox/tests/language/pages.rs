@@ -21,13 +21,13 @@ use vm::{BuildLimits, Data, Limits, Sources};
 
 use crate::cases::{Case, Document};
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang")
 }
 
 /// Returns the pages, sorted by name.
 pub(crate) fn pages() -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder()).unwrap();
+    let entries = std::fs::read_dir(directory()).unwrap();
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     paths.sort();
@@ -40,7 +40,7 @@ pub(crate) fn name_of(page: &Path) -> String {
 }
 
 #[test]
-fn every_page_of_the_manual_holds() {
+fn every_language_case_passes() {
     let update = std::env::var_os("TROUPE_UPDATE_CASES").is_some();
     let only = std::env::var("TROUPE_CASES").unwrap_or_default();
     let mut failures = Vec::new();
@@ -80,7 +80,7 @@ fn every_page_of_the_manual_holds() {
 /// The blocks of `docs/scripts.md` that start with `export` form a module. The other blocks replace its `…`.
 #[test]
 fn the_examples_of_the_commands_compile() {
-    let page = std::fs::read_to_string(folder().join("../../docs/scripts.md")).unwrap();
+    let page = std::fs::read_to_string(directory().join("../../docs/scripts.md")).unwrap();
     let blocks = Document::parse(&page).blocks.into_iter();
     let bodies = blocks.map(|block| block.body);
     let (workers, commands): (Vec<String>, Vec<String>) =
@@ -202,7 +202,7 @@ fn diagnostics_text(diagnostics: &[Diagnostic], sources: &Sources) -> String {
         let (source, position) = sources.locate(diagnostic.span.start).unwrap();
         // Omit the file name of the main script.
         let (_, base) = sources.file(0).unwrap();
-        let is_entry = sources.around(diagnostic.span.start).unwrap().1 == base;
+        let is_entry = sources.file_at(diagnostic.span.start).unwrap().1 == base;
         let file = if is_entry {
             String::new()
         } else {
@@ -245,7 +245,7 @@ fn run_text(case: &Case, program: &vm::Program) -> String {
         Ok(run) => run,
         Err(error) => return format!("{error}\n"),
     };
-    match run.carry_out(&messages) {
+    match run.execute(&messages) {
         Err(error) => format!("{error}\n"),
         Ok((events, end)) => {
             let mut text = String::new();

@@ -10,7 +10,7 @@ use crate::cases::Document;
 use crate::pages::{name_of, pages};
 
 /// A test that covers a rule: rule, file and function.
-type Shown = (String, String, String);
+type RuleTest = (String, String, String);
 
 fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
@@ -38,7 +38,7 @@ fn defined(manual: &str) -> Vec<String> {
 }
 
 /// Parses the table of tests.
-fn tests(manual: &str) -> Vec<Shown> {
+fn tests(manual: &str) -> Vec<RuleTest> {
     let rows = manual.lines().filter(|line| line.starts_with("| L"));
     rows.map(|row| {
         let cells: Vec<&str> = row
@@ -54,40 +54,40 @@ fn tests(manual: &str) -> Vec<Shown> {
 }
 
 /// Returns the inconsistencies between the manual, its cases and its tests.
-fn wrong(
+fn problems(
     manual: &str,
-    shown: &BTreeMap<String, String>,
-    has: impl Fn(&Shown) -> bool,
+    covered: &BTreeMap<String, String>,
+    has: impl Fn(&RuleTest) -> bool,
 ) -> Vec<String> {
     let rules = defined(manual);
     let known: BTreeSet<&String> = rules.iter().collect();
     let tests = tests(manual);
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if known.len() != rules.len() {
-        wrong.push("two rules have the same number".to_owned());
+        problems.push("two rules have the same number".to_owned());
     }
-    for (rule, case) in shown.iter().filter(|(rule, _)| !known.contains(rule)) {
-        wrong.push(format!("{case} covers {rule}, which is not defined"));
+    for (rule, case) in covered.iter().filter(|(rule, _)| !known.contains(rule)) {
+        problems.push(format!("{case} covers {rule}, which is not defined"));
     }
     for test in &tests {
         if !known.contains(&test.0) {
-            wrong.push(format!("{} has a test but is not defined", test.0));
+            problems.push(format!("{} has a test but is not defined", test.0));
         }
         if !has(test) {
-            wrong.push(format!("{}: {} has no test `{}`", test.0, test.1, test.2));
+            problems.push(format!("{}: {} has no test `{}`", test.0, test.1, test.2));
         }
     }
     let tested: BTreeSet<&String> = tests.iter().map(|(rule, ..)| rule).collect();
     let bare = rules
         .iter()
-        .filter(|rule| !shown.contains_key(*rule) && !tested.contains(rule));
-    wrong.extend(bare.map(|rule| format!("{rule} has no case and no test")));
-    wrong
+        .filter(|rule| !covered.contains_key(*rule) && !tested.contains(rule));
+    problems.extend(bare.map(|rule| format!("{rule} has no case and no test")));
+    problems
 }
 
 /// Maps each rule to a case that covers it.
-fn shown_by_cases() -> BTreeMap<String, String> {
-    let mut shown = BTreeMap::new();
+fn covered_by_cases() -> BTreeMap<String, String> {
+    let mut covered = BTreeMap::new();
     for page in pages() {
         let text = std::fs::read_to_string(&page).unwrap();
         let document = Document::parse(&text);
@@ -109,21 +109,21 @@ fn shown_by_cases() -> BTreeMap<String, String> {
                 case.title
             );
             for rule in &case.rules {
-                shown.insert(rule.clone(), format!("{}: {}", name_of(&page), case.title));
+                covered.insert(rule.clone(), format!("{}: {}", name_of(&page), case.title));
             }
         }
     }
-    shown
+    covered
 }
 
 #[test]
-fn every_rule_of_the_language_is_shown() {
+fn every_language_rule_is_covered() {
     let manual = std::fs::read_to_string(root().join("docs/language.md")).unwrap();
-    let has = |(_, file, function): &Shown| {
+    let has = |(_, file, function): &RuleTest| {
         let text = std::fs::read_to_string(root().join(file)).unwrap_or_default();
         text.contains(&format!("fn {function}("))
     };
-    let wrong = wrong(&manual, &shown_by_cases(), has);
+    let wrong = problems(&manual, &covered_by_cases(), has);
     assert!(wrong.is_empty(), "docs/language.md:\n{}", wrong.join("\n"));
 }
 
@@ -131,10 +131,10 @@ fn every_rule_of_the_language_is_shown() {
 fn rules_without_a_case_and_cases_without_a_rule_are_found() {
     let manual = "## 1. One\n- **L1.1** a\n| **L1.2** | b |\n- **L1.3** c\n## 2. Tests\n\
         | L1.2 | `a.rs` | `f` |\n| L1.9 | `a.rs` | `g` |\n";
-    let shown = BTreeMap::from(
+    let covered = BTreeMap::from(
         [("L1.1", "case"), ("L2.5", "case")].map(|(rule, case)| (rule.to_owned(), case.to_owned())),
     );
-    let found = wrong(manual, &shown, |(_, _, function)| function == "f");
+    let found = problems(manual, &covered, |(_, _, function)| function == "f");
     assert_eq!(
         found,
         [

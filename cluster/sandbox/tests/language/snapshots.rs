@@ -21,8 +21,8 @@ struct Example {
 }
 
 fn examples() -> Vec<Example> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang");
-    let mut paths: Vec<PathBuf> = std::fs::read_dir(folder)
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang");
+    let mut paths: Vec<PathBuf> = std::fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .collect();
@@ -128,7 +128,7 @@ fn message(random: &mut Random, known: &[Data]) -> Data {
 }
 
 /// Returns a random source update.
-fn told(random: &mut Random, watch: CallId) -> Input {
+fn source_update(random: &mut Random, watch: CallId) -> Input {
     let known = [
         r#"{"value":3}"#,
         r#"{"value":{"apples":2,"pears":1}}"#,
@@ -138,7 +138,7 @@ fn told(random: &mut Random, watch: CallId) -> Input {
         "{}",
     ];
     let text = known[random.below(known.len())];
-    Input::Told {
+    Input::SourceUpdate {
         watch,
         body: Data::from_json(text, &Limits::default()).unwrap(),
         version: random.below(9) as u64,
@@ -150,7 +150,7 @@ fn told(random: &mut Random, watch: CallId) -> Input {
 fn next_input(random: &mut Random, worker: &Worker, known: &[Data]) -> Input {
     let watches: Vec<CallId> = worker.watches().collect();
     if let Some(watch) = watches.get(random.below(watches.len() * 2)) {
-        return told(random, *watch);
+        return source_update(random, *watch);
     }
     let timers: Vec<u64> = worker.timers().collect();
     let takes_more = worker.accepts_messages() || worker.calls().next().is_some();
@@ -201,8 +201,8 @@ fn storing_between_turns_changes_nothing() {
     let limits = small_limits();
     for example in examples() {
         let bytes = example.program.encode();
-        let again = Program::decode(&bytes, &limits).unwrap();
-        assert_eq!(again.hash(), example.program.hash(), "{}", example.title);
+        let decoded = Program::decode(&bytes, &limits).unwrap();
+        assert_eq!(decoded.hash(), example.program.hash(), "{}", example.title);
         let names: Vec<String> = example
             .program
             .workers()
@@ -211,7 +211,7 @@ fn storing_between_turns_changes_nothing() {
         for name in &names {
             for _ in 0..4 {
                 let mut kept = new_worker(&example.program, name);
-                let mut stored = new_worker(&again, name);
+                let mut stored = new_worker(&decoded, name);
                 let config = message(&mut random, &example.messages);
                 let mut input = Input::Start {
                     config,
@@ -219,7 +219,8 @@ fn storing_between_turns_changes_nothing() {
                 };
                 for step in 0..12 {
                     if random.below(2) == 0 {
-                        stored = Worker::decode(&stored.encode(&again), &again, &limits).unwrap();
+                        stored =
+                            Worker::decode(&stored.encode(&decoded), &decoded, &limits).unwrap();
                     }
                     let expected = run(
                         &example.program,
@@ -228,12 +229,12 @@ fn storing_between_turns_changes_nothing() {
                         step * 10,
                         &limits,
                     );
-                    let actual = run(&again, &mut stored, input, step * 10, &limits);
+                    let actual = run(&decoded, &mut stored, input, step * 10, &limits);
                     assert_eq!(expected, actual, "{}: {name}", example.title);
                     assert_eq!(kept, stored, "{}: {name}", example.title);
                     if !matches!(
                         expected.outcome,
-                        Outcome::Waiting | Outcome::Kept | Outcome::Trapped { .. }
+                        Outcome::Waiting | Outcome::Deferred | Outcome::Trapped { .. }
                     ) {
                         break;
                     }
@@ -316,7 +317,7 @@ fn a_trap_leaves_the_worker_as_it_was() {
                         assert!(done.effects.is_empty());
                         assert_eq!(worker.encode(&example.program), before, "{}", example.title);
                     }
-                    Outcome::Waiting | Outcome::Kept => {
+                    Outcome::Waiting | Outcome::Deferred => {
                         input = next_input(&mut random, &worker, &example.messages);
                     }
                     _ => break,
@@ -346,7 +347,7 @@ fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
 }
 
 #[test]
-fn damaged_workers_are_refused_or_run() {
+fn damaged_workers_are_rejected_or_run() {
     let mut random = Random::from_environment();
     let limits = small_limits();
     let mut refused = 0;
@@ -387,7 +388,7 @@ fn damaged_workers_are_refused_or_run() {
 }
 
 #[test]
-fn damaged_programs_are_refused_or_run() {
+fn damaged_programs_are_rejected_or_run() {
     let mut random = Random::from_environment();
     let limits = small_limits();
     let mut refused = 0;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::{ScriptRun, effect};
-use crate::engine::{Context, Migration, Moved, Run};
+use crate::engine::{Context, MigratedRun, Migration, Run};
 
 /// A migration plan and its target program.
-struct Way {
+struct ScriptMigration {
     program: Arc<vm::Program>,
     plan: vm::migration::Plan,
 }
@@ -15,16 +15,16 @@ struct Way {
 pub(super) fn to(program: &Arc<vm::Program>, plan: &[u8]) -> Result<Box<dyn Migration>, String> {
     let plan = vm::migration::Plan::decode(plan).map_err(|error| error.to_string())?;
     let program = Arc::clone(program);
-    Ok(Box::new(Way { program, plan }))
+    Ok(Box::new(ScriptMigration { program, plan }))
 }
 
-impl Migration for Way {
+impl Migration for ScriptMigration {
     fn migrate(
         &self,
         run: &dyn Run,
         unconverted: Option<&[u8]>,
         context: &Context<'_>,
-    ) -> Result<Moved, String> {
+    ) -> Result<MigratedRun, String> {
         let run = run.as_any().downcast_ref::<ScriptRun>();
         let run = run.ok_or("the run does not belong to the script engine")?;
         let context = vm::TurnContext {
@@ -40,8 +40,8 @@ impl Migration for Way {
         let unconverted = unconverted.as_ref();
         let moved =
             vm::migration::migrate(programs, &self.plan, &run.worker, unconverted, &context);
-        let moved = moved.map_err(|why| why.to_string())?;
-        Ok(Moved {
+        let moved = moved.map_err(|error| error.to_string())?;
+        Ok(MigratedRun {
             run: Box::new(ScriptRun::new(&self.program, moved.worker)),
             effects: moved.effects.into_iter().map(effect).collect(),
             is_converted: moved.is_converted,

@@ -8,19 +8,19 @@ use transport::Address;
 use crate::address::DEFAULT_KEY;
 use crate::codes;
 use crate::entries::command::Activate;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::{Parcel, ProgramId};
 use crate::record::NameRecord;
 use crate::shard::{Job, ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcome, ShardError> {
-    if let Some(refusal) = check(workers, activate)? {
-        return Ok(Outcome::Refused(refusal));
+    if let Some(rejection) = check(workers, activate)? {
+        return Ok(Outcome::Rejected(rejection));
     }
     let names = activate.names.iter();
-    let given = names.map(|(name, program)| (name, Some(*program)));
+    let assigned = names.map(|(name, program)| (name, Some(*program)));
     let removed = activate.removed.iter().map(|name| (name, None));
-    for (name, program) in removed.chain(given) {
+    for (name, program) in removed.chain(assigned) {
         let Ok(address) = Address::bare(activate.namespace.clone(), name.as_str()) else {
             continue;
         };
@@ -52,7 +52,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
             workers
                 .outbox
                 .records
-                .forget_missed(&address, &(0..=u64::MAX))?;
+                .remove_missed(&address, &(0..=u64::MAX))?;
         }
     }
     workers.run_queue()?;
@@ -60,17 +60,17 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
 }
 
 /// Checks that every name is valid, and that its program is installed and exports it.
-fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Refusal>, ShardError> {
+fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Rejection>, ShardError> {
     for (name, id) in &activate.names {
         if let Err(error) = Address::bare(activate.namespace.clone(), name.as_str()) {
-            return Ok(Some(Refusal::new(codes::BAD_ADDRESS, error.to_string())));
+            return Ok(Some(Rejection::new(codes::BAD_ADDRESS, error.to_string())));
         }
         let Some(program) = workers
             .outbox
             .programs
             .get(&*workers.outbox.records.store, *id)?
         else {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::UNKNOWN_PROGRAM,
                 format!(
                     "the program {id} for {name} is not installed in this shard; install it first"
@@ -78,7 +78,7 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Refusal>, 
             )));
         };
         if !program.worker(name).is_some_and(|facts| facts.exported) {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::UNKNOWN_WORKER,
                 format!("the program {id} exports no worker {name}"),
             )));
@@ -88,7 +88,7 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Refusal>, 
 }
 
 fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<(), ShardError> {
-    let waiting = match workers.outbox.records.keeps_requests() {
+    let waiting = match workers.outbox.records.uses_dispatchers() {
         true => workers.drain_requests(name)?,
         false => workers.service_drain(name)?,
     };

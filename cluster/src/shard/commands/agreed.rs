@@ -4,18 +4,18 @@
 
 use crate::codes;
 use crate::entries::agreement::Verdict;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::limits::VERDICT_REPLICAS_MAX;
 use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, verdict: &Verdict) -> Result<Outcome, ShardError> {
-    if verdict.said.len() > VERDICT_REPLICAS_MAX {
+    if verdict.reported.len() > VERDICT_REPLICAS_MAX {
         let reason = format!(
             "the verdict has hashes from {} replicas; the maximum is {VERDICT_REPLICAS_MAX}",
-            verdict.said.len()
+            verdict.reported.len()
         );
-        return Ok(Outcome::Refused(Refusal::new(codes::MALFORMED, reason)));
+        return Ok(Outcome::Rejected(Rejection::new(codes::MALFORMED, reason)));
     }
-    shard.agree(verdict);
+    shard.record_verdict(verdict);
     Ok(Outcome::Done)
 }

@@ -8,6 +8,6 @@ pub(crate) fn apply(shard: &mut Shard) -> Result<Outcome, ShardError> {
     if !shard.agreement().is_stopped() {
         shard.workers.run_queue()?;
     }
-    shard.workers.fold();
+    shard.workers.write_instances();
     Ok(Outcome::Checkpoint(shard.state_hash()))
 }

@@ -10,7 +10,7 @@ use transport::{Address, HybridTime, MessageId};
 
 use crate::codes;
 use crate::entries::command::{Control, ControlChange, Sweep, WorkerAction};
-use crate::entries::outcome::{Controlled, Outcome, Refusal};
+use crate::entries::outcome::{Controlled, Outcome, Rejection};
 use crate::keys::{self, decode};
 use crate::large;
 use crate::message::{Cancel, Kill};
@@ -34,7 +34,7 @@ pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome,
         );
         if acts && serving.is_some_and(|(_, _, facts)| facts.reactive) {
             let message = format!("{name} is a reactive function; it stops when it has no readers");
-            return Ok(Outcome::Refused(Refusal::new(codes::REACTIVE, message)));
+            return Ok(Outcome::Rejected(Rejection::new(codes::REACTIVE, message)));
         }
     }
     let mut queued = 0;
@@ -139,7 +139,7 @@ pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, Sha
         _ => true,
     };
     // The scan and the counts must include the changes of this entry.
-    workers.fold();
+    workers.write_instances();
     let mut result = Controlled::default();
     // A runaway worker leaves millions of ended instances, which need no visit.
     if is_current && workers.counts.may_have_live(&name) {
@@ -171,7 +171,7 @@ fn sweep_page(
         if records.slice.is_some_and(|budget| records.spent > budget) {
             return Ok(());
         }
-        let (bytes, _) = large::whole(&*records.store, &key, bytes)?;
+        let (bytes, _) = large::assemble(&*records.store, &key, bytes)?;
         let stored: InstanceRecord = decode(&key, &bytes)?;
         result.instances += u64::from(act(workers, sweep, &stored)?);
         result.next = Some(stored.address);
@@ -192,7 +192,7 @@ fn act(workers: &mut Workers, sweep: &Sweep, stored: &InstanceRecord) -> Result<
         (InstanceStatus::Failed, WorkerAction::Kill) => workers.keeps_state_of(target)?,
         _ => false,
     };
-    if !is_live || workers.computes(target)? {
+    if !is_live || workers.is_reactive_at(target)? {
         return Ok(false);
     }
     let mut kill = || Kill {
@@ -205,7 +205,7 @@ fn act(workers: &mut Workers, sweep: &Sweep, stored: &InstanceRecord) -> Result<
         WorkerAction::Resume => workers.pause(target, false)?,
         WorkerAction::Cancel { within_ms } => {
             let kill = kill();
-            workers.cancel_for(Cancel { kill, within_ms })?;
+            workers.cancel_within(Cancel { kill, within_ms })?;
         }
         WorkerAction::Kill => {
             let kill = kill();

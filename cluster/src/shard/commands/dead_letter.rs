@@ -5,7 +5,7 @@ use vm::Intent;
 
 use crate::codes;
 use crate::entries::command::DeadLetterRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys::{self, decode};
 use crate::message::{Message, Parcel};
 use crate::record::DeadLetter;
@@ -47,9 +47,9 @@ fn with_letter(
         None => None,
     };
     let target: Option<Address> = letter.as_ref().map(|letter| letter.message.to.clone());
-    shard.own_request(&request.door, target.as_ref(), |workers| {
+    shard.own_request(&request.gateway, target.as_ref(), |workers| {
         let Some(letter) = letter else {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::UNKNOWN_DEAD_LETTER,
                 format!("this shard has no dead letter {}", request.number),
             )));

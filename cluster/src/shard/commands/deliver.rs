@@ -7,21 +7,21 @@ use transport::DecodeError;
 
 use crate::codes;
 use crate::entries::command::Deliver;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::Parcel;
 use crate::shard::{Job, Outbox, Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, ShardError> {
     let outbox = &mut shard.workers.outbox;
-    if let Some(refusal) = of_another_life(outbox, deliver) {
-        return Ok(Outcome::Refused(refusal));
+    if let Some(rejection) = check_incarnations(outbox, deliver) {
+        return Ok(Outcome::Rejected(rejection));
     }
-    if let Err(error) = take(outbox, deliver) {
-        let what = format!(
+    if let Err(error) = enqueue(outbox, deliver) {
+        let message = format!(
             "cannot decode a parcel from shard {}: {error}",
             deliver.source
         );
-        return Ok(Outcome::Refused(Refusal::new(codes::MALFORMED, what)));
+        return Ok(Outcome::Rejected(Rejection::new(codes::MALFORMED, message)));
     }
     shard.workers.run_queue_pooled()?;
     let source = (deliver.source, deliver.source_incarnation);
@@ -33,27 +33,27 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
 }
 
 /// Rejects a batch if either end of its channel is in a different incarnation.
-fn of_another_life(outbox: &Outbox, deliver: &Deliver) -> Option<Refusal> {
+fn check_incarnations(outbox: &Outbox, deliver: &Deliver) -> Option<Rejection> {
     let here = &outbox.records.identity;
     if deliver.target_incarnation != here.incarnation {
-        let what = format!(
+        let message = format!(
             "the channel is for incarnation {} of shard {}, but the shard is in incarnation {}",
             deliver.target_incarnation, here.shard, here.incarnation
         );
-        return Some(Refusal::new(codes::WRONG_INCARNATION, what));
+        return Some(Rejection::new(codes::WRONG_INCARNATION, message));
     }
-    let known = outbox.lives.of(deliver.source);
+    let known = outbox.incarnations.of(deliver.source);
     (deliver.source_incarnation < known).then(|| {
-        let what = format!(
+        let message = format!(
             "the channel is from incarnation {} of shard {}, which is now in incarnation {known}",
             deliver.source_incarnation, deliver.source
         );
-        Refusal::new(codes::WRONG_INCARNATION, what)
+        Rejection::new(codes::WRONG_INCARNATION, message)
     })
 }
 
 /// Queues the new parcels, or none if there is a gap before them.
-fn take(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
+fn enqueue(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
     let source = (deliver.source, deliver.source_incarnation);
     let skipped = outbox.channels.expects(source).checked_sub(deliver.first);
     #[cfg(feature = "mutants")]
@@ -74,7 +74,7 @@ fn take(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
     if !parcels.is_empty() {
         let last = deliver.first + deliver.parcels.len() as u64 - 1;
         let store = &mut *outbox.records.store;
-        outbox.channels.taken(store, source, last);
+        outbox.channels.mark_received(store, source, last);
     }
     for parcel in parcels {
         let records = &mut outbox.records;

@@ -13,22 +13,22 @@ pub(crate) fn apply(workers: &mut Workers, done: &EffectDone) -> Result<Outcome,
     let service = done.service.without_key();
     match &done.result {
         EffectResult::Unanswered { reason } => {
-            workers.service_silent(&service, done.message, reason)?;
+            workers.service_timed_out(&service, done.message, reason)?;
         }
         EffectResult::TooLarge { reason } => {
             workers.service_too_large(&service, done.message, reason)?;
         }
         EffectResult::Acknowledged => {
-            if let Some(asked) = workers.service_done(&service, done.message)? {
+            if let Some(request) = workers.service_done(&service, done.message)? {
                 // A call needs a reply, so an empty acknowledgement becomes `null`.
-                let call = asked.intent.asks();
+                let call = request.intent.call_id();
                 let reply = call.map(|_| Body::from_data(vm::Data::Null));
-                answer(workers, service, &asked, reply)?;
+                answer(workers, service, &request, reply)?;
             }
         }
         EffectResult::Answer(body) => {
-            if let Some(asked) = workers.service_done(&service, done.message)? {
-                answer(workers, service, &asked, Some(body.clone()))?;
+            if let Some(request) = workers.service_done(&service, done.message)? {
+                answer(workers, service, &request, Some(body.clone()))?;
             }
         }
     }
@@ -40,22 +40,22 @@ pub(crate) fn apply(workers: &mut Workers, done: &EffectDone) -> Result<Outcome,
 fn answer(
     workers: &mut Workers,
     service: Address,
-    asked: &Message,
+    request: &Message,
     body: Option<Body>,
 ) -> Result<(), ShardError> {
-    let Some((body, to)) = body.zip(asked.from.clone()) else {
+    let Some((body, to)) = body.zip(request.from.clone()) else {
         workers
             .outbox
             .records
-            .note_message(asked, MessageFate::Acknowledged { answer: None });
+            .note_message(request, MessageFate::Acknowledged { answer: None });
         return Ok(());
     };
-    let stamp = workers.outbox.records.own_stamp(Some(&asked.stamp));
+    let stamp = workers.outbox.records.own_stamp(Some(&request.stamp));
     let answer = Some(stamp.id);
     workers
         .outbox
         .records
-        .note_message(asked, MessageFate::Acknowledged { answer });
+        .note_message(request, MessageFate::Acknowledged { answer });
     workers.outbox.send(Parcel::Message(Message {
         stamp,
         from: Some(service),
@@ -64,6 +64,9 @@ fn answer(
         hops: 0,
         body,
         // For a caller this is the reply. The caller's shard may use a later semantics version than this one.
-        intent: asked.intent.asks().map_or(Intent::Tell, Intent::Answer),
+        intent: request
+            .intent
+            .call_id()
+            .map_or(Intent::Tell, Intent::Answer),
     }))
 }

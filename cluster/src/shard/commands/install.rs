@@ -2,7 +2,7 @@
 
 use crate::codes;
 use crate::entries::command::Install;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::shard::{ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, install: &Install) -> Result<Outcome, ShardError> {
@@ -12,7 +12,7 @@ pub(crate) fn apply(workers: &mut Workers, install: &Install) -> Result<Outcome,
         .install(&mut *workers.outbox.records.store, &install.program);
     let outcome = match installed {
         Ok(_) => Outcome::Done,
-        Err(reason) => Outcome::Refused(Refusal::new(
+        Err(reason) => Outcome::Rejected(Rejection::new(
             codes::BAD_PROGRAM,
             format!("invalid or unsupported program: {reason}"),
         )),

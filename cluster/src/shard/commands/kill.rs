@@ -7,29 +7,29 @@ use transport::Address;
 
 use crate::codes;
 use crate::entries::command::KillRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::Kill;
 use crate::shard::{Shard, ShardError, Workers};
 
 pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
-    shard.request(&request.door, &request.target, |workers| {
-        let Some(target) = workers.outbox.instance_meant(&request.target)? else {
+    shard.request(&request.gateway, &request.target, |workers| {
+        let Some(target) = workers.outbox.resolve_instance(&request.target)? else {
             let message = workers
                 .outbox
                 .records
                 .wording()
                 .key_required(&request.target);
-            return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
+            return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         };
-        workers.outbox.records.watch_at(&target);
+        workers.outbox.records.track_instance(&target);
         // A failed instance may still have state, which the kill removes.
         if !workers.keeps_state_of(&target)?
-            && let Some(refusal) = refusal(workers, &target)?
+            && let Some(refusal) = require_running(workers, &target)?
         {
             return Ok(Some(refusal));
         }
         workers.kill(Kill {
-            stamp: request.door.stamp.clone(),
+            stamp: request.gateway.stamp.clone(),
             from: None,
             target: request.target.clone(),
         })?;
@@ -40,26 +40,26 @@ pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome,
 
 /// Cancels an instance, which undoes its sagas first.
 pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
-    shard.request(&request.door, &request.target, |workers| {
+    shard.request(&request.gateway, &request.target, |workers| {
         let target = &request.target;
-        if let Some(refusal) = refusal(workers, target)? {
+        if let Some(refusal) = require_running(workers, target)? {
             return Ok(Some(refusal));
         }
-        if workers.computes(target)? {
+        if workers.is_reactive_at(target)? {
             let message = workers.outbox.records.wording().cancel_reactive(target);
-            return Ok(Some(Refusal::new(codes::REACTIVE, message)));
+            return Ok(Some(Rejection::new(codes::REACTIVE, message)));
         }
-        workers.cancel(target, (request.door.stamp.clone(), None))?;
+        workers.cancel(target, (request.gateway.stamp.clone(), None))?;
         workers.run_queue()?;
         Ok(None)
     })
 }
 
 /// Rejects a request for an instance that does not exist or has ended.
-pub(super) fn refusal(
+pub(super) fn require_running(
     workers: &mut Workers,
     target: &Address,
-) -> Result<Option<Refusal>, ShardError> {
+) -> Result<Option<Rejection>, ShardError> {
     let (code, message) = match workers.is_running(target)? {
         None => (
             codes::UNKNOWN_INSTANCE,
@@ -68,5 +68,5 @@ pub(super) fn refusal(
         Some(false) => (codes::ENDED, format!("{target} has ended already")),
         Some(true) => return Ok(None),
     };
-    Ok(Some(Refusal::new(code, message)))
+    Ok(Some(Rejection::new(code, message)))
 }

@@ -3,20 +3,26 @@
 
 use crate::codes;
 use crate::entries::command::Migrate;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::shard::{ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, migrate: &Migrate) -> Result<Outcome, ShardError> {
     if workers.is_superseded(migrate)? {
-        let what = format!("{} was deployed again during the migration", migrate.name);
-        return Ok(Outcome::Refused(Refusal::new(codes::SUPERSEDED, what)));
+        let message = format!("{} was deployed again during the migration", migrate.name);
+        return Ok(Outcome::Rejected(Rejection::new(
+            codes::SUPERSEDED,
+            message,
+        )));
     }
     match workers.migrate(migrate)? {
         Ok(migrated) => {
             workers.run_queue()?;
             Ok(Outcome::Migrated(migrated))
         }
-        Err(reason) => Ok(Outcome::Refused(Refusal::new(codes::BAD_PROGRAM, reason))),
+        Err(reason) => Ok(Outcome::Rejected(Rejection::new(
+            codes::BAD_PROGRAM,
+            reason,
+        ))),
     }
 }
 
@@ -31,7 +37,7 @@ impl Workers {
             return Ok(false);
         }
         // Another script may serve the name of a child.
-        let program = self.outbox.held(migrate.to)?.ok();
+        let program = self.outbox.installed(migrate.to)?.ok();
         let worker = program.and_then(|program| program.worker(migrate.name.name()));
         Ok(worker.is_some_and(|worker| worker.exported))
     }

@@ -3,29 +3,29 @@
 use super::kill;
 use crate::codes;
 use crate::entries::command::PauseRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, request: &PauseRequest) -> Result<Outcome, ShardError> {
     let target = &request.target;
-    shard.request(&request.door, target, |workers| {
+    shard.request(&request.gateway, target, |workers| {
         if target.key().is_none() {
             let message = workers.outbox.records.wording().key_required(target);
-            return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
+            return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         }
-        if let Some(refusal) = kill::refusal(workers, target)? {
-            return Ok(Some(refusal));
+        if let Some(rejection) = kill::require_running(workers, target)? {
+            return Ok(Some(rejection));
         }
-        if workers.computes(target)? {
+        if workers.is_reactive_at(target)? {
             let message = workers.outbox.records.wording().pause_reactive(target);
-            return Ok(Some(Refusal::new(codes::REACTIVE, message)));
+            return Ok(Some(Rejection::new(codes::REACTIVE, message)));
         }
-        if let Some(refusal) = workers
+        if let Some(rejection) = workers
             .outbox
             .worker_paused(target)
             .filter(|_| !request.paused)
         {
-            return Ok(Some(refusal));
+            return Ok(Some(rejection));
         }
         workers.pause(target, request.paused)?;
         workers.run_queue()?;

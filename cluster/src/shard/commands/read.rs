@@ -7,18 +7,18 @@ use vm::reactive::instance_key;
 
 use crate::codes;
 use crate::entries::command::ReadRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, request: &ReadRequest) -> Result<Outcome, ShardError> {
-    shard.request(&request.door, &request.source, |workers| {
-        if let Some(refusal) = workers.outbox.busy() {
-            return Ok(Some(refusal));
+    shard.request(&request.gateway, &request.source, |workers| {
+        if let Some(rejection) = workers.outbox.busy() {
+            return Ok(Some(rejection));
         }
         let source = &request.source;
         let serving = workers.outbox.programs.serving(&*workers.outbox.records.store, source)?;
         let Some((_, _, facts)) = serving else {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::UNKNOWN_WORKER,
                 format!("no reactive function {} is deployed in {}", source.name(), source.namespace()),
             )));
@@ -26,7 +26,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &ReadRequest) -> Result<Outcome,
         let arguments = request.arguments.data().unwrap_or_default();
         let is_key = source.key() == Some(instance_key(&arguments).as_str());
         if !facts.reactive || !is_key {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::REACTIVE,
                 format!(
                     "{} is a worker, not a reactive function: look at its state, GET /v1/workers/{}/instances/KEY",
@@ -35,9 +35,9 @@ pub(crate) fn apply(shard: &mut Shard, request: &ReadRequest) -> Result<Outcome,
                 ),
             )));
         }
-        let stamp = request.door.stamp.clone();
-        workers.begin_reactive(source, &arguments, &stamp, 0)?;
-        workers.hold_reactive(source)?;
+        let stamp = request.gateway.stamp.clone();
+        workers.start_reactive(source, &arguments, &stamp, 0)?;
+        workers.keep_reactive_alive(source)?;
         workers.run_queue()?;
         Ok(None)
     })

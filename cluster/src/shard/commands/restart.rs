@@ -4,17 +4,17 @@
 
 use crate::codes;
 use crate::entries::command::RestartRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::record::InstanceStatus;
 use crate::shard::{Shard, ShardError};
 use crate::wording::legacy;
 
 pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outcome, ShardError> {
     let target = &request.target;
-    shard.request(&request.door, target, |workers| {
-        let reject = |code: &str, message: String| Ok(Some(Refusal::new(code, message)));
+    shard.request(&request.gateway, target, |workers| {
+        let reject = |code: &str, message: String| Ok(Some(Rejection::new(code, message)));
         let wording = workers.outbox.records.wording();
-        if !workers.outbox.records.leaves_to_next() {
+        if !workers.outbox.records.carries_over() {
             return reject(codes::SEMANTICS, legacy::restart_unsupported(target));
         }
         match workers.status_of(target)? {
@@ -24,12 +24,12 @@ pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outco
             }
             Some(_) => {}
         }
-        if workers.computes(target)? {
+        if workers.is_reactive_at(target)? {
             return reject(codes::REACTIVE, wording.restart_reactive(target));
         }
-        match workers.restart(target, request.door.stamp.clone())? {
+        match workers.restart(target, request.gateway.stamp.clone())? {
             Ok(()) => workers.run_queue().map(|()| None),
-            Err(failure) => Ok(Some(Refusal::new(&failure.code, failure.message))),
+            Err(failure) => Ok(Some(Rejection::new(&failure.code, failure.message))),
         }
     })
 }

@@ -2,23 +2,23 @@
 //! run.
 
 use crate::codes;
-use crate::entries::command::{ScheduleOrder, ScheduleRequest};
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::command::{ScheduleAction, ScheduleRequest};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outcome, ShardError> {
     let name = &request.name;
-    shard.request(&request.door, name, |workers| {
+    shard.request(&request.gateway, name, |workers| {
         let Some((program, _)) = workers.outbox.schedule_of(name)? else {
             let message = format!("no worker {name} with a `schedule` is deployed");
-            return Ok(Some(Refusal::new(codes::UNKNOWN_WORKER, message)));
+            return Ok(Some(Rejection::new(codes::UNKNOWN_WORKER, message)));
         };
-        match &request.order {
-            ScheduleOrder::Pause => workers.outbox.records.pause_schedule(name),
-            ScheduleOrder::Resume => workers.outbox.records.resume_schedule(name)?,
-            ScheduleOrder::Run(times) => {
-                if let Some(refusal) = workers.outbox.busy() {
-                    return Ok(Some(refusal));
+        match &request.action {
+            ScheduleAction::Pause => workers.outbox.records.pause_schedule(name),
+            ScheduleAction::Resume => workers.outbox.records.resume_schedule(name)?,
+            ScheduleAction::Run(times) => {
+                if let Some(rejection) = workers.outbox.busy() {
+                    return Ok(Some(rejection));
                 }
                 for time_ms in times {
                     workers.outbox.start_scheduled(name, program, *time_ms)?;
@@ -27,7 +27,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outc
                     workers
                         .outbox
                         .records
-                        .forget_missed(name, &(*first_ms..=*last_ms))?;
+                        .remove_missed(name, &(*first_ms..=*last_ms))?;
                 }
             }
         }

@@ -8,50 +8,50 @@ use vm::Intent;
 
 use crate::codes;
 use crate::entries::command::SendRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::Message;
-use crate::shard::{MADE_KEY_PREFIX, Shard, ShardError, Workers};
+use crate::shard::{GENERATED_KEY_PREFIX, Shard, ShardError, Workers};
 
 pub(crate) fn apply(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
-    take(shard, request, true, Intent::Tell)
+    accept(shard, request, true, Intent::Tell)
 }
 
 /// Like [`apply`], but rejects the message if the instance is not running.
 pub(crate) fn existing(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
-    take(shard, request, true, Intent::Existing)
+    accept(shard, request, true, Intent::Existing)
 }
 
 /// Like [`apply`], for a message whose sender gets no response.
-pub(crate) fn hear(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
-    take(shard, request, false, Intent::Tell)
+pub(crate) fn from_bus(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
+    accept(shard, request, false, Intent::Tell)
 }
 
-fn take(
+fn accept(
     shard: &mut Shard,
     request: &SendRequest,
-    is_told: bool,
+    can_reject: bool,
     intent: Intent,
 ) -> Result<Outcome, ShardError> {
-    shard.request(&request.door, &request.to, |workers| {
-        workers.outbox.records.tell_watched(is_told);
+    shard.request(&request.gateway, &request.to, |workers| {
+        workers.outbox.records.set_can_reject(can_reject);
         let outbox = &workers.outbox;
         let busy = outbox.busy().or_else(|| outbox.worker_busy(&request.to));
         // A publisher on the bus would not see the refusal, so its message waits for the quota instead.
-        let over_quota = || outbox.over_quota(&request.to).filter(|_| is_told);
-        if let Some(refusal) = busy.or_else(over_quota) {
-            return Ok(Some(refusal));
+        let over_quota = || outbox.over_quota(&request.to).filter(|_| can_reject);
+        if let Some(rejection) = busy.or_else(over_quota) {
+            return Ok(Some(rejection));
         }
-        if let Some(refusal) = workers.mailbox_busy(&request.to)? {
-            return Ok(Some(refusal));
+        if let Some(rejection) = workers.mailbox_busy(&request.to)? {
+            return Ok(Some(rejection));
         }
-        if let Some(refusal) = made_key_unknown(workers, &request.to)? {
-            return Ok(Some(refusal));
+        if let Some(rejection) = check_generated_key(workers, &request.to)? {
+            return Ok(Some(rejection));
         }
-        if let Some(refusal) = reactive(workers, &request.to)? {
-            return Ok(Some(refusal));
+        if let Some(rejection) = reactive(workers, &request.to)? {
+            return Ok(Some(rejection));
         }
         if request.body.bytes().len() as u64 > workers.outbox.records.limits.turn.message_bytes {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::TOO_LARGE,
                 format!(
                     "the message has {} bytes, at most {} are allowed (limit `message_bytes`)",
@@ -62,7 +62,7 @@ fn take(
         }
         let stamp = workers
             .outbox
-            .stamp_after_stop(&request.to, &request.door.stamp);
+            .stamp_after_stop(&request.to, &request.gateway.stamp);
         workers.accept(Message {
             stamp,
             from: request.from.clone(),
@@ -77,7 +77,7 @@ fn take(
 }
 
 /// Rejects a message to a reactive function, if this shard knows the name.
-fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, ShardError> {
+fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Rejection>, ShardError> {
     let serving = workers
         .outbox
         .programs
@@ -86,7 +86,7 @@ fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, Shar
         return Ok(None);
     }
     let name = to.name();
-    Ok(Some(Refusal::new(
+    Ok(Some(Rejection::new(
         codes::REACTIVE,
         format!(
             "{name} is a reactive function, which takes no messages: read it, `troupe watch {name} ARGS` \
@@ -96,16 +96,21 @@ fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, Shar
 }
 
 /// Rejects a message to a nonexistent instance with a generated key, because only the runtime may create one.
-fn made_key_unknown(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, ShardError> {
-    let is_made = to.key().is_some_and(|key| key.starts_with(MADE_KEY_PREFIX));
-    if !is_made || workers.is_running(to)?.is_some() {
+fn check_generated_key(
+    workers: &mut Workers,
+    to: &Address,
+) -> Result<Option<Rejection>, ShardError> {
+    let is_generated = to
+        .key()
+        .is_some_and(|key| key.starts_with(GENERATED_KEY_PREFIX));
+    if !is_generated || workers.is_running(to)?.is_some() {
         return Ok(None);
     }
     let reserved = workers
         .outbox
         .records
         .wording()
-        .reserved_key(MADE_KEY_PREFIX);
+        .reserved_key(GENERATED_KEY_PREFIX);
     let message = format!("there is no {to}; {reserved}");
-    Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)))
+    Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)))
 }

@@ -7,30 +7,32 @@ use transport::{Address, MessageId};
 use crate::address::DEFAULT_KEY;
 use crate::codes;
 use crate::entries::command::StartRequest;
-use crate::entries::outcome::{Outcome, Refusal};
+use crate::entries::outcome::{Outcome, Rejection};
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Message, Parcel, ProgramId, Spawn};
-use crate::shard::{Job, MADE_KEY_PREFIX, Shard, ShardError, StartedBy, Workers, made_key};
+use crate::shard::{
+    GENERATED_KEY_PREFIX, Job, Shard, ShardError, StartedBy, Workers, generated_key,
+};
 
 pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome, ShardError> {
-    shard.request(&request.door, &request.to, |workers| {
+    shard.request(&request.gateway, &request.to, |workers| {
         let (outbox, to) = (&workers.outbox, &request.to);
         let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
         let held = || outbox.worker_paused(to).or_else(|| outbox.over_quota(to));
-        if let Some(refusal) = busy.or_else(held) {
-            return Ok(Some(refusal));
+        if let Some(rejection) = busy.or_else(held) {
+            return Ok(Some(rejection));
         }
         let bodies = [&request.config, &request.message];
         let largest = bodies.into_iter().flatten().map(|body| body.bytes().len());
         if let Some(bytes) = largest.max().filter(|bytes| *bytes > BODY_BYTES_MAX) {
-            return Ok(Some(Refusal::new(
+            return Ok(Some(Rejection::new(
                 codes::TOO_LARGE,
                 outbox.records.wording().start_too_large(bytes),
             )));
         }
         match prepare(workers, request)? {
             Ok((instance, program)) => start(workers, request, &instance, program),
-            Err(refusal) => Ok(Some(refusal)),
+            Err(rejection) => Ok(Some(rejection)),
         }
     })
 }
@@ -39,20 +41,20 @@ pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome
 fn prepare(
     workers: &mut Workers,
     request: &StartRequest,
-) -> Result<Result<(Address, ProgramId), Refusal>, ShardError> {
+) -> Result<Result<(Address, ProgramId), Rejection>, ShardError> {
     let to = &request.to;
     let serving = workers
         .outbox
         .programs
         .serving(&*workers.outbox.records.store, to)?;
     let Some((program, _, facts)) = serving else {
-        return Ok(Err(Refusal::new(
+        return Ok(Err(Rejection::new(
             codes::UNKNOWN_WORKER,
             format!("no worker {} is deployed in {}", to.name(), to.namespace()),
         )));
     };
     if facts.reactive {
-        return Ok(Err(Refusal::new(
+        return Ok(Err(Rejection::new(
             codes::REACTIVE,
             format!(
                 "{} is a reactive function, which is not started: read it, `troupe watch {} ARGS` or \
@@ -64,27 +66,27 @@ fn prepare(
         )));
     }
     let key = match to.key() {
-        Some(key) if key.starts_with(MADE_KEY_PREFIX) => {
-            return Ok(Err(Refusal::new(
+        Some(key) if key.starts_with(GENERATED_KEY_PREFIX) => {
+            return Ok(Err(Rejection::new(
                 codes::RESERVED_KEY,
                 workers
                     .outbox
                     .records
                     .wording()
-                    .reserved_key(MADE_KEY_PREFIX),
+                    .reserved_key(GENERATED_KEY_PREFIX),
             )));
         }
         Some(key) => key.to_owned(),
         None if facts.daemon && !facts.keyed => DEFAULT_KEY.to_owned(),
-        None => made_key(request.door.stamp.id),
+        None => generated_key(request.gateway.stamp.id),
     };
     let instance = match to.with_key(key) {
         Ok(instance) => instance,
-        Err(error) => return Ok(Err(Refusal::new(codes::BAD_ADDRESS, error.to_string()))),
+        Err(error) => return Ok(Err(Rejection::new(codes::BAD_ADDRESS, error.to_string()))),
     };
     let here = workers.outbox.records.is_home_of(&instance);
     if here && workers.is_running(&instance)? == Some(true) {
-        return Ok(Err(Refusal::new(
+        return Ok(Err(Rejection::new(
             codes::RUNNING,
             workers.outbox.records.wording().already_running(&instance),
         )));
@@ -97,12 +99,12 @@ fn start(
     request: &StartRequest,
     instance: &Address,
     program: ProgramId,
-) -> Result<Option<Refusal>, ShardError> {
+) -> Result<Option<Rejection>, ShardError> {
     let stamp = workers
         .outbox
-        .stamp_after_stop(instance, &request.door.stamp);
+        .stamp_after_stop(instance, &request.gateway.stamp);
     if let Some(failure) = workers.start_obstacle(instance, &stamp)? {
-        return Ok(Some(Refusal::new(&failure.code, failure.message)));
+        return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
     let message = request.message.clone().map(|body| Message {
         stamp: stamp.caused(MessageId::first_of(stamp.id), workers.outbox.records.tick()),
@@ -123,17 +125,17 @@ fn start(
         watcher: None,
         hops: 0,
     };
-    workers.outbox.records.watch_at(instance);
+    workers.outbox.records.track_instance(instance);
     if !workers.outbox.records.is_home_of(instance) {
         workers.outbox.send(Parcel::Spawn(spawn))?;
         if let Some(message) = message {
             workers.outbox.send(Parcel::Message(message))?;
         }
-        workers.outbox.records.watch_forwarded();
+        workers.outbox.records.track_forwarded();
         return Ok(None);
     }
     if let Err(failure) = workers.start_run(spawn, StartedBy::Start)? {
-        return Ok(Some(Refusal::new(&failure.code, failure.message)));
+        return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
     if let Some(message) = message {
         workers.outbox.push(Job::Parcel(Parcel::Message(message)));

@@ -8,14 +8,15 @@ mod channels;
 mod children;
 mod dead_letters;
 mod dispatch;
-mod door;
 mod ends;
 mod frames;
-mod gates;
+mod gateway;
 mod history;
-mod hosting;
+mod incarnations;
 mod isolation;
-mod lives;
+mod legacy_queues;
+mod lifecycle;
+mod limiters;
 mod migrations;
 mod next_runs;
 mod parents;
@@ -24,9 +25,8 @@ mod properties;
 mod random;
 mod random_scripts;
 mod reactive;
-mod repeats;
+mod retried_calls;
 mod scripts;
-mod services;
 mod starts;
 mod timers;
 mod unanswered;
@@ -36,18 +36,18 @@ mod waits;
 use std::sync::Arc;
 
 use transport::{
-    Address, ClusterId, DoorOrigin, HybridTime, Incarnation, MessageId, Namespace, NodeId, ShardId,
-    Stamp,
+    Address, ClusterId, GatewayOrigin, HybridTime, Incarnation, MessageId, Namespace, NodeId,
+    ShardId, Stamp,
 };
 
 use crate::engine::model::{Do, ModelEngine, ModelProgram, ModelRun, ModelWorker};
 use crate::entries::action::{Action, Applied};
 use crate::entries::command::{
-    Activate, Command, DoorHeader, DoorSequence, Idempotency, Install, KillRequest, SendRequest,
-    StartRequest,
+    Activate, Command, GatewayHeader, GatewaySequence, Idempotency, Install, KillRequest,
+    SendRequest, StartRequest,
 };
 use crate::entries::entry::{Entry, EntryStamp};
-use crate::entries::outcome::{Outcome, Progress, Receipt, Refusal};
+use crate::entries::outcome::{Outcome, Progress, Receipt, Rejection};
 use crate::message::ProgramId;
 use crate::query;
 use crate::shard::{Shard, ShardIdentity};
@@ -107,7 +107,11 @@ impl Bench {
         let engine = Arc::new(ModelEngine);
         let mut shard = Shard::open_with(identity(shard_count), store, engine).unwrap();
         shard.observe(true);
-        shard.workers.outbox.records.follow(vm::semantics::LATEST);
+        shard
+            .workers
+            .outbox
+            .records
+            .set_semantics(vm::semantics::LATEST);
         Bench {
             shard,
             index: 0,
@@ -159,14 +163,14 @@ impl Bench {
         id
     }
 
-    pub(super) fn door(&mut self) -> DoorHeader {
+    pub(super) fn gateway(&mut self) -> GatewayHeader {
         self.sequence += 1;
-        door(self.sequence, self.now_ms)
+        gateway(self.sequence, self.now_ms)
     }
 
     pub(super) fn send_command(&mut self, to: &str, list: &[Do]) -> Command {
         Command::Send(SendRequest {
-            door: self.door(),
+            gateway: self.gateway(),
             to: address(to),
             from: None,
             body: Do::body(list),
@@ -179,9 +183,9 @@ impl Bench {
     }
 
     pub(super) fn start(&mut self, to: &str, list: &[Do]) -> Outcome {
-        let door = self.door();
+        let gateway = self.gateway();
         self.one(Command::Start(StartRequest {
-            door,
+            gateway,
             to: address(to),
             config: Some(Do::body(list)),
             message: None,
@@ -189,9 +193,9 @@ impl Bench {
     }
 
     pub(super) fn kill(&mut self, target: &str) -> Outcome {
-        let door = self.door();
+        let gateway = self.gateway();
         let target = address(target);
-        self.one(Command::Kill(KillRequest { door, target }))
+        self.one(Command::Kill(KillRequest { gateway, target }))
     }
 
     pub(super) fn view(&self, of: &str) -> Option<query::InstanceView> {
@@ -227,7 +231,7 @@ impl Bench {
     }
 
     /// Advances the clock and fires due timers, as the leader would.
-    pub(super) fn pass(&mut self, ms: u64) {
+    pub(super) fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
         self.one(Command::TimerFired);
     }
@@ -241,31 +245,31 @@ impl Bench {
     }
 }
 
-pub(super) fn door(sequence: u64, now_ms: u64) -> DoorHeader {
-    let origin = DoorSequence {
+pub(super) fn gateway(sequence: u64, now_ms: u64) -> GatewayHeader {
+    let origin = GatewaySequence {
         node: NodeId(5),
         incarnation: Incarnation(1),
         sequence,
     };
-    let id = MessageId::root(&DoorOrigin {
+    let id = MessageId::root(&GatewayOrigin {
         cluster: ClusterId([7; 16]),
         node: origin.node,
         node_incarnation: origin.incarnation,
         sequence,
     });
-    DoorHeader {
+    GatewayHeader {
         origin,
         stamp: Stamp::root(id, HybridTime::new(now_ms, 0), None),
         idempotency: None,
     }
 }
 
-pub(super) fn with_key(mut door: DoorHeader, key: &str, digest: u8) -> DoorHeader {
-    door.idempotency = Some(Idempotency {
+pub(super) fn with_key(mut gateway: GatewayHeader, key: &str, digest: u8) -> GatewayHeader {
+    gateway.idempotency = Some(Idempotency {
         key: key.to_owned(),
         digest: [digest; 32],
     });
-    door
+    gateway
 }
 
 pub(super) fn receipt(outcome: Outcome) -> Receipt {
@@ -275,9 +279,9 @@ pub(super) fn receipt(outcome: Outcome) -> Receipt {
     }
 }
 
-pub(super) fn refusal(outcome: Outcome) -> Refusal {
+pub(super) fn rejection(outcome: Outcome) -> Rejection {
     match outcome {
-        Outcome::Refused(refusal) => refusal,
+        Outcome::Rejected(rejection) => rejection,
         other => panic!("not rejected: {other:?}"),
     }
 }

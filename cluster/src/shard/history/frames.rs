@@ -8,7 +8,7 @@ use crate::keys;
 use crate::limits::{FRAME_BYTES_MAX, FRAME_EVERY};
 use crate::record::{FrameRecord, InstanceRecord, InstanceStatus};
 use crate::shard::Records;
-use crate::shard::state::hot::Instance;
+use crate::shard::state::cache::Instance;
 use crate::store::StateStore;
 
 /// The run size up to which a frame every [`FRAME_EVERY`] steps is small compared with those steps, at about 200 bytes
@@ -17,9 +17,9 @@ const SMALL_BYTES: usize = 3 << 10;
 
 impl Records {
     /// Stores a frame if one is due.
-    pub(in crate::shard) fn keep_frame(&mut self, instance: &Instance) {
+    pub(in crate::shard) fn store_frame(&mut self, instance: &Instance) {
         let record = &instance.record;
-        let is_due = record.step.is_multiple_of(FRAME_EVERY) && self.leaves_to_next();
+        let is_due = record.step.is_multiple_of(FRAME_EVERY) && self.carries_over();
         let Some(run) = instance.run.as_ref().filter(|_| is_due) else {
             return;
         };
@@ -36,7 +36,7 @@ impl Records {
     }
 
     /// Stores a frame before a migration converts the run's state, so that it can be rolled back.
-    pub(in crate::shard) fn keep_unconverted(&mut self, instance: &Instance) {
+    pub(in crate::shard) fn store_unconverted(&mut self, instance: &Instance) {
         let snapshot = instance.run.as_ref().map(|run| run.snapshot());
         if let Some(snapshot) = snapshot.filter(|snapshot| snapshot.len() <= FRAME_BYTES_MAX) {
             self.put_frame(&instance.record, snapshot);
@@ -56,10 +56,10 @@ impl Records {
 }
 
 /// Deletes the frame that becomes useless when the oldest step is removed.
-pub(in crate::shard) fn forget_frame(store: &mut dyn StateStore, record: &InstanceRecord) {
-    let forgotten = record.history_first;
-    let is_last = forgotten == record.step;
-    let frames = [forgotten.saturating_sub(1), forgotten];
+pub(in crate::shard) fn remove_frame(store: &mut dyn StateStore, record: &InstanceRecord) {
+    let oldest = record.history_first;
+    let is_last = oldest == record.step;
+    let frames = [oldest.saturating_sub(1), oldest];
     for frame in &frames[..1 + usize::from(is_last)] {
         if *frame > 0 && frame.is_multiple_of(FRAME_EVERY) {
             store.delete(&keys::frame(record.slot, *frame));

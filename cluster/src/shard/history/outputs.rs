@@ -32,7 +32,7 @@ impl Workers {
         if home != self.outbox.records.identity.shard {
             return self.outbox.send_to(home, &Parcel::Message(message));
         }
-        let Some((place, mut instance)) = self.take(owner)? else {
+        let Some((handle, mut instance)) = self.take(owner)? else {
             let reason = self.outbox.records.wording().no_output_owner(owner);
             let cause = Failure::new(codes::UNKNOWN_INSTANCE, reason);
             return self.outbox.records.dead_letter(message, cause, None);
@@ -41,7 +41,7 @@ impl Workers {
             .outbox
             .records
             .emit(&mut instance.record, message.stamp, message.body);
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         emitted
     }
 }

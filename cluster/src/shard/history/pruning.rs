@@ -12,7 +12,7 @@ use crate::entries::outcome::Pruned;
 use crate::keys::{self, decode};
 use crate::large;
 use crate::record::{InstanceRecord, InstanceStatus};
-use crate::shard::history::notes::forget_step;
+use crate::shard::history::recording::remove_oldest_step;
 use crate::shard::state::timers::{self, TimerKind};
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::successor;
@@ -26,7 +26,7 @@ impl Workers {
     /// Prunes the next page.
     pub(crate) fn prune(&mut self, prune: &Prune) -> Result<Pruned, ShardError> {
         // Include the changes of earlier commands in this entry.
-        self.fold();
+        self.write_instances();
         let before = self.outbox.records.meta.pruned_steps;
         let next = match &prune.from {
             None => self.prune_ended(prune, &[keys::TIMER])?,
@@ -50,13 +50,13 @@ impl Workers {
             .records
             .store
             .scan(from, Some(&[keys::TIMER + 1]), rows)?;
-        let mut room = rows as u64 * PRUNED_STEPS_PER_ROW;
+        let mut budget = rows as u64 * PRUNED_STEPS_PER_ROW;
         for (key, bytes) in &page {
             let due = timers::read(key, decode(key, bytes)?);
             if let Some(due) = due.filter(|due| due.kind == TimerKind::Retire) {
-                self.prune_run(prune, &due.owner, due.timer, &mut room)?;
+                self.prune_run(prune, &due.owner, due.timer, &mut budget)?;
             }
-            if room == 0 {
+            if budget == 0 {
                 return Ok(Some(PruneFrom::Ended(key.clone())));
             }
         }
@@ -72,22 +72,22 @@ impl Workers {
         prune: &Prune,
         address: &Address,
         ended_ms: u64,
-        room: &mut u64,
+        budget: &mut u64,
     ) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         let record = &mut instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
-        while *room > 0
+        while *budget > 0
             && self.outbox.records.meta.history_bytes > prune.keep_bytes
             && record.history_first <= record.step
             && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?)
         {
             self.outbox.records.prune_step(record)?;
-            *room -= 1;
+            *budget -= 1;
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
@@ -104,28 +104,29 @@ impl Workers {
             .records
             .store
             .scan(from, Some(&[keys::INSTANCE + 1]), rows)?;
-        let mut room = rows as u64 * PRUNED_STEPS_PER_ROW;
+        let mut budget = rows as u64 * PRUNED_STEPS_PER_ROW;
         let (count, last) = (page.len(), page.last().map(|(key, _)| key.clone()));
         for (key, bytes) in page {
-            let (bytes, _) = large::whole(&*self.outbox.records.store, &key, bytes)?;
+            let (bytes, _) = large::assemble(&*self.outbox.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
-            let Some((place, mut instance)) = self.take(&stored.address)? else {
+            let Some((handle, mut instance)) = self.take(&stored.address)? else {
                 continue;
             };
             let record = &mut instance.record;
             let kept = (record.step + 1).saturating_sub(record.history_first);
             let stays = (kept / 2).max(prune.floor_steps);
             let runs = record.status == InstanceStatus::Running;
-            let mut left = kept.saturating_sub(stays).min(room);
-            let goes =
-                runs && left > 0 && self.outbox.records.meta.history_bytes > prune.keep_bytes;
-            while goes && left > 0 && self.outbox.records.meta.history_bytes > prune.keep_bytes {
+            let mut excess = kept.saturating_sub(stays).min(budget);
+            let prunes =
+                runs && excess > 0 && self.outbox.records.meta.history_bytes > prune.keep_bytes;
+            while prunes && excess > 0 && self.outbox.records.meta.history_bytes > prune.keep_bytes
+            {
                 self.outbox.records.prune_step(record)?;
-                left -= 1;
-                room -= 1;
+                excess -= 1;
+                budget -= 1;
             }
-            self.hot.put(place, instance);
-            if room == 0 {
+            self.cache.put(handle, instance);
+            if budget == 0 {
                 return Ok(Some(PruneFrom::Running(Bytes::from(successor(&key)))));
             }
         }
@@ -137,6 +138,6 @@ impl Workers {
 impl Records {
     fn prune_step(&mut self, record: &mut InstanceRecord) -> Result<(), ShardError> {
         self.meta.pruned_steps += 1;
-        forget_step(&mut *self.store, &mut self.meta, record)
+        remove_oldest_step(&mut *self.store, &mut self.meta, record)
     }
 }

@@ -9,8 +9,8 @@ use transport::Address;
 
 use crate::keys::{self, step};
 use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, OutputRecord};
-use crate::shard::history::notes::forget_step;
-use crate::shard::state::hot::Instance;
+use crate::shard::history::recording::remove_oldest_step;
+use crate::shard::state::cache::Instance;
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Records, ShardError, Workers};
@@ -20,7 +20,7 @@ const RETIRED_PER_JOB: u64 = 256;
 
 impl Workers {
     /// Sets the retention timer of a run that ends now.
-    pub(in crate::shard) fn keep_for_a_while(
+    pub(in crate::shard) fn set_retention_timer(
         &mut self,
         instance: &Instance,
     ) -> Result<(), ShardError> {
@@ -28,12 +28,12 @@ impl Workers {
             .outbox
             .program_of(instance)?
             .worker(&instance.record.worker);
-        let kept_ms = facts.and_then(|facts| facts.retention_ms);
+        let retention_ms = facts.and_then(|facts| facts.retention_ms);
         let due_ms = self
             .outbox
             .records
             .now_ms
-            .saturating_add(kept_ms.unwrap_or(self.outbox.records.limits.ended_ms));
+            .saturating_add(retention_ms.unwrap_or(self.outbox.records.limits.ended_ms));
         self.timers.set(
             &mut *self.outbox.records.store,
             TimerKind::Retire,
@@ -47,37 +47,37 @@ impl Workers {
 
     /// Removes the data of the instance's runs that ended by `ended_ms`.
     pub(crate) fn retire(&mut self, address: &Address, ended_ms: u64) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         let is_explicit = self.outbox.has_own_retention(&instance.record)?;
         let record = &mut *instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
-        let mut room = RETIRED_PER_JOB;
-        while room > 0 && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?) {
+        let mut budget = RETIRED_PER_JOB;
+        while budget > 0 && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?) {
             if record.history_first > record.step {
                 break;
             }
             if is_explicit {
                 self.outbox.records.remove_reply_of_oldest_step(record)?;
             }
-            forget_step(
+            remove_oldest_step(
                 &mut *self.outbox.records.store,
                 &mut self.outbox.records.meta,
                 record,
             )?;
-            room -= 1;
+            budget -= 1;
         }
         let records = &mut self.outbox.records;
-        while room > 0 && records.remove_oldest_output(record, ended, ended_ms)? {
-            room -= 1;
+        while budget > 0 && records.remove_oldest_output(record, ended, ended_ms)? {
+            budget -= 1;
         }
-        if room > 0 && records.retires_everything() {
-            room -= records.remove_replies(record, ended_ms, room)?;
+        if budget > 0 && records.retires_everything() {
+            budget -= records.remove_replies(record, ended_ms, budget)?;
         }
-        if room == 0 {
+        if budget == 0 {
             let instance_address = record.address.clone();
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             self.outbox.push(Job::Retire {
                 instance: instance_address,
                 ended_ms,
@@ -87,10 +87,11 @@ impl Workers {
             let records = &mut self.outbox.records;
             records.set_labels(&instance.record, &LabelsRecord::default())?;
             let kept = (&mut records.meta, &mut self.counts);
-            self.hot.remove(place, &instance, &mut *records.store, kept);
-            self.tell_removed(address, &cause)?;
+            self.cache
+                .remove(handle, &instance, &mut *records.store, kept);
+            self.notify_removed(address, &cause)?;
         } else {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use transport::{Address, Stamp};
-use vm::reactive::{Part, told_error};
+use vm::reactive::{Part, error_update};
 use vm::{CallId, Intent};
 
 use crate::codes;
@@ -17,25 +17,25 @@ use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, Parcel};
 use crate::record::Meta;
 use crate::record::{InstanceStatus, ReaderRecord, WatchedRecord};
-use crate::shard::state::hot::Instance;
+use crate::shard::state::cache::Instance;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 use crate::store::{StateRead, StateStore};
 
 /// All subscriptions to the instances of this shard.
 #[derive(Default)]
 pub(crate) struct Sources {
-    all: BTreeMap<Address, BTreeMap<Part, Watched>>,
+    all: BTreeMap<Address, BTreeMap<Part, SubscribedPart>>,
 }
 
 /// A part of an instance that has readers.
-struct Watched {
+struct SubscribedPart {
     record: WatchedRecord,
     /// The number of each reader.
     readers: BTreeMap<(Address, CallId), u64>,
 }
 
 /// A value for readers, and the step that produced it.
-pub(crate) struct Said {
+pub(crate) struct SourceValue {
     pub body: Body,
     pub version: u64,
 }
@@ -48,7 +48,7 @@ impl Sources {
                 let record: WatchedRecord = decode(&key, &bytes)?;
                 let parts = sources.all.entry(record.source.clone()).or_default();
                 let (part, readers) = (record.part.clone(), BTreeMap::new());
-                parts.insert(part, Watched { record, readers });
+                parts.insert(part, SubscribedPart { record, readers });
                 continue;
             }
             let reader: ReaderRecord = decode(&key, &bytes)?;
@@ -92,16 +92,18 @@ impl Sources {
         request: &Body,
     ) -> bool {
         let parts = self.all.entry(reader.source.clone()).or_default();
-        let watched = parts.entry(reader.part.clone()).or_insert_with(|| Watched {
-            record: WatchedRecord {
-                source: reader.source.clone(),
-                part: reader.part.clone(),
-                request: request.clone(),
-                next: 1,
-                last: [0; 16],
-            },
-            readers: BTreeMap::new(),
-        });
+        let watched = parts
+            .entry(reader.part.clone())
+            .or_insert_with(|| SubscribedPart {
+                record: WatchedRecord {
+                    source: reader.source.clone(),
+                    part: reader.part.clone(),
+                    request: request.clone(),
+                    next: 1,
+                    last: [0; 16],
+                },
+                readers: BTreeMap::new(),
+            });
         let id = (reader.reader.clone(), reader.watch);
         if watched.readers.contains_key(&id) {
             return false;
@@ -161,7 +163,7 @@ impl Sources {
     }
 
     /// Records `body` as the last published value, and returns whether it changed.
-    fn is_news(
+    fn update_last(
         &mut self,
         store: &mut dyn StateStore,
         meta: &mut Meta,
@@ -190,7 +192,7 @@ impl Sources {
     }
 }
 
-impl Watched {
+impl SubscribedPart {
     fn write(&self, store: &mut dyn StateStore, meta: &mut Meta) {
         let record = &self.record;
         put(
@@ -230,7 +232,7 @@ fn hash_of(body: &Body) -> [u8; 16] {
 
 /// Encodes an error as a value for readers.
 pub(crate) fn error_body(code: &str, message: &str) -> Body {
-    Body::from_data(told_error(code, message))
+    Body::from_data(error_update(code, message))
 }
 
 impl Workers {
@@ -246,31 +248,34 @@ impl Workers {
         let (to, watch) = (reader.reader.clone(), reader.watch);
         let readers_max = self.outbox.records.limits.source_readers;
         if self.sources.count(&source) >= readers_max {
-            let what = self
+            let message = self
                 .outbox
                 .records
                 .wording()
                 .too_many_readers(readers_max, &source);
-            let body = error_body(codes::SOURCE_FULL, &what);
-            let said = Said { body, version: 0 };
-            return self.outbox.tell(&source, (&to, watch), &said, cause, hops);
+            let body = error_body(codes::SOURCE_FULL, &message);
+            let value = SourceValue { body, version: 0 };
+            return self
+                .outbox
+                .send_value(&source, (&to, watch), &value, cause, hops);
         }
-        let said = self.said_by(&source, &part)?;
+        let value = self.current_value(&source, &part)?;
         let (store, meta) = (
             &mut *self.outbox.records.store,
             &mut self.outbox.records.meta,
         );
         self.sources.add(store, meta, reader, request);
         // Existing readers may not have received this value yet.
-        self.tell_part(
+        self.publish_part(
             &source,
             &part,
-            &said,
+            &value,
             cause,
             hops,
             Some(&(to.clone(), watch)),
         )?;
-        self.outbox.tell(&source, (&to, watch), &said, cause, hops)
+        self.outbox
+            .send_value(&source, (&to, watch), &value, cause, hops)
     }
 
     /// Removes a reader. Returns true if it was the source's last one.
@@ -288,7 +293,7 @@ impl Workers {
     }
 
     /// Publishes an instance's changes to its readers, after a turn or the end of a run.
-    pub(crate) fn tell_readers(
+    pub(crate) fn notify_readers(
         &mut self,
         instance: &Instance,
         run: &dyn Run,
@@ -297,33 +302,33 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let source = &instance.record.address;
         for part in self.sources.parts(source) {
-            let said = self.outbox.records.said_of(instance, run, &part);
-            self.tell_part(source, &part, &said, cause, hops, None)?;
+            let value = self.outbox.records.value_of(instance, run, &part);
+            self.publish_part(source, &part, &value, cause, hops, None)?;
         }
         Ok(())
     }
 
     /// Notifies the readers of a removed instance.
-    pub(crate) fn tell_removed(
+    pub(crate) fn notify_removed(
         &mut self,
         source: &Address,
         cause: &Stamp,
     ) -> Result<(), ShardError> {
         for part in self.sources.parts(source) {
-            let said = Said {
+            let value = SourceValue {
                 body: self.outbox.records.absent(source, &part),
                 version: 0,
             };
-            self.tell_part(source, &part, &said, cause, 0, None)?;
+            self.publish_part(source, &part, &value, cause, 0, None)?;
         }
         Ok(())
     }
 
-    fn tell_part(
+    fn publish_part(
         &mut self,
         source: &Address,
         part: &Part,
-        said: &Said,
+        value: &SourceValue,
         cause: &Stamp,
         hops: u32,
         except: Option<&(Address, CallId)>,
@@ -334,40 +339,40 @@ impl Workers {
         );
         if !self
             .sources
-            .is_news(store, meta, (source, part), &said.body)
+            .update_last(store, meta, (source, part), &value.body)
         {
             return Ok(());
         }
         for (reader, watch) in self.sources.readers(source, part) {
             if except != Some(&(reader.clone(), watch)) {
                 self.outbox
-                    .tell(source, (&reader, watch), said, cause, hops)?;
+                    .send_value(source, (&reader, watch), value, cause, hops)?;
             }
         }
         Ok(())
     }
 
     /// Returns the current value of a part.
-    fn said_by(&mut self, source: &Address, part: &Part) -> Result<Said, ShardError> {
-        let Some((place, mut instance)) = self.take(source)? else {
+    fn current_value(&mut self, source: &Address, part: &Part) -> Result<SourceValue, ShardError> {
+        let Some((handle, mut instance)) = self.take(source)? else {
             let body = self.outbox.records.absent(source, part);
-            return Ok(Said { body, version: 0 });
+            return Ok(SourceValue { body, version: 0 });
         };
-        let said = match instance.record.status {
+        let value = match instance.record.status {
             InstanceStatus::Running => {
                 self.outbox.load_run(&mut instance)?;
                 let run = instance.run.as_ref();
-                run.map(|run| self.outbox.records.said_of(&instance, &**run, part))
+                run.map(|run| self.outbox.records.value_of(&instance, &**run, part))
             }
             _ => {
                 let program = self.outbox.program_of(&instance)?;
                 let snapshot = instance.record.snapshot.as_ref();
                 let run = snapshot.and_then(|snapshot| program.resume(snapshot).ok());
-                run.map(|run| self.outbox.records.said_of(&instance, &*run, part))
+                run.map(|run| self.outbox.records.value_of(&instance, &*run, part))
             }
         };
-        self.hot.put(place, instance);
-        Ok(said.unwrap_or_else(|| Said {
+        self.cache.put(handle, instance);
+        Ok(value.unwrap_or_else(|| SourceValue {
             body: self.outbox.records.absent(source, part),
             version: 0,
         }))
@@ -376,11 +381,11 @@ impl Workers {
 
 impl Outbox {
     /// Sends a value to one reader.
-    pub(crate) fn tell(
+    pub(crate) fn send_value(
         &mut self,
         source: &Address,
         (reader, watch): (&Address, CallId),
-        said: &Said,
+        value: &SourceValue,
         cause: &Stamp,
         hops: u32,
     ) -> Result<(), ShardError> {
@@ -395,29 +400,29 @@ impl Outbox {
             to: reader.clone(),
             program: None,
             hops: hops.saturating_add(1),
-            body: said.body.clone(),
-            intent: Intent::Emit(watch, said.version),
+            body: value.body.clone(),
+            intent: Intent::Emit(watch, value.version),
         }))
     }
 }
 
 impl Records {
-    fn said_of(&self, instance: &Instance, run: &dyn Run, part: &Part) -> Said {
+    fn value_of(&self, instance: &Instance, run: &dyn Run, part: &Part) -> SourceValue {
         let record = &instance.record;
         let body = match (part, record.status) {
             (Part::Result, status) if status != InstanceStatus::Running => {
-                let what = format!("{} is {}", record.address, status.as_str());
-                error_body(codes::ENDED, &what)
+                let message = format!("{} is {}", record.address, status.as_str());
+                error_body(codes::ENDED, &message)
             }
             _ => run
-                .told(part, &self.limits.turn, self.semantics)
+                .read_part(part, &self.limits.turn, self.semantics)
                 .unwrap_or_default(),
         };
         let body = match body.bytes().len() > BODY_BYTES_MAX {
             true => error_body(codes::TOO_LARGE, self.wording().value_too_large()),
             false => body,
         };
-        Said {
+        SourceValue {
             body,
             version: record.step,
         }
@@ -426,15 +431,15 @@ impl Records {
     /// Returns the value of a part whose instance does not exist.
     fn absent(&self, source: &Address, part: &Part) -> Body {
         match part {
-            Part::State(_) => Body::from_data(vm::reactive::told_nothing()),
+            Part::State(_) => Body::from_data(vm::reactive::undefined_update()),
             Part::Result => {
                 // Since version 2 the name is quoted, as in other script errors.
                 let name = match vm::semantics::quotes_source_names(self.semantics) {
                     true => format!("`{}`", source.name()),
                     false => source.name().to_owned(),
                 };
-                let what = format!("there is no reactive function {name}");
-                error_body(vm::codes::UNREADABLE.code, &what)
+                let message = format!("there is no reactive function {name}");
+                error_body(vm::codes::UNREADABLE.code, &message)
             }
         }
     }

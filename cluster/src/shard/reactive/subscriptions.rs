@@ -13,16 +13,16 @@ use crate::message::{Body, Message, Parcel, Spawn};
 use crate::record::{
     Failure, InstanceRecord, InstanceStatus, MessageFate, ReaderRecord, SourceRecord,
 };
-use crate::shard::reactive::sources::{Said, error_body};
+use crate::shard::reactive::sources::{SourceValue, error_body};
 use crate::shard::runs::new_records::StartedBy;
-use crate::shard::state::hot::{Instance, Place};
+use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 impl Outbox {
     /// Subscribes a run to a source.
-    pub(crate) fn read_source(
+    pub(crate) fn subscribe_to(
         &mut self,
         record: &mut InstanceRecord,
         (stamp, hops): (Stamp, u32),
@@ -38,9 +38,9 @@ impl Outbox {
             Ok(source) => source,
             Err(cause) => {
                 let body = error_body(&cause.code, &cause.message);
-                let said = Said { body, version: 0 };
+                let value = SourceValue { body, version: 0 };
                 let reader = record.address.clone();
-                return self.tell(&reader, (&reader, id), &said, &stamp, hops);
+                return self.send_value(&reader, (&reader, id), &value, &stamp, hops);
             }
         };
         record.sources.push(SourceRecord {
@@ -60,7 +60,7 @@ impl Outbox {
     }
 
     /// Ends one subscription of a run.
-    pub(crate) fn leave_source(
+    pub(crate) fn unsubscribe_watch(
         &mut self,
         record: &mut InstanceRecord,
         stamp: Stamp,
@@ -77,9 +77,9 @@ impl Outbox {
     }
 
     /// Releases the subscriptions, open calls and limiter slot of a run that ends or restarts.
-    pub(crate) fn leave_sources(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
+    pub(crate) fn release_resources(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.withdraw_calls(instance)?;
-        self.leave_place(&instance.record)?;
+        self.release_slot(&instance.record)?;
         let record = &mut *instance.record;
         for read in std::mem::take(&mut record.sources) {
             let cause = record.cause.clone();
@@ -111,23 +111,23 @@ impl Outbox {
     }
 
     /// Sends an error value to a reader whose subscription is invalid.
-    fn refuse_reader(&mut self, message: &Message, body: Body) -> Result<(), ShardError> {
+    fn reject_reader(&mut self, message: &Message, body: Body) -> Result<(), ShardError> {
         let (Intent::Subscribe(watch), Some(reader)) = (message.intent, &message.from) else {
             return Ok(());
         };
         self.records.note_message(message, MessageFate::Subscribed);
-        let said = Said { body, version: 0 };
-        self.tell(
+        let value = SourceValue { body, version: 0 };
+        self.send_value(
             &message.to,
             (reader, watch),
-            &said,
+            &value,
             &message.stamp,
             message.hops,
         )
     }
 
     /// Unsubscribes a reader that no longer exists or no longer reads the source. A duplicate unsubscribe is harmless.
-    fn answer_gone(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
+    fn unsubscribe_stale(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         self.records.note_message(&message, MessageFate::Late);
         let Some(source) = message.from else {
             return Ok(());
@@ -154,15 +154,15 @@ impl Outbox {
 
 impl Workers {
     /// Delivers or forwards a subscribe, an unsubscribe, or a new value.
-    pub(crate) fn deliver_reading(&mut self, message: Message) -> Result<(), ShardError> {
+    pub(crate) fn deliver_subscription(&mut self, message: Message) -> Result<(), ShardError> {
         if !self.outbox.records.is_home_of(&message.to) {
             return self.outbox.send(Parcel::Message(message));
         }
         if message.to.key().is_none() {
-            return self.reading_of_name(message);
+            return self.route_subscription(message);
         }
         match message.intent {
-            Intent::Emit(watch, _) => self.take_told(watch, message),
+            Intent::Emit(watch, _) => self.deliver_value(watch, message),
             Intent::Subscribe(watch) => self.subscribe(watch, message),
             Intent::Unsubscribe(watch) => self.unsubscribe(watch, &message),
             _ => Ok(()),
@@ -170,25 +170,25 @@ impl Workers {
     }
 
     /// Resolves a bare name, in its home shard, to the single instance of a worker without `key`.
-    fn reading_of_name(&mut self, message: Message) -> Result<(), ShardError> {
+    fn route_subscription(&mut self, message: Message) -> Result<(), ShardError> {
         let serving = self
             .outbox
             .programs
             .serving(&*self.outbox.records.store, &message.to)?;
         if serving.is_some_and(|(_, _, facts)| facts.keyed) {
-            let what = self
+            let reason = self
                 .outbox
                 .records
                 .wording()
                 .source_key_required(&message.to);
-            let body = error_body(codes::UNKNOWN_INSTANCE, &what);
-            return self.outbox.refuse_reader(&message, body);
+            let body = error_body(codes::UNKNOWN_INSTANCE, &reason);
+            return self.outbox.reject_reader(&message, body);
         }
         match message.to.with_key(DEFAULT_KEY) {
-            Ok(to) => self.deliver_reading(Message { to, ..message }),
+            Ok(to) => self.deliver_subscription(Message { to, ..message }),
             Err(error) => {
                 let body = error_body(codes::BAD_ADDRESS, &error.to_string());
-                self.outbox.refuse_reader(&message, body)
+                self.outbox.reject_reader(&message, body)
             }
         }
     }
@@ -196,16 +196,16 @@ impl Workers {
     fn subscribe(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         let request = message.body.data().unwrap_or_default();
         let (Some(part), Some(reader)) = (Part::requested(&request), message.from.clone()) else {
-            let what = self.outbox.records.wording().invalid_subscription();
-            let body = error_body(codes::MALFORMED, what);
-            return self.outbox.refuse_reader(&message, body);
+            let reason = self.outbox.records.wording().invalid_subscription();
+            let body = error_body(codes::MALFORMED, reason);
+            return self.outbox.reject_reader(&message, body);
         };
         self.outbox
             .records
             .note_message(&message, MessageFate::Subscribed);
         if part == Part::Result {
             let arguments = Part::arguments(&request);
-            self.begin_reactive(&message.to, &arguments, &message.stamp, message.hops)?;
+            self.start_reactive(&message.to, &arguments, &message.stamp, message.hops)?;
         }
         let reader = ReaderRecord {
             source: message.to,
@@ -232,16 +232,16 @@ impl Workers {
         let reader = (reader, watch);
         for part in parts {
             if self.remove_reader(&message.to, &part, &reader) && part == Part::Result {
-                self.hold_reactive(&message.to)?;
+                self.keep_reactive_alive(&message.to)?;
             }
         }
         Ok(())
     }
 
     /// Delivers a source's value to a reader, or unsubscribes a reader that no longer exists.
-    fn take_told(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
-        let Some((place, instance)) = self.take(&message.to)? else {
-            return self.outbox.answer_gone(watch, message);
+    fn deliver_value(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
+        let Some((handle, instance)) = self.take(&message.to)? else {
+            return self.outbox.unsubscribe_stale(watch, message);
         };
         let record = &instance.record;
         let is_gone = record.status != InstanceStatus::Running || record.run.0 != watch.run;
@@ -249,15 +249,15 @@ impl Workers {
         // A subscription to an invalid address has no record; the reader sends the error to itself.
         let is_own = message.from.as_ref() == Some(&record.address);
         if is_gone || !(reads || is_own) {
-            self.hot.put(place, instance);
-            return self.outbox.answer_gone(watch, message);
+            self.cache.put(handle, instance);
+            return self.outbox.unsubscribe_stale(watch, message);
         }
-        self.answer_running(place, instance, message)
+        self.deliver_update(handle, instance, message)
     }
 
     /// Starts a reactive function, unless it already runs in the program that serves its name. Does nothing if the name
     /// is not a reactive function.
-    pub(crate) fn begin_reactive(
+    pub(crate) fn start_reactive(
         &mut self,
         source: &Address,
         arguments: &vm::Data,
@@ -274,15 +274,15 @@ impl Workers {
         if !facts.reactive || source.key() != Some(instance_key(arguments).as_str()) {
             return Ok(());
         }
-        if let Some((place, instance)) = self.take(source)? {
+        if let Some((handle, instance)) = self.take(source)? {
             if instance.record.status == InstanceStatus::Running {
                 if instance.record.program == program {
-                    self.hot.put(place, instance);
+                    self.cache.put(handle, instance);
                     return Ok(());
                 }
-                return self.begin_in(place, instance, program);
+                return self.restart_in(handle, instance, program);
             }
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
         }
         let spawn = Spawn {
             stamp: cause.clone(),
@@ -300,18 +300,18 @@ impl Workers {
     }
 
     /// Restarts an instance in another program.
-    fn begin_in(
+    fn restart_in(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
         program: crate::message::ProgramId,
     ) -> Result<(), ShardError> {
         let address = instance.record.address.clone();
         self.outbox.load_run(&mut instance)?;
         let held = instance.record.unread_until_ms.is_some();
-        self.begin_again(place, instance, program)?;
+        self.restart_from_start(handle, instance, program)?;
         if held {
-            self.hold_reactive(&address)?;
+            self.keep_reactive_alive(&address)?;
         }
         Ok(())
     }
@@ -323,12 +323,12 @@ impl Workers {
         };
         let arguments = Part::arguments(&request.data().unwrap_or_default());
         let cause = self.outbox.records.own_stamp(None);
-        self.begin_reactive(source, &arguments, &cause, 0)
+        self.start_reactive(source, &arguments, &cause, 0)
     }
 
     /// Keeps a reactive function running for `unread_ms` without readers.
-    pub(crate) fn hold_reactive(&mut self, source: &Address) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(source)? else {
+    pub(crate) fn keep_reactive_alive(&mut self, source: &Address) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(source)? else {
             return Ok(());
         };
         let running = instance.record.status == InstanceStatus::Running;
@@ -350,7 +350,7 @@ impl Workers {
                 &record.address,
             );
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
@@ -368,25 +368,25 @@ impl Workers {
 
     /// Ends a reactive function if it has had no readers for long enough.
     pub(crate) fn end_unread(&mut self, source: &Address) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(source)? else {
+        let Some((handle, mut instance)) = self.take(source)? else {
             return Ok(());
         };
         let due = instance.record.unread_until_ms;
         let running = instance.record.status == InstanceStatus::Running;
         if !running || due.is_none_or(|due| due > self.outbox.records.now_ms) {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(());
         }
         instance.record.unread_until_ms = None;
         if !self.sources.is_read(source) {
-            self.end_in_silence(&mut instance)?;
+            self.complete_idle_run(&mut instance)?;
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
     /// Runs a job for a reactive function.
-    pub(crate) fn run_reading(&mut self, job: Job) -> Result<(), ShardError> {
+    pub(crate) fn run_reactive_job(&mut self, job: Job) -> Result<(), ShardError> {
         match job {
             Job::Unread(source) => self.end_unread(&source),
             Job::Renew(source) => self.renew_reactive(&source),
@@ -397,12 +397,12 @@ impl Workers {
 
 impl Records {
     /// Turns a message to a reactive function into a dead letter.
-    pub(crate) fn refuse_message(&mut self, message: Message) -> Result<(), ShardError> {
-        let what = format!(
+    pub(crate) fn reject_for_reactive(&mut self, message: Message) -> Result<(), ShardError> {
+        let reason = format!(
             "{} is a reactive function: it takes no messages; read it with `waitForValue`, `get`, or GET /v1/reactive",
             message.to
         );
-        let cause = Failure::new(vm::codes::REACTIVE_MISUSED.code, what);
+        let cause = Failure::new(vm::codes::REACTIVE_MISUSED.code, reason);
         self.dead_letter(message, cause, None)
     }
 }

@@ -8,7 +8,7 @@ use transport::Address;
 use crate::entries::outcome::{Outcome, Receipt};
 use crate::keys::{self, decode};
 use crate::query::receipts::Record;
-pub(crate) use crate::query::receipts::known;
+pub(crate) use crate::query::receipts::lookup;
 use crate::record::Meta;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
@@ -62,7 +62,7 @@ pub(crate) fn remember(
 
 impl Records {
     /// Stores an internal receipt, which expires `idempotency_ms` after `from_ms`.
-    pub(in crate::shard) fn keep_receipt(
+    pub(in crate::shard) fn store_receipt(
         &mut self,
         scope: &[u8; 32],
         digest: [u8; 32],

@@ -13,10 +13,10 @@ use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, Parcel};
 use crate::record::{InstanceRecord, InstanceStatus, TurnInput};
 use crate::shard::runs::first_messages::left_in_mailbox;
-use crate::shard::state::hot::Instance;
+use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
-use crate::shard::turns::scheduled::is_of_clock;
-use crate::shard::turns::turn::Given;
+use crate::shard::turns::scheduled_runs::is_schedule_call;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// How long a restarted run must last before its failure count is reset.
@@ -28,25 +28,25 @@ impl Workers {
         &mut self,
         program: &Arc<dyn Program>,
         instance: &mut Instance,
-        given: &Given,
+        trigger: &TurnTrigger,
         end: End,
         before: Option<Box<dyn Run>>,
     ) -> Result<(), ShardError> {
         if let Some(thrown) = self.outbox.records.postponed_error(program, instance) {
             return match end {
-                End::Kept | End::Waiting => {
+                End::Deferred | End::Waiting => {
                     self.outbox.queue_wake(instance);
                     Ok(())
                 }
                 _ => {
-                    self.outbox.records.tell_failed(instance, &thrown, None);
+                    self.outbox.records.emit_failed(instance, &thrown, None);
                     self.end_run(instance, InstanceStatus::Failed, None, Some(&thrown))
                 }
             };
         }
         match end {
-            End::Kept | End::Waiting => {
-                if !self.is_row_open(program, &instance.record) {
+            End::Deferred | End::Waiting => {
+                if !self.keeps_failure_count(program, &instance.record) {
                     instance.record.failures = 0;
                 }
                 instance.record.error = None;
@@ -59,24 +59,26 @@ impl Workers {
             End::KilledSelf => self.end_run(instance, InstanceStatus::Killed, None, None),
             // A cancelled run is never restarted.
             End::Failed(thrown) if thrown.failure.code == vm::CANCELLED => {
-                self.outbox.records.refuse_mailbox(instance)?;
+                self.outbox.records.reject_mailbox(instance)?;
                 self.end_run(instance, InstanceStatus::Killed, None, Some(&thrown))
             }
             End::Failed(thrown) => {
                 if let (Some(run), Some(before)) = (&mut *instance.run, before) {
-                    run.go_back_to(&*before);
+                    run.roll_back_to(&*before);
                 }
-                self.rest_or_fail(program, instance, given, thrown)
+                self.back_off_or_fail(program, instance, trigger, thrown)
             }
             End::Trapped(thrown) => {
                 // A reply is no dead letter if a restart will deliver it again.
-                let is_reply = matches!(given.input, TurnInput::Reply { .. });
-                let goes_on = Workers::rest_ms(program, instance, given).is_some()
-                    && !self.gives_up(program, instance, &thrown);
-                if !(is_reply && goes_on) {
-                    self.outbox.records.reject_input(instance, given, &thrown)?;
+                let is_reply = matches!(trigger.input, TurnInput::Reply { .. });
+                let restarts = Workers::backoff_ms(program, instance, trigger).is_some()
+                    && !self.is_fatal(program, instance, &thrown);
+                if !(is_reply && restarts) {
+                    self.outbox
+                        .records
+                        .reject_input(instance, trigger, &thrown)?;
                 }
-                self.go_on_after_throw(program, instance, given, thrown)
+                self.continue_after_throw(program, instance, trigger, thrown)
             }
         }
     }
@@ -90,21 +92,21 @@ impl Workers {
         error: Option<&Thrown>,
     ) -> Result<(), ShardError> {
         self.cancel_timers(instance);
-        self.outbox.leave_sources(instance)?;
+        self.outbox.release_resources(instance)?;
         self.outbox.records.leave_mailbox(instance, status)?;
         instance.record.status = status;
         if let Some(mut run) = instance.run.take() {
             instance.record.snapshot = Some(run.snapshot());
             self.outbox.records.label(&instance.record, &mut *run)?;
             let cause = instance.record.cause.clone();
-            self.tell_readers(instance, &*run, &cause, 0)?;
+            self.notify_readers(instance, &*run, &cause, 0)?;
         }
         let record = &mut *instance.record;
         record.ended_ms = Some(self.outbox.records.now_ms);
         record.retry_timers.clear();
         record.result = result.cloned();
         record.error = error.map(|thrown| thrown.failure.clone());
-        self.keep_for_a_while(instance)?;
+        self.set_retention_timer(instance)?;
         if self.outbox.records.observed {
             let record = &instance.record;
             self.outbox.records.actions.push(Action::RunEnded(RunEnded {
@@ -115,7 +117,8 @@ impl Workers {
                 error: record.error.clone(),
             }));
         }
-        self.outbox.tell_watcher(instance, status, result, error)?;
+        self.outbox
+            .notify_watcher(instance, status, result, error)?;
         self.outbox.queue_wake(instance);
         Ok(())
     }
@@ -133,10 +136,10 @@ impl Workers {
         }
         record.is_paused = false;
         self.cancel_unread(record);
-        if let Some(due_ms) = record.rests_until_ms.take() {
+        if let Some(due_ms) = record.backoff_until_ms.take() {
             self.timers.cancel(
                 &mut *self.outbox.records.store,
-                TimerKind::Rest,
+                TimerKind::Backoff,
                 record.slot,
                 0,
                 due_ms,
@@ -157,16 +160,16 @@ impl Workers {
 impl Workers {
     /// Returns whether the failure count survives a successful turn. A run that restarts from the beginning may reach
     /// the same failure again, so it must first last for `SETTLED_MS`.
-    fn is_row_open(&self, program: &Arc<dyn Program>, record: &InstanceRecord) -> bool {
+    fn keeps_failure_count(&self, program: &Arc<dyn Program>, record: &InstanceRecord) -> bool {
         let records = &self.outbox.records;
-        let begins_anew = || {
+        let restarts_from_start = || {
             let facts = program.worker(&record.worker);
             facts.is_some_and(|facts| facts.restarts_from_start)
         };
         record.failures > 0
             && vm::semantics::resets_failures_after_progress(records.semantics)
             && records.now_ms.saturating_sub(record.started_ms) < SETTLED_MS
-            && begins_anew()
+            && restarts_from_start()
     }
 }
 
@@ -175,14 +178,14 @@ impl Records {
     pub(in crate::shard) fn reject_input(
         &mut self,
         instance: &Instance,
-        given: &Given,
+        trigger: &TurnTrigger,
         thrown: &Thrown,
     ) -> Result<(), ShardError> {
         // A source's value needs no dead letter: a new subscription receives it again.
-        let is_told = matches!(given.input, TurnInput::Told { .. });
-        let Some(message) = given
+        let is_update = matches!(trigger.input, TurnInput::SourceUpdate { .. });
+        let Some(message) = trigger
             .as_message(&instance.record.address)
-            .filter(|_| !is_told)
+            .filter(|_| !is_update)
         else {
             return Ok(());
         };
@@ -192,7 +195,7 @@ impl Records {
 
     /// Turns the mailbox of a cancelled run into dead letters, because a new run would redo the work that was just
     /// undone.
-    pub(in crate::shard) fn refuse_mailbox(
+    pub(in crate::shard) fn reject_mailbox(
         &mut self,
         instance: &mut Instance,
     ) -> Result<(), ShardError> {
@@ -211,15 +214,15 @@ impl Records {
         instance: &mut Instance,
         status: InstanceStatus,
     ) -> Result<(), ShardError> {
-        let mut left = std::mem::take(&mut instance.record.retry_replies);
+        let mut pending = std::mem::take(&mut instance.record.retry_replies);
         instance.record.mailbox.offered = instance.record.mailbox.first;
-        while !self.leaves_to_next()
+        while !self.carries_over()
             && let Some((_, message)) = self.mailbox_take(instance)?
         {
-            left.push(message);
+            pending.push(message);
         }
-        let told = |message: &Message| matches!(message.intent, Intent::Emit(..));
-        for message in left.into_iter().filter(|message| !told(message)) {
+        let is_update = |message: &Message| matches!(message.intent, Intent::Emit(..));
+        for message in pending.into_iter().filter(|message| !is_update(message)) {
             let cause = left_in_mailbox(&instance.record.address, status.as_str());
             self.dead_letter(message, cause, None)?;
         }
@@ -228,7 +231,7 @@ impl Records {
 }
 
 impl Outbox {
-    fn tell_watcher(
+    fn notify_watcher(
         &mut self,
         instance: &mut Instance,
         status: InstanceStatus,
@@ -259,9 +262,9 @@ impl Outbox {
                 exit::notice(&record.address, status, result.filter(fits), error)
             }
             // A schedule needs only the end, not the result.
-            Some(call) if is_of_clock(call) => Body::default(),
+            Some(call) if is_schedule_call(call) => Body::default(),
             Some(_) if status == InstanceStatus::Completed => exit::reply(result),
-            Some(_) => exit::refusal(&record.address, error),
+            Some(_) => exit::failure_reply(&record.address, error),
         };
         self.send(Parcel::Message(Message {
             stamp,

@@ -11,13 +11,13 @@ use crate::keys;
 use crate::message::{Body, Message, ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::runs::new_records::StartedBy;
-use crate::shard::state::hot::{Instance, Place};
-use crate::shard::turns::deliver::is_made;
-use crate::shard::turns::turn::Given;
+use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::turns::deliver::is_generated;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
 /// The facts about an instance's last run that decide whether a message starts another.
-struct Last {
+struct LastRun {
     status: InstanceStatus,
     program: ProgramId,
     worker: String,
@@ -26,14 +26,14 @@ struct Last {
 }
 
 /// Returns whether the message retries a call to a keyless worker that ended without a reply. The retry gets a new run.
-fn is_asked_anew(message: &Message) -> bool {
-    let call = message.intent.asks();
-    is_made(&message.to) && call.is_some_and(vm::CallId::asks_again)
+fn is_retried_call(message: &Message) -> bool {
+    let call = message.intent.call_id();
+    is_generated(&message.to) && call.is_some_and(vm::CallId::is_retried)
 }
 
-impl Last {
-    fn of(record: &InstanceRecord) -> Last {
-        Last {
+impl LastRun {
+    fn of(record: &InstanceRecord) -> LastRun {
+        LastRun {
             status: record.status,
             program: record.program,
             worker: record.worker.clone(),
@@ -47,56 +47,56 @@ impl Workers {
     /// Delivers a message to an ended instance, behind any messages in its mailbox.
     pub(in crate::shard) fn deliver_ended(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
         if instance.record.mailbox.waiting > 0 {
-            return self.mailbox_put(place, instance, message);
+            return self.mailbox_put(handle, instance, message);
         }
-        let last = Last::of(&instance.record);
-        self.hot.put(place, instance);
-        self.begin_after(&last, message, None)
+        let last = LastRun::of(&instance.record);
+        self.cache.put(handle, instance);
+        self.start_next_run(&last, message, None)
     }
 
     /// Handles the oldest mailbox message of an ended instance as if it had just arrived.
     pub(in crate::shard) fn wake_ended(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
     ) -> Result<(), ShardError> {
         if instance.record.mailbox.waiting == 0 {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(());
         }
         instance.record.mailbox.offered = instance.record.mailbox.first;
         let oldest = self.outbox.records.mailbox_take(&mut instance)?;
-        let last = Last::of(&instance.record);
-        self.hot.put(place, instance);
+        let last = LastRun::of(&instance.record);
+        self.cache.put(handle, instance);
         let Some((number, message)) = oldest else {
             return Ok(());
         };
         let address = message.to.clone();
-        self.begin_after(&last, message, Some(number))?;
-        if let Some((place, mut instance)) = self.take(&address)? {
+        self.start_next_run(&last, message, Some(number))?;
+        if let Some((handle, mut instance)) = self.take(&address)? {
             self.outbox.queue_wake(&mut instance);
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
         }
         Ok(())
     }
 
     /// Starts the next run for a message, if the worker allows it. `number` is its mailbox position, if it came from
     /// there.
-    fn begin_after(
+    fn start_next_run(
         &mut self,
-        last: &Last,
+        last: &LastRun,
         message: Message,
         number: Option<u64>,
     ) -> Result<(), ShardError> {
         match message.intent {
             Intent::Existing => {
                 let records = &mut self.outbox.records;
-                return records.refuse_new_run(message, Some(last.status));
+                return records.reject_new_run(message, Some(last.status));
             }
             // The message already started a run that did not accept it, and would do so forever.
             Intent::Began(_) => {
@@ -106,19 +106,19 @@ impl Workers {
             _ => {}
         }
         if self.is_from_killed_run(last, &message)? {
-            let what = format!(
+            let reason = format!(
                 "{} was killed or cancelled, and a message that it sent to itself does not start a new run",
                 message.to
             );
-            let cause = Failure::new(codes::KILLED, what);
+            let cause = Failure::new(codes::KILLED, reason);
             return self.outbox.records.dead_letter(message, cause, None);
         }
         let named = message
             .program
             .or_else(|| self.outbox.programs.active(&message.to));
         if named.is_none()
-            && self.outbox.programs.is_taken_away(&message.to)
-            && !is_made(&message.to)
+            && self.outbox.programs.is_undeployed(&message.to)
+            && !is_generated(&message.to)
         {
             return self.deliver_unserved(message);
         }
@@ -132,10 +132,10 @@ impl Workers {
             None => None,
         };
         match facts {
-            Some(facts) if facts.reactive => self.outbox.records.refuse_message(message),
+            Some(facts) if facts.reactive => self.outbox.records.reject_for_reactive(message),
             Some(facts)
-                if (facts.reused || is_asked_anew(&message))
-                    && !self.outbox.records.has_given_up(last, &facts) =>
+                if (facts.reused || is_retried_call(&message))
+                    && !self.outbox.records.stays_failed(last, &facts) =>
             {
                 self.start_by_message(message, program_id, &last.worker, number)
             }
@@ -148,7 +148,7 @@ impl Workers {
 
     /// Returns whether a run sent this message to itself before it was killed from outside. Since version 4 such a
     /// message starts no run, or a kill could never end a loop. A retried dead letter has no hops, and does start one.
-    fn is_from_killed_run(&self, last: &Last, message: &Message) -> Result<bool, ShardError> {
+    fn is_from_killed_run(&self, last: &LastRun, message: &Message) -> Result<bool, ShardError> {
         let records = &self.outbox.records;
         let is_own = message.from.as_ref() == Some(&message.to) && message.hops > 0;
         if !is_own
@@ -172,7 +172,7 @@ impl Workers {
     /// Delivers a message to an instance that does not exist.
     pub(in crate::shard) fn deliver_first(&mut self, message: Message) -> Result<(), ShardError> {
         if message.intent == Intent::Existing {
-            return self.outbox.records.refuse_new_run(message, None);
+            return self.outbox.records.reject_new_run(message, None);
         }
         let known = message
             .program
@@ -181,7 +181,7 @@ impl Workers {
             let worker = message.to.name().to_owned();
             return self.start_by_message(message, program, &worker, None);
         }
-        if is_made(&message.to) {
+        if is_generated(&message.to) {
             let cause = Failure::new(
                 codes::UNKNOWN_INSTANCE,
                 format!("there is no instance {}", message.to),
@@ -199,7 +199,7 @@ impl Workers {
         number: Option<u64>,
     ) -> Result<(), ShardError> {
         if let Some(cause) = self.start_obstacle(&message.to, &message.stamp)? {
-            return self.outbox.records.refuse_or_dead_letter(message, cause);
+            return self.outbox.records.reject_or_dead_letter(message, cause);
         }
         let program = self
             .outbox
@@ -210,7 +210,7 @@ impl Workers {
             .get(&*self.outbox.records.store, program)?;
         let facts = known.and_then(|program| program.worker(worker));
         if facts.is_some_and(|facts| facts.reactive) {
-            return self.outbox.records.refuse_message(message);
+            return self.outbox.records.reject_for_reactive(message);
         }
         let spawn = Spawn {
             stamp: message.stamp.clone(),
@@ -226,25 +226,25 @@ impl Workers {
             return self.outbox.records.dead_letter(message, cause, None);
         }
         let message = Message {
-            intent: self.outbox.records.begins_once(message.intent),
+            intent: self.outbox.records.mark_started(message.intent),
             ..message
         };
         match self.take(&message.to)? {
-            Some((place, instance)) if instance.record.status == InstanceStatus::Running => {
+            Some((handle, instance)) if instance.record.status == InstanceStatus::Running => {
                 match number {
-                    Some(number) => self.deliver_oldest(place, instance, message, number),
-                    None => self.deliver_running(place, instance, message),
+                    Some(number) => self.deliver_oldest(handle, instance, message, number),
+                    None => self.deliver_running(handle, instance, message),
                 }
             }
-            Some((place, instance)) => {
+            Some((handle, instance)) => {
                 let status = instance.record.status;
-                self.hot.put(place, instance);
-                let what = self
+                self.cache.put(handle, instance);
+                let reason = self
                     .outbox
                     .records
                     .wording()
                     .ended_at_start(&message.to, status);
-                let cause = Failure::new(codes::ENDED, what);
+                let cause = Failure::new(codes::ENDED, reason);
                 self.outbox.records.dead_letter(message, cause, None)
             }
             None => Ok(()),
@@ -254,57 +254,57 @@ impl Workers {
     /// Delivers the mailbox message that started a run, or returns it to the front of the mailbox.
     fn deliver_oldest(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
         message: Message,
         number: u64,
     ) -> Result<(), ShardError> {
-        self.outbox.hear(&mut instance)?;
+        self.outbox.load_for_input(&mut instance)?;
         if instance.is_open() {
-            let given = Given {
+            let trigger = TurnTrigger {
                 number: Some(number),
-                ..self.outbox.records.given(message)
+                ..self.outbox.records.trigger(message)
             };
-            return self.turn(place, instance, &given);
+            return self.turn(handle, instance, &trigger);
         }
         self.outbox
             .records
             .mailbox_return(&mut instance, number, &message);
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 }
 
 impl Records {
     /// Before version 2, a daemon that had exhausted its restarts stayed failed until it was started or deployed again.
-    fn has_given_up(&self, last: &Last, facts: &WorkerFacts) -> bool {
-        last.status == InstanceStatus::Failed && facts.restarts && !self.leaves_to_next()
+    fn stays_failed(&self, last: &LastRun, facts: &WorkerFacts) -> bool {
+        last.status == InstanceStatus::Failed && facts.restarts && !self.carries_over()
     }
 
     /// Marks a message that started a run. Before version 3, a message that no run accepted kept starting new ones.
-    fn begins_once(&self, intent: Intent) -> Intent {
+    fn mark_started(&self, intent: Intent) -> Intent {
         match vm::semantics::starts_one_run_per_message(self.semantics) {
-            true => intent.having_begun(),
+            true => intent.having_started_run(),
             false => intent,
         }
     }
 
     /// Rejects or dead-letters a message that requires a running instance.
-    fn refuse_new_run(
+    fn reject_new_run(
         &mut self,
         message: Message,
         status: Option<InstanceStatus>,
     ) -> Result<(), ShardError> {
-        let what = self.wording().not_running(&message.to, status);
-        self.refuse_or_dead_letter(message, Failure::new(codes::ENDED, what))
+        let reason = self.wording().not_running(&message.to, status);
+        self.reject_or_dead_letter(message, Failure::new(codes::ENDED, reason))
     }
 
-    fn refuse_or_dead_letter(
+    fn reject_or_dead_letter(
         &mut self,
         message: Message,
         cause: Failure,
     ) -> Result<(), ShardError> {
-        match self.refuse_watched(message.stamp.id, &cause) {
+        match self.reject_tracked(message.stamp.id, &cause) {
             true => Ok(()),
             false => self.dead_letter(message, cause, None),
         }
@@ -325,6 +325,6 @@ fn not_started(message: &Message, status: InstanceStatus, has_waited: bool) -> F
 
 /// Returns the error for a message that was still in the mailbox when the run ended.
 pub(in crate::shard) fn left_in_mailbox(to: &transport::Address, status: &str) -> Failure {
-    let what = format!("{to} was {status} while the message waited in its mailbox");
-    Failure::new(codes::MAILBOX_LEFT, what)
+    let reason = format!("{to} was {status} while the message waited in its mailbox");
+    Failure::new(codes::MAILBOX_LEFT, reason)
 }

@@ -24,7 +24,7 @@ pub(crate) enum StartedBy {
 }
 
 /// The state that a run passes to the next one.
-pub(in crate::shard) struct Left {
+pub(in crate::shard) struct Carryover {
     /// The states that were open at its last wait.
     pub states: Vec<KeptState>,
     /// Its snapshot, which is restored if the next run fails at its start.
@@ -63,22 +63,22 @@ pub(in crate::shard) fn spawn_again(
 }
 
 /// Builds the input of a run's first turn.
-pub(in crate::shard) fn first_input(spawn: &Spawn, left: Option<&mut Left>) -> TurnInput {
+pub(in crate::shard) fn first_input(spawn: &Spawn, carryover: Option<&mut Carryover>) -> TurnInput {
     let (program, worker) = (spawn.program, spawn.worker.clone());
     let (config, outbox) = (spawn.config.clone(), spawn.outbox.clone());
-    match left {
+    match carryover {
         None => TurnInput::Start {
             program,
             worker,
             config,
             outbox,
         },
-        Some(left) => TurnInput::Restart {
+        Some(carryover) => TurnInput::Restart {
             program,
             worker,
             config,
             outbox,
-            states: Some(std::mem::take(&mut left.states)),
+            states: Some(std::mem::take(&mut carryover.states)),
         },
     }
 }
@@ -109,11 +109,11 @@ impl Records {
             timers: Vec::new(),
             output: Span::default(),
             failures: 0,
-            rests_until_ms: None,
+            backoff_until_ms: None,
             is_paused: false,
             retry_timers: Vec::new(),
             retry_replies: Vec::new(),
-            heard_ms: self.now_ms,
+            last_input_ms: self.now_ms,
             idle: None,
             sources: Vec::new(),
             unread_until_ms: None,

@@ -8,15 +8,15 @@ use crate::codes;
 use crate::engine::WorkerFacts;
 use crate::message::{ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus};
-use crate::shard::runs::new_records::{Left, StartedBy, facts_in, spawn_again};
-use crate::shard::state::hot::Instance;
-use crate::shard::turns::deliver::is_made;
+use crate::shard::runs::new_records::{Carryover, StartedBy, facts_in, spawn_again};
+use crate::shard::state::cache::Instance;
+use crate::shard::turns::deliver::is_generated;
 use crate::shard::turns::turn::corrupt;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 impl Records {
     /// Returns whether state and queued messages carry over to the next run, as they do since semantics version 2.
-    pub(crate) fn leaves_to_next(&self) -> bool {
+    pub(crate) fn carries_over(&self) -> bool {
         vm::semantics::continues_in_next_run(self.semantics)
     }
 }
@@ -24,24 +24,24 @@ impl Records {
 impl Outbox {
     /// Returns the state that an ended run passes to `spawn`, and fills in the spawn's missing configuration and
     /// outbox.
-    pub(in crate::shard) fn left_by(
+    pub(in crate::shard) fn carryover_from(
         &mut self,
         instance: &Instance,
         spawn: &mut Spawn,
         facts: &WorkerFacts,
         started_by: StartedBy,
-    ) -> Result<Option<Left>, ShardError> {
+    ) -> Result<Option<Carryover>, ShardError> {
         let record = &instance.record;
         let failed = record.status == InstanceStatus::Failed && facts.outlives_failures();
         // Before version 3 the state of a killed or cancelled run was never restored.
         let is_over = record.status == InstanceStatus::Killed
             && !vm::semantics::restarts_killed_runs_with_state(self.records.semantics);
-        let goes_on = started_by == StartedBy::Restart && !is_over;
-        let keeps = failed || goes_on && !facts.restarts_from_start;
+        let restarts = started_by == StartedBy::Restart && !is_over;
+        let keeps = failed || restarts && !facts.restarts_from_start;
         let Some(snapshot) = record.snapshot.clone().filter(|_| keeps) else {
             return Ok(None);
         };
-        if !self.records.leaves_to_next() {
+        if !self.records.carries_over() {
             return Ok(None);
         }
         let program = self.program_of(instance)?;
@@ -51,7 +51,7 @@ impl Outbox {
             spawn.config = record.config.clone();
         }
         spawn.outbox = spawn.outbox.take().or_else(|| record.outbox.clone());
-        Ok(Some(Left {
+        Ok(Some(Carryover {
             states: run.kept_states(),
             snapshot,
             program: record.program,
@@ -64,7 +64,7 @@ impl Outbox {
         instance: &Instance,
     ) -> Result<bool, ShardError> {
         let record = &instance.record;
-        if record.status != InstanceStatus::Failed || !self.records.leaves_to_next() {
+        if record.status != InstanceStatus::Failed || !self.records.carries_over() {
             return Ok(false);
         }
         let program = self.program_of(instance)?;
@@ -82,12 +82,12 @@ impl Outbox {
 
     /// Returns whether a daemon that has finished its backoff should restart in a newly deployed program, which may fix
     /// the failure.
-    pub(in crate::shard) fn is_mended(
+    pub(in crate::shard) fn has_newer_program(
         &mut self,
         record: &InstanceRecord,
         facts: &WorkerFacts,
     ) -> Result<bool, ShardError> {
-        if !self.records.leaves_to_next() || !facts.outlives_failures() {
+        if !self.records.carries_over() || !facts.outlives_failures() {
             return Ok(false);
         }
         let next = self.next_program(record)?;
@@ -101,19 +101,19 @@ impl Outbox {
         record: &InstanceRecord,
     ) -> Result<Result<ProgramId, Failure>, ShardError> {
         let active = self.programs.active(&record.address);
-        let active = active.filter(|_| !is_made(&record.address));
+        let active = active.filter(|_| !is_generated(&record.address));
         let id = active.unwrap_or(record.program);
-        let program = match self.held(id)? {
+        let program = match self.installed(id)? {
             Ok(program) => program,
             Err(cause) => return Ok(Err(cause)),
         };
         Ok(match facts_in(&*program, id, &record.worker) {
             Ok(facts) if facts.reactive => {
-                let what = format!(
+                let reason = format!(
                     "{} is a reactive function now, which has no runs: deploy a worker of that name, or kill the instance",
                     record.worker
                 );
-                Err(Failure::new(codes::REACTIVE, what))
+                Err(Failure::new(codes::REACTIVE, reason))
             }
             found => found.map(|_| id),
         })
@@ -122,26 +122,26 @@ impl Outbox {
 
 impl Workers {
     /// Restores the previous run's state if the new run failed at its start.
-    pub(in crate::shard) fn leave_again(
+    pub(in crate::shard) fn restore_carryover(
         &mut self,
         address: &Address,
-        left: Left,
+        carryover: Carryover,
     ) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         let failed = instance.record.status == InstanceStatus::Failed;
         if failed {
-            instance.record.program = left.program;
+            instance.record.program = carryover.program;
             let program = self.outbox.program_of(&instance)?;
-            let run = program.resume(&left.snapshot);
+            let run = program.resume(&carryover.snapshot);
             let mut run = run.map_err(|reason| corrupt(&instance.record, &reason))?;
             self.outbox
                 .records
-                .label_anew(&instance.record, &mut *run)?;
-            instance.record.snapshot = Some(left.snapshot);
+                .replace_labels(&instance.record, &mut *run)?;
+            instance.record.snapshot = Some(carryover.snapshot);
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
@@ -152,40 +152,41 @@ impl Workers {
         address: &Address,
         stamp: Stamp,
     ) -> Result<Result<(), Failure>, ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(Ok(()));
         };
         let program = match self.outbox.next_program(&instance.record)? {
             Ok(program) => program,
             Err(cause) => {
-                self.hot.put(place, instance);
+                self.cache.put(handle, instance);
                 return Ok(Err(cause));
             }
         };
         if instance.record.status == InstanceStatus::Running {
             self.outbox.load_run(&mut instance)?;
-            self.outbox.refuse_held(&mut instance, "it was restarted")?;
+            self.outbox
+                .fail_held_calls(&mut instance, "it was restarted")?;
             self.outbox.note_replaced(&mut instance)?;
             self.cancel_timers(&mut instance);
-            self.outbox.leave_sources(&mut instance)?;
+            self.outbox.release_resources(&mut instance)?;
             instance.record.snapshot = instance.run.take().map(|run| run.snapshot());
             instance.record.status = InstanceStatus::Failed;
         }
         let replies = std::mem::take(&mut instance.record.retry_replies);
         let spawn = spawn_again(&instance.record, program, stamp);
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         let started = self.start_run(spawn, StartedBy::Restart)?;
-        self.answer_again(replies)?;
+        self.redeliver(replies)?;
         Ok(started)
     }
 
     /// Like [`Outbox::keeps_state`], by address.
     pub(crate) fn keeps_state_of(&mut self, address: &Address) -> Result<bool, ShardError> {
-        let Some((place, instance)) = self.take(address)? else {
+        let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);
         };
         let keeps = self.outbox.keeps_state(&instance);
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         keeps
     }
 }

@@ -65,7 +65,7 @@ impl Programs {
     ) -> Result<ProgramId, String> {
         let program = self.engine.load(bytes)?;
         let id = ProgramId(*blake3::hash(bytes).as_bytes());
-        self.hold(id, program);
+        self.cache(id, program);
         store.put(&keys::program(id), bytes.clone());
         Ok(id)
     }
@@ -88,11 +88,11 @@ impl Programs {
             .engine
             .load(&bytes)
             .map_err(|reason| crate::keys::QueryError::Corrupt { key, reason })?;
-        self.hold(id, Arc::clone(&program));
+        self.cache(id, Arc::clone(&program));
         Ok(Some(program))
     }
 
-    fn hold(&mut self, id: ProgramId, program: Arc<dyn Program>) {
+    fn cache(&mut self, id: ProgramId, program: Arc<dyn Program>) {
         if self.loaded.len() >= LOADED {
             self.loaded
                 .retain(|_, loaded| std::mem::take(&mut loaded.used));
@@ -123,7 +123,7 @@ impl Programs {
     }
 
     /// Returns whether the name of an address was deployed and later undeployed.
-    pub(crate) fn is_taken_away(&self, address: &Address) -> bool {
+    pub(crate) fn is_undeployed(&self, address: &Address) -> bool {
         let names = self.names.get(address.namespace());
         let record = names.and_then(|names| names.get(address.name()));
         record.is_some_and(|record| record.program.is_none())

@@ -9,16 +9,16 @@ use crate::engine::Program;
 use crate::entries::action::Action;
 use crate::message::{Body, Parcel, ProgramId, Spawn};
 use crate::record::{Failure, InstanceStatus, LabelsRecord, MessageFate};
-use crate::shard::runs::new_records::{Left, StartedBy, facts_in, first_input};
-use crate::shard::state::hot::{Instance, Place};
+use crate::shard::runs::new_records::{Carryover, StartedBy, facts_in, first_input};
+use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
-use crate::shard::turns::turn::Given;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-struct Beginning {
+struct PendingStart {
     spawn: Spawn,
     started_by: StartedBy,
-    left: Option<Left>,
+    carryover: Option<Carryover>,
 }
 
 impl Outbox {
@@ -44,18 +44,18 @@ impl Outbox {
     }
 
     /// Returns an installed program, or a failure if it is missing.
-    pub(in crate::shard) fn held(
+    pub(in crate::shard) fn installed(
         &mut self,
         id: ProgramId,
     ) -> Result<Result<Arc<dyn Program>, Failure>, ShardError> {
-        let lacks = || {
-            let what = format!("the program {id} is not installed in this shard");
-            Failure::new(codes::UNKNOWN_PROGRAM, what)
+        let missing = || {
+            let reason = format!("the program {id} is not installed in this shard");
+            Failure::new(codes::UNKNOWN_PROGRAM, reason)
         };
         Ok(self
             .programs
             .get(&*self.records.store, id)?
-            .ok_or_else(lacks))
+            .ok_or_else(missing))
     }
 }
 
@@ -89,13 +89,13 @@ impl Workers {
         mut spawn: Spawn,
         started_by: StartedBy,
     ) -> Result<Result<(), Failure>, ShardError> {
-        let program = match self.outbox.held(spawn.program)? {
+        let program = match self.outbox.installed(spawn.program)? {
             Ok(program) => program,
             Err(cause) => return Ok(Err(cause)),
         };
         let existing = self.take(&spawn.child)?;
         let is_running =
-            |found: &(Place, Box<Instance>)| found.1.record.status == InstanceStatus::Running;
+            |found: &(CacheHandle, Box<Instance>)| found.1.record.status == InstanceStatus::Running;
         if existing.as_ref().is_some_and(is_running) {
             self.put_back(existing);
             self.outbox.records.note_start(&spawn);
@@ -108,45 +108,47 @@ impl Workers {
                 return Ok(Err(cause));
             }
         };
-        let left = match &existing {
-            Some((_, last)) => self.outbox.left_by(last, &mut spawn, &facts, started_by)?,
+        let carryover = match &existing {
+            Some((_, last)) => self
+                .outbox
+                .carryover_from(last, &mut spawn, &facts, started_by)?,
             None => None,
         };
-        let beginning = Beginning {
+        let pending = PendingStart {
             spawn,
             started_by,
-            left,
+            carryover,
         };
-        self.begin(beginning, &program, existing)?;
+        self.run_first_turn(pending, &program, existing)?;
         Ok(Ok(()))
     }
 
-    fn put_back(&mut self, existing: Option<(Place, Box<Instance>)>) {
-        if let Some((place, instance)) = existing {
-            self.hot.put(place, instance);
+    fn put_back(&mut self, existing: Option<(CacheHandle, Box<Instance>)>) {
+        if let Some((handle, instance)) = existing {
+            self.cache.put(handle, instance);
         }
     }
 
-    fn begin(
+    fn run_first_turn(
         &mut self,
-        beginning: Beginning,
+        pending: PendingStart,
         program: &Arc<dyn Program>,
-        existing: Option<(Place, Box<Instance>)>,
+        existing: Option<(CacheHandle, Box<Instance>)>,
     ) -> Result<(), ShardError> {
-        let Beginning {
+        let PendingStart {
             spawn,
             started_by,
-            mut left,
-        } = beginning;
+            mut carryover,
+        } = pending;
         let (stamp, hops, child) = (spawn.stamp.clone(), spawn.hops, spawn.child.clone());
-        let input = first_input(&spawn, left.as_mut());
+        let input = first_input(&spawn, carryover.as_mut());
         if let Some((_, last)) = &existing {
             let records = &mut self.outbox.records;
             records.set_labels(&last.record, &LabelsRecord::default())?;
         }
-        let (place, mut instance) = self.new_run(spawn, program, existing);
+        let (handle, mut instance) = self.new_run(spawn, program, existing);
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
-        self.watch_idle(&mut instance, &facts);
+        self.start_idle_timer(&mut instance, &facts);
         let stamp = match started_by {
             StartedBy::Message => {
                 self.outbox
@@ -155,17 +157,17 @@ impl Workers {
             }
             StartedBy::Start | StartedBy::Restart => stamp,
             StartedBy::Call(call) => {
-                self.outbox.records.keep_caller(instance.record.slot, call);
+                self.outbox.records.store_caller(instance.record.slot, call);
                 stamp
             }
         };
-        let given = Given {
+        let trigger = TurnTrigger {
             hops,
-            ..Given::input(stamp, input)
+            ..TurnTrigger::input(stamp, input)
         };
-        self.turn(place, instance, &given)?;
-        match left {
-            Some(left) => self.leave_again(&child, left),
+        self.turn(handle, instance, &trigger)?;
+        match carryover {
+            Some(carryover) => self.restore_carryover(&child, carryover),
             None => Ok(()),
         }
     }
@@ -175,45 +177,45 @@ impl Workers {
         &mut self,
         spawn: Spawn,
         program: &Arc<dyn Program>,
-        existing: Option<(Place, Box<Instance>)>,
-    ) -> (Place, Box<Instance>) {
+        existing: Option<(CacheHandle, Box<Instance>)>,
+    ) -> (CacheHandle, Box<Instance>) {
         self.outbox.records.meta.runs += 1;
         let run_number = self.outbox.records.meta.runs;
         let run_id = RunId::derived(&self.outbox.records.run_origin(run_number));
         let run = program.start(&spawn.worker, &spawn.child, run_id.0);
-        let (place, mut instance) = match existing {
-            Some((place, mut instance)) => {
+        let (handle, mut instance) = match existing {
+            Some((handle, mut instance)) => {
                 self.outbox
                     .records
                     .renew(&mut instance.record, spawn, run_id, run_number);
-                (place, instance)
+                (handle, instance)
             }
             None => {
                 self.outbox.records.meta.slots += 1;
-                let place = self.hot.reserve(spawn.child.clone());
+                let handle = self.cache.reserve(spawn.child.clone());
                 (
-                    place,
+                    handle,
                     Instance::new(self.outbox.records.fresh(spawn, run_id, run_number)),
                 )
             }
         };
         *instance.run = Some(run.expect("the program has the worker: its facts were read"));
-        (place, instance)
+        (handle, instance)
     }
 }
 
 impl Records {
     /// Creates a stamp for a message that the shard generates itself.
     pub(crate) fn own_stamp(&mut self, cause: Option<&Stamp>) -> Stamp {
-        self.meta.made += 1;
-        let origin = self.run_origin(0).message(self.meta.made, 0);
+        self.meta.generated += 1;
+        let origin = self.run_origin(0).message(self.meta.generated, 0);
         let time = self.tick();
         match cause {
             Some(cause) => cause.caused(MessageId::derived(cause.root, &origin, time), time),
             None => {
                 let stamp = Stamp::root(MessageId::own(&origin), time, None);
                 if self.observed {
-                    self.actions.push(Action::Began(stamp.clone()));
+                    self.actions.push(Action::StoryStarted(stamp.clone()));
                 }
                 stamp
             }

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use crate::engine::{End, Program, Ran, Thrown};
+use crate::engine::{End, Program, Thrown, TurnResult};
 use crate::record::{InstanceStatus, TurnInput, TurnOutcome};
-use crate::shard::state::hot::Instance;
-use crate::shard::turns::turn::Given;
+use crate::shard::state::cache::Instance;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError};
 
 /// The key of the sender that history shows when an uncaught error cancels a run.
@@ -22,14 +22,14 @@ impl Records {
     pub(in crate::shard) fn prepare_end(
         &self,
         instance: &Instance,
-        given: &Given,
-        ran: &mut Ran,
+        trigger: &TurnTrigger,
+        ran: &mut TurnResult,
         restarts: bool,
     ) -> bool {
         let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
         let must_undo = fails
             && self.reports_sagas()
-            && !matches!(given.input, TurnInput::Cancel { .. })
+            && !matches!(trigger.input, TurnInput::Cancel { .. })
             && instance
                 .run
                 .as_ref()
@@ -45,12 +45,12 @@ impl Records {
         &mut self,
         instance: &mut Instance,
         thrown: Thrown,
-    ) -> Given {
+    ) -> TurnTrigger {
         let record = &mut *instance.record;
         record.failures = 1;
         record.error = Some(thrown.failure);
         let from = record.address.with_key(SENDER_KEY).ok();
-        Given::input(
+        TurnTrigger::input(
             self.own_stamp(Some(&record.cause)),
             TurnInput::Cancel { from },
         )
@@ -92,14 +92,14 @@ impl Outbox {
     pub(in crate::shard) fn note_kill(
         &mut self,
         instance: &mut Instance,
-        given: &Given,
+        trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
         if instance.record.status == InstanceStatus::Running {
             self.load_run(instance)?;
         }
         let notes = self.records.abandoned(instance);
         self.records
-            .note_step(instance, given, &TurnOutcome::Killed, notes)
+            .note_step(instance, trigger, &TurnOutcome::Killed, notes)
     }
 
     /// Adds the end of a loaded run that a restart replaces to its history, if it leaves side effects in doubt.
@@ -114,7 +114,7 @@ impl Outbox {
         let stamp = self.records.own_stamp(Some(&instance.record.cause));
         self.note_kill(
             instance,
-            &Given::input(stamp, TurnInput::Kill { from: None }),
+            &TurnTrigger::input(stamp, TurnInput::Kill { from: None }),
         )
     }
 }

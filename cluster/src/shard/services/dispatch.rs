@@ -10,13 +10,13 @@
 mod adopt;
 mod dispatchers;
 mod hosts;
+mod late_replies;
 mod operator;
 mod order;
-mod places;
-mod posted;
-mod told;
+mod progress;
+mod request_index;
+mod responses;
 mod withdrawals;
-mod words;
 
 use transport::{Address, MessageId};
 use vm::{Intent, StepKey};
@@ -28,7 +28,7 @@ use crate::entries::dispatch::{Dispatch, ServiceError};
 use crate::keys::{self, decode};
 use crate::message::Message;
 use crate::query;
-use crate::record::{Failure, MessageFate, RequestPlace, RequestRecord};
+use crate::record::{Failure, MessageFate, RequestRecord, RequestState};
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::StateRead;
 pub(crate) use dispatchers::Dispatchers;
@@ -36,9 +36,9 @@ pub(crate) use dispatchers::Dispatchers;
 impl Workers {
     /// Accepts a message for a service.
     pub(crate) fn request_service(&mut self, message: Message) -> Result<(), ShardError> {
-        if let Some(call) = message.intent.asks() {
+        if let Some(call) = message.intent.call_id() {
             if let Some(request) = self.outbox.records.request_of_call(&call)? {
-                return self.request_sooner(request);
+                return self.retry_after_timeout(request);
             }
             // The call was answered or abandoned while this retry was in transit.
             if matches!(message.intent, Intent::Request(_, terms) if terms.attempt > 1) {
@@ -46,18 +46,18 @@ impl Workers {
             }
         }
         let service = message.to.without_key();
-        self.outbox.records.prepare_answers(service.name())?;
+        self.outbox.records.ensure_webhook_secret(service.name())?;
         let waiting = self.dispatcher(&service).record.waiting;
         if waiting >= self.outbox.records.limits.service_queue {
-            let what = self
+            let reason = self
                 .outbox
                 .records
                 .wording()
                 .service_full(waiting, &service);
-            let error = ServiceError::new(codes::SERVICE_FULL, what, true);
-            return self.outbox.refuse_request(&message, &error);
+            let error = ServiceError::new(codes::SERVICE_FULL, reason, true);
+            return self.outbox.reject_request(&message, &error);
         }
-        let given_up_ms = self
+        let default_expiry_ms = self
             .outbox
             .records
             .now_ms
@@ -71,12 +71,12 @@ impl Workers {
             .note_message(&message, MessageFate::Service { attempts: 0 });
         let request = RequestRecord {
             message,
-            place: RequestPlace::Ready,
+            state: RequestState::Ready,
             number: 0,
             attempts: 0,
-            expires_ms: until_ms.unwrap_or(given_up_ms),
+            expires_ms: until_ms.unwrap_or(default_expiry_ms),
         };
-        self.outbox.records.note_posted(&request)?;
+        self.outbox.records.note_webhook(&request)?;
         self.enter_request(request)
     }
 
@@ -85,9 +85,9 @@ impl Workers {
         let slot = self.dispatchers.slot(name);
         let mut messages = Vec::new();
         let orders = [
-            keys::RequestOrder::Timed,
-            keys::RequestOrder::Ready,
-            keys::RequestOrder::Held,
+            keys::RequestSection::Timed,
+            keys::RequestSection::Ready,
+            keys::RequestSection::Held,
         ];
         for order in orders.into_iter().filter(|_| slot > 0) {
             let from = keys::requests(slot, order);
@@ -98,15 +98,15 @@ impl Workers {
             )? {
                 let id: MessageId = decode(&key, &bytes)?;
                 if let Some(request) = self.outbox.records.open_request(id)? {
-                    self.outbox.records.actions.push(Action::Forget(id));
-                    self.leave_place(&request);
-                    self.outbox.records.forget_request(&request);
+                    self.outbox.records.actions.push(Action::AbandonRequest(id));
+                    self.unindex_request(&request);
+                    self.outbox.records.delete_request(&request);
                     messages.push(request.message);
                 }
             }
         }
         if self.dispatchers.all.remove(name).is_some() {
-            let order = keys::RequestOrder::Holder;
+            let order = keys::RequestSection::Holder;
             let holders = keys::requests(slot, order);
             for (key, _) in crate::shard::scan_range(
                 &*self.outbox.records.store,
@@ -121,13 +121,13 @@ impl Workers {
     }
 
     /// Sends the requests that now fit into the window.
-    fn ask_more(&mut self, service: &Address) -> Result<(), ShardError> {
+    fn send_ready(&mut self, service: &Address) -> Result<(), ShardError> {
         let Some(dispatcher) = self.dispatchers.all.get_mut(service) else {
             return Ok(());
         };
         for id in dispatcher.fill(&*self.outbox.records.store)? {
             if let Some(request) = self.outbox.records.open_request(id)? {
-                let ask = ask(&*self.outbox.records.store, &request, false)?;
+                let ask = send_action(&*self.outbox.records.store, &request, false)?;
                 self.outbox.records.actions.extend(ask);
             }
         }
@@ -137,7 +137,7 @@ impl Workers {
 
 impl Records {
     /// Returns whether dispatchers hold service requests, instead of the `queues` of semantics version 1.
-    pub(crate) fn keeps_requests(&self) -> bool {
+    pub(crate) fn uses_dispatchers(&self) -> bool {
         vm::semantics::dispatches_requests(self.semantics)
     }
 
@@ -151,28 +151,28 @@ impl Records {
 }
 
 /// Returns the action that sends a request, or `None` if its call has ended.
-fn ask(
+fn send_action(
     store: &dyn StateRead,
     request: &RequestRecord,
     may_repeat: bool,
 ) -> Result<Option<Action>, ShardError> {
     let message = &request.message;
-    if let Some(call) = message.intent.asks()
+    if let Some(call) = message.intent.call_id()
         && query::calls::is_withdrawn(store, &call)?
     {
         return Ok(None);
     }
     let key = step_of(message);
     let token = match BuiltIn::of(message.to.name()) {
-        Some(BuiltIn::Http) => query::answer_token(store, key)?,
+        Some(BuiltIn::Http) => query::webhook_token(store, key)?,
         _ => None,
     };
-    Ok(Some(Action::Ask(Dispatch {
+    Ok(Some(Action::Dispatch(Dispatch {
         service: message.to.without_key(),
         stamp: message.stamp.clone(),
         from: message.from.clone(),
         body: message.body.clone(),
-        call: message.intent.asks(),
+        call: message.intent.call_id(),
         key,
         attempt: request.attempts + 1,
         may_repeat: may_repeat || is_repeat(request),
@@ -214,13 +214,13 @@ fn is_repeat(request: &RequestRecord) -> bool {
 /// Returns the maximum number of attempts. A built-in service gets one unless the call specifies more, because only the
 /// worker knows whether a retry is safe.
 fn attempts_of(message: &Message) -> Option<u32> {
-    let asked = match message.intent {
+    let requested = match message.intent {
         Intent::Request(_, terms) => terms.attempts,
         _ => None,
     };
     match BuiltIn::of(message.to.name()) {
-        Some(_) => Some(asked.unwrap_or(1)),
-        None => asked,
+        Some(_) => Some(requested.unwrap_or(1)),
+        None => requested,
     }
 }
 

@@ -13,18 +13,18 @@ use crate::hash::linked;
 use crate::keys::{self, decode};
 use crate::record::OutboundRecord;
 use crate::shard::ShardError;
-use crate::shard::state::lives::Lives;
+use crate::shard::state::incarnations::Incarnations;
 use crate::store::{StateRead, StateStore};
 
 /// The remote end of a channel.
-pub(in crate::shard) type Ends = (ShardId, Incarnation);
+pub(in crate::shard) type RemoteEnd = (ShardId, Incarnation);
 
 /// All channels from and to this shard.
 #[derive(Default)]
 pub(crate) struct Channels {
-    outbound: BTreeMap<Ends, Outbound>,
+    outbound: BTreeMap<RemoteEnd, Outbound>,
     /// The number of the last parcel accepted from each source.
-    inbound: BTreeMap<Ends, u64>,
+    inbound: BTreeMap<RemoteEnd, u64>,
 }
 
 struct Outbound {
@@ -39,13 +39,13 @@ impl Channels {
         let mut channels = Channels::default();
         for (key, bytes) in crate::shard::scan_all(store, keys::OUTBOUND)? {
             let record: OutboundRecord = decode(&key, &bytes)?;
-            let ends = (record.target, record.target_incarnation);
+            let remote = (record.target, record.target_incarnation);
             let outbound = Outbound {
                 record,
                 fresh: Vec::new(),
                 changed: false,
             };
-            channels.outbound.insert(ends, outbound);
+            channels.outbound.insert(remote, outbound);
         }
         for (key, bytes) in crate::shard::scan_all(store, keys::INBOUND)? {
             let (source, incarnation, last) = decode(&key, &bytes)?;
@@ -62,8 +62,8 @@ impl Channels {
         target_incarnation: Incarnation,
         parcel: Bytes,
     ) {
-        let ends = (target, target_incarnation);
-        let outbound = self.outbound.entry(ends).or_insert_with(|| Outbound {
+        let remote = (target, target_incarnation);
+        let outbound = self.outbound.entry(remote).or_insert_with(|| Outbound {
             record: OutboundRecord {
                 target,
                 target_incarnation,
@@ -84,26 +84,31 @@ impl Channels {
     }
 
     /// Deletes acknowledged parcels. Acknowledgements may be repeated or late.
-    pub(crate) fn acked(&mut self, store: &mut dyn StateStore, ends: Ends, through: u64) {
-        let Some(outbound) = self.outbound.get_mut(&ends) else {
+    pub(crate) fn acked(&mut self, store: &mut dyn StateStore, remote: RemoteEnd, through: u64) {
+        let Some(outbound) = self.outbound.get_mut(&remote) else {
             return;
         };
         let record = &mut outbound.record;
         let through = through.min(record.next - 1);
         while record.acked < through {
             record.acked += 1;
-            store.delete(&keys::parcel(ends.0, ends.1, record.acked));
+            store.delete(&keys::parcel(remote.0, remote.1, record.acked));
             outbound.changed = true;
         }
     }
 
     /// Returns the next number expected from `source`.
-    pub(crate) fn expects(&self, source: Ends) -> u64 {
+    pub(crate) fn expects(&self, source: RemoteEnd) -> u64 {
         self.inbound.get(&source).map_or(1, |last| last + 1)
     }
 
     /// Records that all parcels from `source` up to `last` were accepted.
-    pub(crate) fn taken(&mut self, store: &mut dyn StateStore, source: Ends, last: u64) {
+    pub(crate) fn mark_received(
+        &mut self,
+        store: &mut dyn StateStore,
+        source: RemoteEnd,
+        last: u64,
+    ) {
         self.inbound.insert(source, last);
         store.put(
             &keys::inbound(source.0, source.1),
@@ -112,13 +117,13 @@ impl Channels {
     }
 
     /// Returns the number of a channel's next parcel.
-    pub(crate) fn next(&self, ends: Ends) -> u64 {
-        self.outbound.get(&ends).map_or(1, |one| one.record.next)
+    pub(crate) fn next(&self, remote: RemoteEnd) -> u64 {
+        self.outbound.get(&remote).map_or(1, |one| one.record.next)
     }
 
     /// Returns how many parcels after `through` the target has acknowledged.
-    pub(crate) fn acked_beyond(&self, ends: Ends, through: u64) -> u64 {
-        let acked = self.outbound.get(&ends).map_or(0, |one| one.record.acked);
+    pub(crate) fn acked_beyond(&self, remote: RemoteEnd, through: u64) -> u64 {
+        let acked = self.outbound.get(&remote).map_or(0, |one| one.record.acked);
         acked.saturating_sub(through)
     }
 
@@ -127,15 +132,15 @@ impl Channels {
         let of = self
             .inbound
             .iter()
-            .filter(move |(ends, _)| ends.0 == source);
-        of.map(|((_, life), through)| (*life, *through))
+            .filter(move |(remote, _)| remote.0 == source);
+        of.map(|((_, incarnation), through)| (*incarnation, *through))
     }
 
     /// Removes and returns all inbound watermarks, because the sources will restart their numbering.
-    pub(crate) fn close_inbound(&mut self, store: &mut dyn StateStore) -> BTreeMap<Ends, u64> {
+    pub(crate) fn close_inbound(&mut self, store: &mut dyn StateStore) -> BTreeMap<RemoteEnd, u64> {
         let closed = std::mem::take(&mut self.inbound);
-        for ends in closed.keys() {
-            store.delete(&keys::inbound(ends.0, ends.1));
+        for remote in closed.keys() {
+            store.delete(&keys::inbound(remote.0, remote.1));
         }
         closed
     }
@@ -144,8 +149,8 @@ impl Channels {
     pub(crate) fn renumber(
         &mut self,
         store: &mut dyn StateStore,
-        from: Ends,
-        to: Ends,
+        from: RemoteEnd,
+        to: RemoteEnd,
         keeps: impl Fn(u64) -> bool,
     ) -> Result<(), ShardError> {
         let Some(old) = self.outbound.remove(&from) else {
@@ -170,23 +175,23 @@ impl Channels {
     pub(crate) fn write(
         &mut self,
         store: &mut dyn StateStore,
-        lives: &Lives,
+        incarnations: &Incarnations,
         cut: u64,
         actions: &mut Vec<Action>,
     ) {
-        for (ends, outbound) in &mut self.outbound {
+        for (remote, outbound) in &mut self.outbound {
             if !std::mem::take(&mut outbound.changed) {
                 continue;
             }
             store.put(
-                &keys::outbound(ends.0, ends.1),
+                &keys::outbound(remote.0, remote.1),
                 keys::encode_record(&outbound.record),
             );
             let parcels = std::mem::take(&mut outbound.fresh);
-            if !parcels.is_empty() && !lives.rests(ends.0) {
+            if !parcels.is_empty() && !incarnations.is_suspended(remote.0) {
                 actions.push(Action::Send(ChannelBatch {
-                    target: ends.0,
-                    target_incarnation: ends.1,
+                    target: remote.0,
+                    target_incarnation: remote.1,
                     first: outbound.record.next - parcels.len() as u64,
                     parcels,
                     cut,
@@ -196,13 +201,16 @@ impl Channels {
     }
 
     /// Returns the channels with unacknowledged parcels and no pending handshake, each with its first such number.
-    pub(crate) fn owed(&self, lives: &Lives) -> impl Iterator<Item = (Ends, u64)> {
+    pub(crate) fn outstanding(
+        &self,
+        incarnations: &Incarnations,
+    ) -> impl Iterator<Item = (RemoteEnd, u64)> {
         let open = self
             .outbound
             .iter()
-            .filter(|(ends, _)| !lives.rests(ends.0))
+            .filter(|(remote, _)| !incarnations.is_suspended(remote.0))
             .filter(|(_, outbound)| outbound.record.acked + 1 < outbound.record.next);
-        open.map(|(ends, outbound)| (*ends, outbound.record.acked + 1))
+        open.map(|(remote, outbound)| (*remote, outbound.record.acked + 1))
     }
 
     /// Adds the channels to the state hash.

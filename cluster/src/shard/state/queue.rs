@@ -35,7 +35,7 @@ pub(crate) enum Job {
         cause: Stamp,
     },
     /// An instance's backoff has ended.
-    Rested(Address),
+    BackoffEnded(Address),
     /// A service's backoff has ended, or some of its requests are due.
     Service(Address),
     /// The retention of an ended run has expired.
@@ -63,9 +63,9 @@ pub(crate) enum Job {
         run: u64,
     },
     /// A start leaves the window of a rate limit.
-    Gate {
+    Limiter {
         /// The limiter.
-        gate: Address,
+        limiter: Address,
         /// The key group.
         group: u64,
     },
@@ -77,7 +77,7 @@ impl Job {
         match self {
             Job::Parcel(parcel) => Some(parcel.target()),
             Job::Wake(target)
-            | Job::Rested(target)
+            | Job::BackoffEnded(target)
             | Job::Service(target)
             | Job::Idle(target)
             | Job::Tick(target)
@@ -89,7 +89,9 @@ impl Job {
             | Job::Overdue {
                 instance: target, ..
             }
-            | Job::Gate { gate: target, .. } => Some(target),
+            | Job::Limiter {
+                limiter: target, ..
+            } => Some(target),
             // Retention must continue while a worker is held, because it frees storage.
             Job::Retire { .. } | Job::Count => None,
         }

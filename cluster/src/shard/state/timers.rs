@@ -16,7 +16,7 @@ pub(crate) enum TimerKind {
     /// A worker's delay or timeout.
     Worker = 1,
     /// The end of an instance's backoff.
-    Rest = 2,
+    Backoff = 2,
     /// A retry or expiry of service requests.
     Service = 3,
     /// The end of an ended run's retention.
@@ -30,13 +30,13 @@ pub(crate) enum TimerKind {
     /// The time limit for a cancelled run's undos.
     Overdue = 8,
     /// The end of a rate limit's window.
-    Gate = 9,
+    Limiter = 9,
     /// A check of lanes that were held for a time.
     Lanes = 16,
 }
 
 /// A timer that is due.
-pub(crate) struct Due {
+pub(crate) struct DueTimer {
     pub kind: TimerKind,
     /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, or the key group for
     /// `Limiter`.
@@ -57,7 +57,7 @@ pub(crate) struct Timers {
 impl Timers {
     pub(crate) fn load(store: &dyn StateRead) -> Result<Timers, ShardError> {
         let mut timers = Timers::default();
-        timers.look(store)?;
+        timers.refresh(store)?;
         Ok(timers)
     }
 
@@ -97,7 +97,7 @@ impl Timers {
         store: &mut dyn StateStore,
         now_ms: u64,
         limit: u64,
-    ) -> Result<Vec<Due>, ShardError> {
+    ) -> Result<Vec<DueTimer>, ShardError> {
         let until = keys::timer(now_ms.saturating_add(1), 0, 0, 0);
         let page = store.scan(&[keys::TIMER], Some(&until), limit as usize)?;
         let mut due = Vec::with_capacity(page.len());
@@ -105,12 +105,12 @@ impl Timers {
             store.delete(key);
             due.extend(read(key, decode(key, bytes)?));
         }
-        self.look(store)?;
+        self.refresh(store)?;
         Ok(due)
     }
 
     /// Reads the earliest due time from the index, and announces it again.
-    fn look(&mut self, store: &dyn StateRead) -> Result<(), ShardError> {
+    fn refresh(&mut self, store: &dyn StateRead) -> Result<(), ShardError> {
         self.earliest_ms = earliest_ms(store)?;
         self.announce = self.earliest_ms.is_some();
         Ok(())
@@ -136,21 +136,21 @@ fn earliest_ms(store: &dyn StateRead) -> Result<Option<u64>, ShardError> {
 }
 
 /// The inverse of [`keys::timer`].
-pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<Due> {
+pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
     let kind = match key.get(9)? {
         1 => TimerKind::Worker,
-        2 => TimerKind::Rest,
+        2 => TimerKind::Backoff,
         3 => TimerKind::Service,
         4 => TimerKind::Retire,
         5 => TimerKind::Idle,
         6 => TimerKind::Tick,
         7 => TimerKind::Unread,
         8 => TimerKind::Overdue,
-        9 => TimerKind::Gate,
+        9 => TimerKind::Limiter,
         16 => TimerKind::Lanes,
         _ => return None,
     };
-    Some(Due {
+    Some(DueTimer {
         kind,
         timer: number_at(key, 18)?,
         due_ms: number_at(key, 1)?,

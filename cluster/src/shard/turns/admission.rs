@@ -6,10 +6,10 @@
 use transport::{Address, Stamp};
 use vm::Intent;
 
-use crate::address::is_gate;
+use crate::address::is_limiter;
 use crate::codes;
 use crate::engine::exit;
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::message::{Body, Message, Parcel, ProgramId, Spawn};
 use crate::record::{ControlRecord, Failure, Fence, InstanceStatus};
 use crate::shard::state::queue::Job;
@@ -18,10 +18,10 @@ use crate::shard::{Outbox, ShardError, Workers};
 /// The suggested retry delay after a rejection that is likely to last.
 const RETRY_AFTER_MS: u64 = 1000;
 
-fn retryable(code: &str, message: String, retry_after_ms: u64) -> Refusal {
-    Refusal {
+fn retryable(code: &str, message: String, retry_after_ms: u64) -> Rejection {
+    Rejection {
         retry_after_ms: Some(retry_after_ms),
-        ..Refusal::new(code, message)
+        ..Rejection::new(code, message)
     }
 }
 
@@ -67,7 +67,7 @@ impl Outbox {
     }
 
     /// Rejects a client while the worker is being stopped, or has too long a backlog.
-    pub(crate) fn worker_busy(&self, target: &Address) -> Option<Refusal> {
+    pub(crate) fn worker_busy(&self, target: &Address) -> Option<Rejection> {
         let (name, queued) = (target.name(), self.queued_for(target));
         let message = if self.is_stopping(target) {
             format!("all instances of {name} are being killed or cancelled; try again later")
@@ -83,18 +83,18 @@ impl Outbox {
     }
 
     /// Rejects a request that needs an immediate turn while the worker is paused.
-    pub(crate) fn worker_paused(&self, target: &Address) -> Option<Refusal> {
+    pub(crate) fn worker_paused(&self, target: &Address) -> Option<Rejection> {
         self.is_paused(target).then(|| {
             let name = target.name();
             let message = format!(
                 "all instances of {name} are paused; run `troupe resume --all {name}` first"
             );
-            Refusal::new(codes::WORKER_PAUSED, message)
+            Rejection::new(codes::WORKER_PAUSED, message)
         })
     }
 
     /// Rejects a client while the namespace is at its quota of stored bytes or of turns.
-    pub(crate) fn over_quota(&self, target: &Address) -> Option<Refusal> {
+    pub(crate) fn over_quota(&self, target: &Address) -> Option<Rejection> {
         let (namespace, now_ms) = (target.namespace(), self.records.now_ms);
         let record = self.records.quotas.get(namespace)?;
         if record.is_full() {
@@ -103,7 +103,7 @@ impl Outbox {
                 "namespace {namespace} stores about {stored} bytes and its quota is {limit} (`stored_bytes`); \
                  raise it with `troupe quota set`, or wait until ended runs expire"
             );
-            return Some(Refusal::new(codes::QUOTA, message));
+            return Some(Rejection::new(codes::QUOTA, message));
         }
         let limit = record.quota.turns_per_second?;
         record.is_throttled(now_ms).then(|| {
@@ -129,7 +129,7 @@ impl Outbox {
         let Some(to) = to.filter(|to| *to != program) else {
             return Ok(program);
         };
-        let Ok(old) = self.held(program)? else {
+        let Ok(old) = self.installed(program)? else {
             return Ok(program);
         };
         // Two scripts may each have an unexported child of this name, so the old program must be an earlier version of
@@ -203,7 +203,7 @@ impl Workers {
             return Ok(None);
         };
         // The counts include the instances of this entry only once those are written.
-        self.fold();
+        self.write_instances();
         let running = self.counts.running_in(namespace).saturating_add(elsewhere);
         if running < limit || self.is_running(instance)? == Some(true) {
             return Ok(None);
@@ -243,7 +243,7 @@ impl Workers {
                 }
                 let sender = message.from.as_ref();
                 let is_own = sender.is_some_and(|from| from.name() == message.to.name());
-                if !is_own || message.intent.asks().is_some() {
+                if !is_own || message.intent.call_id().is_some() {
                     let cause = stopped(&message.to);
                     self.outbox
                         .records
@@ -260,7 +260,7 @@ impl Workers {
             return Ok(Some(parcel));
         };
         match parcel {
-            Parcel::Call(called) => self.outbox.refuse_call(&called, &cause)?,
+            Parcel::Call(called) => self.outbox.fail_child_call(&called, &cause)?,
             Parcel::Spawn(spawn) => self.outbox.reject_spawn(spawn, cause)?,
             _ => {}
         }
@@ -274,10 +274,10 @@ impl Workers {
         };
         let (undoes, until_ms) = (stop.effect, stop.until.millis());
         let is_work = matches!(
-            message.intent.to_worker().anew(),
+            message.intent.to_worker().without_started_run(),
             Intent::Tell | Intent::Ask(_) | Intent::Existing
         );
-        if !is_work || is_gate(&message.to) {
+        if !is_work || is_limiter(&message.to) {
             return Ok(false);
         }
         if !undoes {
@@ -287,12 +287,12 @@ impl Workers {
         if message.to.key().is_none() || !self.outbox.records.is_home_of(&message.to) {
             return Ok(false);
         }
-        let Some((place, instance)) = self.take(&message.to)? else {
+        let Some((handle, instance)) = self.take(&message.to)? else {
             return Ok(true);
         };
         let record = &instance.record;
         let is_undoing = record.status == InstanceStatus::Running && record.started_ms <= until_ms;
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(!is_undoing)
     }
 
@@ -300,12 +300,12 @@ impl Workers {
         if self.outbox.queued_for(address) == 0 {
             return Ok(false);
         }
-        let Some((place, instance)) = self.take(address)? else {
+        let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);
         };
         let record = &instance.record;
         let awaits = record.status != InstanceStatus::Running && record.wake_queued;
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(awaits)
     }
 }

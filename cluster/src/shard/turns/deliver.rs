@@ -8,20 +8,20 @@ use std::sync::Arc;
 use transport::Address;
 use vm::{CallId, Intent};
 
-use crate::address::{DEFAULT_KEY, is_gate};
+use crate::address::{DEFAULT_KEY, is_limiter};
 use crate::codes;
 use crate::engine::{Program, WorkerFacts};
 use crate::entries::outcome::Progress;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Cancel, Message, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate};
-use crate::shard::state::hot::{Instance, Place};
+use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::events::Event;
-use crate::shard::turns::scheduled::is_of_clock;
+use crate::shard::turns::scheduled_runs::is_schedule_call;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// The prefix of the keys that the runtime generates, for children and for runs without a key.
-pub const MADE_KEY_PREFIX: char = '~';
+pub const GENERATED_KEY_PREFIX: char = '~';
 
 impl Workers {
     pub(crate) fn deliver(&mut self, message: Message) -> Result<(), ShardError> {
@@ -36,15 +36,15 @@ impl Workers {
             return self.outbox.records.dead_letter(message, cause, None);
         }
         if let Intent::Subscribe(_) | Intent::Unsubscribe(_) | Intent::Emit(..) = message.intent {
-            return self.deliver_reading(message);
+            return self.deliver_subscription(message);
         }
         if let Intent::Answer(call) = message.intent
-            && is_of_clock(call)
+            && is_schedule_call(call)
         {
             return self.scheduled_ended(call, message);
         }
-        if is_gate(&message.to) {
-            return self.at_gate(message);
+        if is_limiter(&message.to) {
+            return self.deliver_to_limiter(message);
         }
         if let Intent::Withdraw(call) = message.intent {
             return self.withdraw(call, message);
@@ -59,14 +59,14 @@ impl Workers {
             return self.route_keyed(message);
         }
         match message.intent {
-            Intent::Answer(call) => return self.answer(call, message),
-            Intent::Progress(call) => return self.take_progress(call, message),
-            Intent::Report => return self.take_report(message),
+            Intent::Answer(call) => return self.deliver_reply(call, message),
+            Intent::Progress(call) => return self.deliver_progress(call, message),
+            Intent::Report => return self.deliver_report(message),
             _ => {}
         }
-        if let Some(call) = message.intent.asks()
-            && call.asks_again()
-            && self.has_heard(call, &message)?
+        if let Some(call) = message.intent.call_id()
+            && call.is_retried()
+            && self.is_duplicate_call(call, &message)?
         {
             self.outbox
                 .records
@@ -75,36 +75,36 @@ impl Workers {
         }
         match self.take(&message.to)? {
             None => self.deliver_first(message),
-            Some((place, instance)) if instance.record.status == InstanceStatus::Running => {
-                self.deliver_running(place, instance, message)
+            Some((handle, instance)) if instance.record.status == InstanceStatus::Running => {
+                self.deliver_running(handle, instance, message)
             }
-            Some((place, instance)) => self.deliver_ended(place, instance, message),
+            Some((handle, instance)) => self.deliver_ended(handle, instance, message),
         }
     }
 
     pub(in crate::shard) fn deliver_running(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
         self.outbox.load_run(&mut instance)?;
         let is_open = instance.record.mailbox.waiting == 0 && instance.is_open();
         if !is_open && self.outbox.is_reactive(&instance)? {
-            self.hot.put(place, instance);
-            return self.outbox.records.refuse_message(message);
+            self.cache.put(handle, instance);
+            return self.outbox.records.reject_for_reactive(message);
         }
-        self.outbox.hear(&mut instance)?;
+        self.outbox.load_for_input(&mut instance)?;
         if is_open {
-            let given = self.outbox.records.given(message);
-            return self.turn(place, instance, &given);
+            let trigger = self.outbox.records.trigger(message);
+            return self.turn(handle, instance, &trigger);
         }
-        self.mailbox_put(place, instance, message)
+        self.mailbox_put(handle, instance, message)
     }
 
     /// Queues a message to a name that no worker serves.
     fn hand_to_service(&mut self, message: Message) -> Result<(), ShardError> {
-        match self.outbox.records.keeps_requests() {
+        match self.outbox.records.uses_dispatchers() {
             true => self.request_service(message),
             false => self.service_put(message),
         }
@@ -113,7 +113,7 @@ impl Workers {
     /// Delivers the withdrawal of a call to its child or to its request's dispatcher.
     fn withdraw(&mut self, call: CallId, message: Message) -> Result<(), ShardError> {
         if message.to.key().is_some() {
-            return self.leave_child(call, message);
+            return self.abandon_child(call, message);
         }
         let home = self.outbox.records.shard_of(&message.to);
         if home == self.outbox.records.identity.shard || self.outbox.is_performed_here(&message.to)
@@ -153,20 +153,20 @@ impl Workers {
             return self.hand_to_service(message);
         };
         if facts.reactive {
-            return self.outbox.records.refuse_message(message);
+            return self.outbox.records.reject_for_reactive(message);
         }
         let key = match self.outbox.records.route_key(&program, facts, &message) {
             Ok(key) => key,
-            Err(cause) => return self.outbox.records.without_key(message, cause),
+            Err(cause) => return self.outbox.records.reject_unkeyed(message, cause),
         };
         let instance = match message.to.with_key(key) {
             Ok(instance) => instance,
             Err(error) => {
                 let cause = Failure::new(codes::KEY_FAILED, error.to_string());
-                return self.outbox.records.without_key(message, cause);
+                return self.outbox.records.reject_unkeyed(message, cause);
             }
         };
-        self.outbox.records.happened(|| Event::Routed {
+        self.outbox.records.emit_event(|| Event::Routed {
             message: message.stamp.id,
             instance: instance.clone(),
         });
@@ -180,7 +180,7 @@ impl Workers {
         if owner == self.outbox.records.identity.shard {
             self.outbox
                 .records
-                .progress_at(routed.stamp.id, &instance, Progress::Queued);
+                .set_progress_at(routed.stamp.id, &instance, Progress::Queued);
             return self.deliver_routed(routed);
         }
         self.outbox
@@ -216,14 +216,14 @@ impl Workers {
     pub(crate) fn take(
         &mut self,
         address: &Address,
-    ) -> Result<Option<(Place, Box<Instance>)>, ShardError> {
-        self.hot.take(address, &*self.outbox.records.store)
+    ) -> Result<Option<(CacheHandle, Box<Instance>)>, ShardError> {
+        self.cache.take(address, &*self.outbox.records.store)
     }
 }
 
 impl Records {
     /// Rejects or dead-letters a message for which the `key` function failed.
-    fn without_key(&mut self, message: Message, cause: Failure) -> Result<(), ShardError> {
+    fn reject_unkeyed(&mut self, message: Message, cause: Failure) -> Result<(), ShardError> {
         let name = message.to.name();
         let location = cause.stack.first();
         let location = location.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
@@ -233,7 +233,7 @@ impl Records {
             message: self.wording().key_failed(name, &error),
             ..cause
         };
-        if self.refuse_watched(message.stamp.id, &cause) {
+        if self.reject_tracked(message.stamp.id, &cause) {
             return Ok(());
         }
         let intent = message.intent.to_worker();
@@ -256,9 +256,9 @@ impl Records {
         } else if facts.daemon {
             Ok(DEFAULT_KEY.to_owned())
         } else {
-            Ok(match message.intent.asks() {
-                Some(call) if call.asks_again() => key_of_call(call),
-                _ => made_key(message.stamp.id),
+            Ok(match message.intent.call_id() {
+                Some(call) if call.is_retried() => key_of_call(call),
+                _ => generated_key(message.stamp.id),
             })
         }
     }
@@ -300,7 +300,7 @@ impl Outbox {
         if bytes > BODY_BYTES_MAX {
             return match parcel {
                 Parcel::Call(called) => {
-                    self.refuse_call(&called, &self.records.too_large_failure(bytes))
+                    self.fail_child_call(&called, &self.records.too_large_failure(bytes))
                 }
                 parcel => self.records.too_large(&parcel, bytes),
             };
@@ -318,14 +318,14 @@ impl Outbox {
 }
 
 /// Returns whether the runtime generated the address's key.
-pub(in crate::shard) fn is_made(address: &Address) -> bool {
+pub(in crate::shard) fn is_generated(address: &Address) -> bool {
     let key = address.key();
-    key.is_some_and(|key| key.starts_with(MADE_KEY_PREFIX))
+    key.is_some_and(|key| key.starts_with(GENERATED_KEY_PREFIX))
 }
 
 /// Generates the key of a run started by a message or start without a key.
-pub(crate) fn made_key(id: transport::MessageId) -> String {
-    format!("{MADE_KEY_PREFIX}{id}")
+pub(crate) fn generated_key(id: transport::MessageId) -> String {
+    format!("{GENERATED_KEY_PREFIX}{id}")
 }
 
 /// Generates the key that all attempts of a call to a keyless worker share.
@@ -335,5 +335,5 @@ pub(in crate::shard) fn key_of_call(call: CallId) -> String {
     hasher.update(&call.number.to_le_bytes());
     let mut id = [0; 16];
     id.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
-    made_key(transport::MessageId(id))
+    generated_key(transport::MessageId(id))
 }

@@ -6,21 +6,21 @@
 use transport::{Address, HybridTime, MessageId, ShardId, Stamp};
 use vm::{CallId, Intent};
 
-use crate::address::is_gate;
+use crate::address::is_limiter;
 use crate::codes;
 use crate::engine::{Effect, Target};
 use crate::hash::Parts;
 use crate::limits::PARCEL_BYTES_MAX;
-use crate::message::{Body, Called, Cancel, Kill, Message, Parcel, Spawn};
+use crate::message::{Body, Cancel, ChildCall, Kill, Message, Parcel, Spawn};
 use crate::record::{Failure, InstanceRecord, TimerRecord};
-use crate::shard::state::hot::Instance;
+use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::events::Event;
-use crate::shard::turns::turn::Given;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// The summary of a turn's effects for history.
-pub(crate) struct Performed {
+pub(crate) struct EffectsSummary {
     /// The turn's hybrid time, after all its causes and before all its messages. Recorded since version 3.
     pub at: Option<HybridTime>,
     pub count: u32,
@@ -31,29 +31,29 @@ impl Workers {
     pub(crate) fn perform(
         &mut self,
         instance: &mut Instance,
-        given: &Given,
+        trigger: &TurnTrigger,
         effects: Vec<Effect>,
-    ) -> Result<Performed, ShardError> {
+    ) -> Result<EffectsSummary, ShardError> {
         let (at, count) = (self.outbox.records.time_of_turn(), effects.len() as u32);
         let hash = effects_hash(&effects);
         for (ordinal, effect) in effects.into_iter().enumerate() {
             let record = &mut *instance.record;
             match effect {
                 Effect::SetTimer { timer, at_ms } => {
-                    self.set_timer(record, timer, at_ms, &given.stamp);
+                    self.set_timer(record, timer, at_ms, &trigger.stamp);
                 }
                 Effect::CancelTimer { timer } => self.cancel_timer(record, timer),
                 effect => {
                     let stamp =
                         self.outbox
                             .records
-                            .effect_stamp(record, &given.stamp, ordinal as u32);
+                            .effect_stamp(record, &trigger.stamp, ordinal as u32);
                     self.outbox
-                        .send_effect(record, stamp, given.hops + 1, effect)?;
+                        .send_effect(record, stamp, trigger.hops + 1, effect)?;
                 }
             }
         }
-        Ok(Performed { at, count, hash })
+        Ok(EffectsSummary { at, count, hash })
     }
 
     fn set_timer(&mut self, record: &mut InstanceRecord, timer: u64, due_ms: u64, cause: &Stamp) {
@@ -140,11 +140,11 @@ impl Outbox {
                     Err(cause) => return self.records.undeliverable(record, stamp, body, cause),
                 };
                 self.records
-                    .tell_sent(&record.address, stamp.id, to.as_ref(), (&body, intent));
-                if let Some(gate) = to.as_ref().filter(|to| is_gate(to)) {
-                    self.records.keep_place(record, gate, &body);
+                    .emit_sent(&record.address, stamp.id, to.as_ref(), (&body, intent));
+                if let Some(limiter) = to.as_ref().filter(|to| is_limiter(to)) {
+                    self.records.store_slot_request(record, limiter, &body);
                 }
-                self.records.note_answer(intent, &record.address)?;
+                self.records.note_reply(intent, &record.address)?;
                 match to {
                     Some(to) => self.send_body(record, (stamp, hops), to, (body, intent)),
                     None => self.records.emit(record, stamp, body),
@@ -182,9 +182,9 @@ impl Outbox {
             }
             Effect::Subscribe { watch, to, request } => {
                 let source = resolve(record, &to);
-                self.read_source(record, (stamp, hops), watch, source, request)
+                self.subscribe_to(record, (stamp, hops), watch, source, request)
             }
-            Effect::Unsubscribe { watch } => self.leave_source(record, stamp, watch),
+            Effect::Unsubscribe { watch } => self.unsubscribe_watch(record, stamp, watch),
             Effect::Respond { to, body } => {
                 self.index_reply(record, to)?;
                 self.records.reply_to_client(to, body)
@@ -220,14 +220,14 @@ impl Outbox {
         spawn: Spawn,
         call: Option<CallId>,
     ) -> Result<(), ShardError> {
-        self.records.happened(|| Event::Spawned {
+        self.records.emit_event(|| Event::Spawned {
             parent: parent.address.clone(),
             child: spawn.child.clone(),
             config: spawn.config.clone(),
             call,
         });
         self.send(match call {
-            Some(call) => Parcel::Call(Called { spawn, call }),
+            Some(call) => Parcel::Call(ChildCall { spawn, call }),
             None => Parcel::Spawn(spawn),
         })
     }

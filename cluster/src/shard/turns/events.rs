@@ -5,12 +5,12 @@
 use transport::{Address, MessageId};
 use vm::{CallId, Data, Intent};
 
-use crate::address::is_gate;
-use crate::engine::{Ran, Thrown};
+use crate::address::is_limiter;
+use crate::engine::{Thrown, TurnResult};
 use crate::message::{Body, Message};
 use crate::record::{Failure, TurnInput};
-use crate::shard::state::hot::Instance;
-use crate::shard::turns::turn::Given;
+use crate::shard::state::cache::Instance;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Records, Shard};
 
 /// An event in a shard.
@@ -83,7 +83,7 @@ pub enum Event {
 
 impl Shard {
     /// Starts collecting events for [`Shard::take_events`].
-    pub fn keep_events(&mut self) {
+    pub fn collect_events(&mut self) {
         self.workers.outbox.records.events.get_or_insert_default();
     }
 
@@ -100,13 +100,13 @@ impl Shard {
 }
 
 impl Records {
-    pub(in crate::shard) fn happened(&mut self, event: impl FnOnce() -> Event) {
+    pub(in crate::shard) fn emit_event(&mut self, event: impl FnOnce() -> Event) {
         if let Some(events) = &mut self.events {
             events.push(event());
         }
     }
 
-    pub(in crate::shard) fn tell_sent(
+    pub(in crate::shard) fn emit_sent(
         &mut self,
         from: &Address,
         message: MessageId,
@@ -114,8 +114,8 @@ impl Records {
         (body, intent): (&Body, Intent),
     ) {
         // Withdrawals and requests to a limiter are internal, not messages of the worker.
-        if !(matches!(intent, Intent::Withdraw(_)) || to.is_some_and(is_gate)) {
-            self.happened(|| Event::Sent {
+        if !(matches!(intent, Intent::Withdraw(_)) || to.is_some_and(is_limiter)) {
+            self.emit_event(|| Event::Sent {
                 message,
                 from: from.clone(),
                 to: to.cloned(),
@@ -126,33 +126,38 @@ impl Records {
     }
 
     /// Emits the events for a turn's console output and for a late reply.
-    pub(in crate::shard) fn tell_notes(&mut self, instance: &Instance, given: &Given, ran: &Ran) {
+    pub(in crate::shard) fn emit_notes(
+        &mut self,
+        instance: &Instance,
+        trigger: &TurnTrigger,
+        ran: &TurnResult,
+    ) {
         let address = &instance.record.address;
-        if let (true, TurnInput::Reply { body, .. }) = (ran.late, &given.input) {
-            self.tell_late(address, body);
+        if let (true, TurnInput::Reply { body, .. }) = (ran.late, &trigger.input) {
+            self.emit_late(address, body);
         }
         for line in &ran.console {
-            self.happened(|| Event::Console {
+            self.emit_event(|| Event::Console {
                 instance: address.clone(),
                 line: line.clone(),
             });
         }
     }
 
-    pub(in crate::shard) fn tell_late(&mut self, to: &Address, body: &Body) {
-        self.happened(|| Event::Late {
+    pub(in crate::shard) fn emit_late(&mut self, to: &Address, body: &Body) {
+        self.emit_event(|| Event::Late {
             to: to.clone(),
             body: body.clone(),
         });
     }
 
-    pub(in crate::shard) fn tell_failed(
+    pub(in crate::shard) fn emit_failed(
         &mut self,
         instance: &Instance,
         thrown: &Thrown,
         restarts_at_ms: Option<u64>,
     ) {
-        self.happened(|| Event::Failed {
+        self.emit_event(|| Event::Failed {
             instance: instance.record.address.clone(),
             failure: thrown.failure.clone(),
             value: thrown.value.clone(),

@@ -247,7 +247,7 @@ impl Workers {
     /// Delivers a message whose instance was just determined. If [`Workers::accept`] routed it ahead of the worker's
     /// lane, it joins the lane now.
     pub(in crate::shard) fn deliver_routed(&mut self, message: Message) -> Result<(), ShardError> {
-        let watched = self.outbox.records.watched.as_ref();
+        let watched = self.outbox.records.tracked.as_ref();
         if watched.is_some_and(|watched| watched.message == message.stamp.id) {
             let job = Job::Parcel(Parcel::Message(message.clone()));
             if self.outbox.defers(&job) {

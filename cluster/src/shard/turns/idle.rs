@@ -9,9 +9,9 @@ use vm::activity::Activity;
 
 use crate::engine::WorkerFacts;
 use crate::record::{Idle, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
-use crate::shard::state::hot::Instance;
+use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
-use crate::shard::turns::turn::Given;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
 /// The key of the sender that history shows when `idle` cancels a run.
@@ -19,17 +19,21 @@ const SENDER_KEY: &str = "~idle";
 
 impl Workers {
     /// Starts the idle timer of a new run.
-    pub(in crate::shard) fn watch_idle(&mut self, instance: &mut Instance, facts: &WorkerFacts) {
+    pub(in crate::shard) fn start_idle_timer(
+        &mut self,
+        instance: &mut Instance,
+        facts: &WorkerFacts,
+    ) {
         // A reactive function ends when it has no readers instead.
         let ends = !facts.daemon && !facts.reactive;
         let default_ms = self.outbox.records.limits.idle_ms.filter(|_| ends);
         if let Some(after_ms) = facts.idle_ms.or(default_ms) {
-            self.look_again(instance, after_ms);
+            self.reset_idle_timer(instance, after_ms);
         }
     }
 
-    fn look_again(&mut self, instance: &mut Instance, after_ms: u64) {
-        let due_ms = instance.record.heard_ms.saturating_add(after_ms);
+    fn reset_idle_timer(&mut self, instance: &mut Instance, after_ms: u64) {
+        let due_ms = instance.record.last_input_ms.saturating_add(after_ms);
         self.check_idle_at(&mut instance.record, after_ms, due_ms);
     }
 
@@ -47,7 +51,7 @@ impl Workers {
 
     /// Handles the idle timer: ends the instance, or sets the timer again.
     pub(crate) fn end_if_idle(&mut self, address: &Address) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         let record = &mut instance.record;
@@ -56,7 +60,7 @@ impl Workers {
             .idle
             .filter(|idle| idle.due_ms <= self.outbox.records.now_ms);
         let (true, Some(idle)) = (running, due) else {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(());
         };
         record.idle = None;
@@ -64,10 +68,10 @@ impl Workers {
         let activity = self.activity(&mut instance)?;
         let record = &mut *instance.record;
         if record.mailbox.waiting > 0 || record.is_paused || activity.is_working {
-            record.heard_ms = now_ms;
+            record.last_input_ms = now_ms;
         }
-        if record.heard_ms.saturating_add(idle.after_ms) > now_ms {
-            self.look_again(&mut instance, idle.after_ms);
+        if record.last_input_ms.saturating_add(idle.after_ms) > now_ms {
+            self.reset_idle_timer(&mut instance, idle.after_ms);
         } else if let Some(end_ms) = end_of_long_delay(record, &activity, idle.after_ms) {
             // The code after the delay gets the full idle time. A message may end the delay early, so check meanwhile.
             let next_ms = now_ms.saturating_add(idle.after_ms);
@@ -78,13 +82,13 @@ impl Workers {
             self.check_idle_at(record, idle.after_ms, due_ms);
         } else if let Some(unfinished) = activity.unfinished {
             let stamp = self.outbox.records.own_stamp(Some(&record.cause));
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             self.cancel(address, (stamp, address.with_key(SENDER_KEY).ok()))?;
             return self.explain_cancellation(address, unfinished);
         } else {
-            self.end_in_silence(&mut instance)?;
+            self.complete_idle_run(&mut instance)?;
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
@@ -96,7 +100,7 @@ impl Workers {
         self.outbox.load_run(instance)?;
         let activity = instance.run.as_ref().map(|run| run.activity());
         let mut activity = activity.unwrap_or_default();
-        activity.is_working |= instance.record.holds_still();
+        activity.is_working |= instance.record.is_suspended();
         Ok(activity)
     }
 
@@ -106,18 +110,18 @@ impl Workers {
         address: &Address,
         unfinished: &str,
     ) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         if let Some(error) = &mut instance.record.error {
             error.message += &format!(" (its `idle` time ran out, and {unfinished})");
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
     /// Completes an idle or unread run, and records that as a history step.
-    pub(in crate::shard) fn end_in_silence(
+    pub(in crate::shard) fn complete_idle_run(
         &mut self,
         instance: &mut Instance,
     ) -> Result<(), ShardError> {
@@ -129,10 +133,10 @@ impl Workers {
         instance.record.step += 1;
         instance.record.cause = stamp.clone();
         self.outbox.load_run(instance)?;
-        let given = Given::input(stamp, TurnInput::Idle);
+        let trigger = TurnTrigger::input(stamp, TurnInput::Idle);
         self.outbox
             .records
-            .note_without_turn(instance, &given, &TurnOutcome::Completed)?;
+            .note_without_turn(instance, &trigger, &TurnOutcome::Completed)?;
         self.end_run(instance, InstanceStatus::Completed, None, None)
     }
 }
@@ -147,12 +151,12 @@ impl Records {
 /// Returns the end of a loop's delay that is too long for the loop to have iterated since the last input. Later
 /// iterations do not postpone the end, or a heartbeat would keep its run alive forever.
 fn end_of_long_delay(record: &InstanceRecord, activity: &Activity, after_ms: u64) -> Option<u64> {
-    let idle_from_ms = record.heard_ms.saturating_add(after_ms);
+    let idle_from_ms = record.last_input_ms.saturating_add(after_ms);
     let delays = record.timers.iter().filter(|timer| {
-        let began_ms = timer.cause.time.millis();
+        let started_ms = timer.cause.time.millis();
         activity.loop_timers.contains(&timer.timer)
-            && began_ms < idle_from_ms
-            && began_ms.saturating_add(after_ms) < timer.due_ms
+            && started_ms < idle_from_ms
+            && started_ms.saturating_add(after_ms) < timer.due_ms
     });
     delays.map(|timer| timer.due_ms).max()
 }

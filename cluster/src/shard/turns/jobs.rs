@@ -20,18 +20,18 @@ impl Workers {
                 timer,
                 cause,
             } => self.fire(&instance, timer, &cause),
-            Job::Rested(instance) => self.rested(&instance),
-            Job::Service(service) if self.outbox.records.keeps_requests() => {
-                self.time_of_requests(&service)
+            Job::BackoffEnded(instance) => self.end_backoff(&instance),
+            Job::Service(service) if self.outbox.records.uses_dispatchers() => {
+                self.process_due_requests(&service)
             }
-            Job::Service(service) => self.service_rested(&service),
+            Job::Service(service) => self.end_service_backoff(&service),
             Job::Retire { instance, ended_ms } => self.retire(&instance, ended_ms),
             Job::Idle(instance) => self.end_if_idle(&instance),
             Job::Tick(name) => self.tick_schedule(&name),
             Job::Count => self.count_more(),
-            Job::Gate { gate, group } => self.gate_time(gate, group),
+            Job::Limiter { limiter, group } => self.advance_rate_window(limiter, group),
             Job::Overdue { instance, run } => self.end_overdue(&instance, run),
-            reading @ (Job::Unread(_) | Job::Renew(_)) => self.run_reading(reading),
+            reading @ (Job::Unread(_) | Job::Renew(_)) => self.run_reactive_job(reading),
         }
     }
 
@@ -41,7 +41,7 @@ impl Workers {
             Parcel::Spawn(spawn) => self.spawn(spawn),
             Parcel::Kill(kill) => self.kill(kill),
             Parcel::Call(called) => self.start_called(&called),
-            Parcel::Cancel(cancel) => self.cancel_for(cancel),
+            Parcel::Cancel(cancel) => self.cancel_within(cancel),
         }
     }
 }

@@ -6,22 +6,22 @@ use crate::address::DEFAULT_KEY;
 use crate::message::{Cancel, Kill, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate, TurnInput};
 use crate::shard::state::timers::TimerKind;
-use crate::shard::turns::turn::Given;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, ShardError, Workers};
 
 impl Workers {
     /// Kills a run, or discards the state that a failed run retains for the next one.
     pub(crate) fn kill(&mut self, kill: Kill) -> Result<(), ShardError> {
-        let Some(target) = self.outbox.instance_meant(&kill.target)? else {
+        let Some(target) = self.outbox.resolve_instance(&kill.target)? else {
             return self.outbox.nothing_to_kill(kill);
         };
         let kill = Kill { target, ..kill };
-        let Some((place, mut instance)) = self.take(&kill.target)? else {
+        let Some((handle, mut instance)) = self.take(&kill.target)? else {
             return self.outbox.nothing_to_kill(kill);
         };
         if instance.record.status != InstanceStatus::Running {
             if !self.outbox.keeps_state(&instance)? {
-                self.hot.put(place, instance);
+                self.cache.put(handle, instance);
                 return self.outbox.nothing_to_kill(kill);
             }
             // The watcher was already notified when the run failed.
@@ -30,25 +30,26 @@ impl Workers {
         }
         instance.record.step += 1;
         instance.record.cause = kill.stamp.clone();
-        self.outbox.refuse_held(&mut instance, "it was killed")?;
-        let given = Given::input(kill.stamp, TurnInput::Kill { from: kill.from });
-        self.outbox.note_kill(&mut instance, &given)?;
+        self.outbox
+            .fail_held_calls(&mut instance, "it was killed")?;
+        let trigger = TurnTrigger::input(kill.stamp, TurnInput::Kill { from: kill.from });
+        self.outbox.note_kill(&mut instance, &trigger)?;
         self.end_run(&mut instance, InstanceStatus::Killed, None, None)?;
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
     /// Cancels an instance, with an optional time limit for its undos.
-    pub(crate) fn cancel_for(&mut self, cancel: Cancel) -> Result<(), ShardError> {
+    pub(crate) fn cancel_within(&mut self, cancel: Cancel) -> Result<(), ShardError> {
         let Cancel { kill, within_ms } = cancel;
-        let Some(target) = self.outbox.instance_meant(&kill.target)? else {
+        let Some(target) = self.outbox.resolve_instance(&kill.target)? else {
             return self.outbox.nothing_to_kill(kill);
         };
         if !self.outbox.records.is_home_of(&target) {
             let kill = Kill { target, ..kill };
             return self.outbox.send(Parcel::Cancel(Cancel { kill, within_ms }));
         }
-        if self.is_running(&target)? != Some(true) || self.computes(&target)? {
+        if self.is_running(&target)? != Some(true) || self.is_reactive_at(&target)? {
             return self.outbox.nothing_to_kill(Kill { target, ..kill });
         }
         self.cancel(&target, (kill.stamp, kill.from))?;
@@ -60,7 +61,7 @@ impl Workers {
 
     /// Sets the time at which a cancelled run ends even if its undos are incomplete.
     fn limit_undoing(&mut self, target: &Address, within_ms: u64) -> Result<(), ShardError> {
-        let Some((place, instance)) = self.take(target)? else {
+        let Some((handle, instance)) = self.take(target)? else {
             return Ok(());
         };
         let record = &instance.record;
@@ -74,31 +75,32 @@ impl Workers {
                 target,
             );
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
     /// Ends a cancelled run whose time limit has expired.
     pub(crate) fn end_overdue(&mut self, target: &Address, run: u64) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(target)? else {
+        let Some((handle, mut instance)) = self.take(target)? else {
             return Ok(());
         };
         let record = &mut instance.record;
         if record.status != InstanceStatus::Running || record.run_number != run {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(());
         }
         let stamp = self.outbox.records.own_stamp(Some(&record.cause));
         record.step += 1;
         record.cause = stamp.clone();
-        let given = Given::input(stamp, TurnInput::Kill { from: None });
-        self.outbox.note_kill(&mut instance, &given)?;
-        self.outbox.records.refuse_mailbox(&mut instance)?;
-        self.outbox.refuse_held(&mut instance, "it was cancelled")?;
-        let what = self.outbox.records.wording().undo_timed_out();
-        let thrown = Failure::new(vm::CANCELLED, what).into();
+        let trigger = TurnTrigger::input(stamp, TurnInput::Kill { from: None });
+        self.outbox.note_kill(&mut instance, &trigger)?;
+        self.outbox.records.reject_mailbox(&mut instance)?;
+        self.outbox
+            .fail_held_calls(&mut instance, "it was cancelled")?;
+        let reason = self.outbox.records.wording().undo_timed_out();
+        let thrown = Failure::new(vm::CANCELLED, reason).into();
         self.end_run(&mut instance, InstanceStatus::Killed, None, Some(&thrown))?;
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
@@ -108,21 +110,21 @@ impl Workers {
         target: &Address,
         (stamp, from): (Stamp, Option<Address>),
     ) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(target)? else {
+        let Some((handle, mut instance)) = self.take(target)? else {
             return Ok(());
         };
         let record = &mut *instance.record;
         record.is_paused = false;
-        record.rests_until_ms = None;
-        let given = Given::input(stamp, TurnInput::Cancel { from });
-        self.turn(place, instance, &given)
+        record.backoff_until_ms = None;
+        let trigger = TurnTrigger::input(stamp, TurnInput::Cancel { from });
+        self.turn(handle, instance, &trigger)
     }
 }
 
 impl Outbox {
     /// Resolves an address to an instance. In its home shard, a bare name means the single instance of a worker without
     /// `key`.
-    pub(crate) fn instance_meant(
+    pub(crate) fn resolve_instance(
         &mut self,
         target: &Address,
     ) -> Result<Option<Address>, ShardError> {

@@ -25,7 +25,7 @@ impl Records {
     }
 
     /// Like [`Records::label`], but always replaces the labels of the previous run or program.
-    pub(in crate::shard) fn label_anew(
+    pub(in crate::shard) fn replace_labels(
         &mut self,
         instance: &InstanceRecord,
         run: &mut dyn Run,
@@ -36,13 +36,13 @@ impl Records {
 
     /// Computes a run's labels. A panic becomes a label error, because it would otherwise stop the shard on every node.
     fn labels_of(&self, run: &mut dyn Run) -> Option<LabelsRecord> {
-        let said = catch_unwind(AssertUnwindSafe(|| {
+        let result = catch_unwind(AssertUnwindSafe(|| {
             run.labels(&self.limits.turn, self.semantics)
         }));
-        said.unwrap_or_else(|_| {
-            let what = "a bug in the engine; please report it with the script of this instance";
+        result.unwrap_or_else(|_| {
+            let reason = "a bug in the engine; please report it with the script of this instance";
             Some(LabelsRecord {
-                error: Some(format!("{}: {what}", codes::INTERNAL)),
+                error: Some(format!("{}: {reason}", codes::INTERNAL)),
                 ..LabelsRecord::default()
             })
         })
@@ -69,8 +69,8 @@ impl Records {
         }
         for label in &now.labels {
             if before.labels.get(label.0) != Some(label.1) {
-                let place = keys::labelled(label, address);
-                self.store.put(&place, keys::encode_record(address));
+                let index_key = keys::labelled(label, address);
+                self.store.put(&index_key, keys::encode_record(address));
             }
         }
         let bytes = keys::encode_record(now);

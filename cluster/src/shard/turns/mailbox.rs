@@ -10,15 +10,15 @@ use crate::codes;
 use crate::keys::{self, decode, number_of};
 use crate::message::Message;
 use crate::record::{Failure, InstanceStatus, MessageFate};
-use crate::shard::state::hot::{Instance, Place};
+use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
-use crate::shard::turns::turn::Given;
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 impl Workers {
     pub(crate) fn mailbox_put(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
@@ -28,7 +28,7 @@ impl Workers {
             let reason = wording.mailbox_full(record.mailbox.waiting, &record.address);
             let cause = Failure::new(codes::MAILBOX_FULL, reason);
             record.mailbox.offered = record.mailbox.offered.min(record.mailbox.next);
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return self.outbox.records.dead_letter(message, cause, None);
         }
         let bytes = keys::encode_record(&message);
@@ -43,60 +43,60 @@ impl Workers {
             .records
             .note_message(&message, MessageFate::Waiting);
         self.outbox.queue_wake(&mut instance);
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
     /// Keeps a deferred message in the mailbox, at its original position.
-    pub(crate) fn mailbox_keep(
+    pub(crate) fn mailbox_defer(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
-        given: &Given,
+        trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
         let record = &mut *instance.record;
-        let Some(message) = given.as_message(&record.address) else {
-            self.hot.put(place, instance);
+        let Some(message) = trigger.as_message(&record.address) else {
+            self.cache.put(handle, instance);
             return Ok(());
         };
-        let Some(number) = given.number else {
+        let Some(number) = trigger.number else {
             // The message bypassed an empty mailbox, and has thereby been offered.
             record.mailbox.offered = record.mailbox.next + 1;
-            return self.mailbox_put(place, instance, message);
+            return self.mailbox_put(handle, instance, message);
         };
         self.outbox
             .records
             .mailbox_return(&mut instance, number, &message);
         instance.record.mailbox.offered = number + 1;
         self.outbox.queue_wake(&mut instance);
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
     /// Delivers the oldest mailbox message that has not been offered yet.
     pub(crate) fn wake(&mut self, address: &Address) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         instance.record.wake_queued = false;
         if instance.record.status != InstanceStatus::Running {
-            return self.wake_ended(place, instance);
+            return self.wake_ended(handle, instance);
         }
         self.outbox.load_run(&mut instance)?;
         if !instance.is_open() {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(());
         }
         match self.outbox.records.mailbox_take(&mut instance)? {
             Some((number, message)) => {
-                let given = Given {
+                let trigger = TurnTrigger {
                     number: Some(number),
-                    ..self.outbox.records.given(message)
+                    ..self.outbox.records.trigger(message)
                 };
-                self.turn(place, instance, &given)
+                self.turn(handle, instance, &trigger)
             }
             None => {
-                self.hot.put(place, instance);
+                self.cache.put(handle, instance);
                 Ok(())
             }
         }

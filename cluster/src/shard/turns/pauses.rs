@@ -10,34 +10,34 @@ use crate::shard::{ShardError, Workers};
 
 impl Workers {
     /// Returns whether the instance is a reactive function.
-    pub(crate) fn computes(&mut self, address: &Address) -> Result<bool, ShardError> {
-        let Some((place, instance)) = self.take(address)? else {
+    pub(crate) fn is_reactive_at(&mut self, address: &Address) -> Result<bool, ShardError> {
+        let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);
         };
-        let computes = self.outbox.is_reactive(&instance);
-        self.hot.put(place, instance);
-        computes
+        let is_reactive_at = self.outbox.is_reactive(&instance);
+        self.cache.put(handle, instance);
+        is_reactive_at
     }
 
     /// Pauses or resumes an instance. Does nothing if it is already in that state.
     pub(crate) fn pause(&mut self, address: &Address, paused: bool) -> Result<(), ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         let running = instance.record.status == InstanceStatus::Running;
         if !running || instance.record.is_paused == paused {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(());
         }
         instance.record.is_paused = paused;
         // Time spent paused does not count as idle.
-        instance.record.heard_ms = self.outbox.records.now_ms;
+        instance.record.last_input_ms = self.outbox.records.now_ms;
         match paused {
             true => {
-                self.hot.put(place, instance);
+                self.cache.put(handle, instance);
                 Ok(())
             }
-            false => self.go_on(place, instance),
+            false => self.resume(handle, instance),
         }
     }
 }

@@ -116,8 +116,8 @@ impl Workers {
         // More times may be due than one job starts.
         if let (Some(tick), Some((_, schedule))) = (after, self.outbox.schedule_of(name)?) {
             let records = &mut self.outbox.records;
-            let rest = tick.next_ms..=records.now_ms;
-            records.note_missed(name, &schedule, rest, MissReason::Unavailable)?;
+            let remaining = tick.next_ms..=records.now_ms;
+            records.note_missed(name, &schedule, remaining, MissReason::Unavailable)?;
         }
         Ok(())
     }
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_missed_is_left_out_or_started_once_or_all() {
+    fn missed_times_are_skipped_or_start_one_run_or_all() {
         let now_ms = 3 * HOUR_MS + 120_000;
         assert_eq!(due(Missed::Skip, now_ms), Vec::<u64>::new());
         assert_eq!(due(Missed::Skip, 3 * HOUR_MS + 10), [3 * HOUR_MS]);

@@ -10,48 +10,48 @@ use transport::{HopKind, MessageId, RunOrigin, Stamp};
 use vm::{CallId, Intent};
 
 use crate::codes;
-use crate::engine::{Context, End, Input, Program, Ran};
-use crate::entries::action::{Action, TurnNews};
+use crate::engine::{Context, End, Input, Program, TurnResult};
+use crate::entries::action::{Action, TurnEvent};
 use crate::keys::QueryError;
 use crate::message::Message;
 use crate::record::{Failure, InstanceRecord, TurnInput, TurnOutcome};
-use crate::shard::state::hot::{Instance, Place};
+use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// The input of a turn, with its stamp and delivery details.
-pub(crate) struct Given {
+pub(crate) struct TurnTrigger {
     pub stamp: Stamp,
     pub input: TurnInput,
     pub hops: u32,
     /// The mailbox position of the message, to which it returns if it is deferred.
     pub number: Option<u64>,
     /// Whether the message started this run.
-    pub has_begun: bool,
+    pub started_run: bool,
 }
 
-impl Given {
+impl TurnTrigger {
     /// Wraps an input that is not a message.
-    pub(crate) fn input(stamp: Stamp, input: TurnInput) -> Given {
-        Given {
+    pub(crate) fn input(stamp: Stamp, input: TurnInput) -> TurnTrigger {
+        TurnTrigger {
             stamp,
             input,
             hops: 0,
             number: None,
-            has_begun: false,
+            started_run: false,
         }
     }
 
-    pub(crate) fn message(message: Message) -> Given {
+    pub(crate) fn message(message: Message) -> TurnTrigger {
         let Message { from, body, .. } = message;
-        let call = match message.intent.anew() {
+        let call = match message.intent.without_started_run() {
             Intent::Ask(call) => Some(call),
             _ => None,
         };
-        Given {
+        TurnTrigger {
             stamp: message.stamp,
             input: match message.intent {
                 Intent::Answer(call) => TurnInput::Reply { from, body, call },
-                Intent::Emit(watch, version) => TurnInput::Told {
+                Intent::Emit(watch, version) => TurnInput::SourceUpdate {
                     from,
                     body,
                     watch,
@@ -62,12 +62,12 @@ impl Given {
             },
             hops: message.hops,
             number: None,
-            has_begun: matches!(message.intent, Intent::Began(_)),
+            started_run: matches!(message.intent, Intent::Began(_)),
         }
     }
 
     /// Marks a client's message as a call, so that replying to it is not an error.
-    fn for_anybody(mut self) -> Given {
+    fn allow_client_reply(mut self) -> TurnTrigger {
         if let TurnInput::Message {
             from: None, call, ..
         } = &mut self.input
@@ -83,14 +83,14 @@ impl Given {
             TurnInput::Message { from, body, call } => {
                 let call = call.filter(|call| *call != CallId::CLIENT);
                 let intent = call.map_or(Intent::Tell, Intent::Ask);
-                let intent = match self.has_begun {
-                    true => intent.having_begun(),
+                let intent = match self.started_run {
+                    true => intent.having_started_run(),
                     false => intent,
                 };
                 (from, body, intent)
             }
             TurnInput::Reply { from, body, call } => (from, body, Intent::Answer(*call)),
-            TurnInput::Told {
+            TurnInput::SourceUpdate {
                 from,
                 body,
                 watch,
@@ -117,66 +117,66 @@ impl Given {
 impl Workers {
     pub(crate) fn turn(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
-        given: &Given,
+        trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
         let program = self.outbox.program_of(&instance)?;
         self.outbox.load_run(&mut instance)?;
         instance.record.step += 1;
-        let cause = std::mem::replace(&mut instance.record.cause, given.stamp.clone());
+        let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
         let seed = self.outbox.records.seed(instance.record.step);
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
         let before = match &*instance.run {
             Some(run) if facts.restarts => Some(run.copy()),
             _ => None,
         };
-        let questions = self.outbox.records.questions(&instance);
+        let held_calls = self.outbox.records.held_calls(&instance);
         let calls = self.outbox.records.service_calls(instance.run.as_deref());
-        let mut ran = self.outbox.records.execute(&mut instance, given, seed);
+        let mut ran = self.outbox.records.execute(&mut instance, trigger, seed);
         self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
-        if matches!(ran.end, End::Kept) {
+        if matches!(ran.end, End::Deferred) {
             instance.record.step -= 1;
             instance.record.cause = cause;
-            return self.mailbox_keep(place, instance, given);
+            return self.mailbox_defer(handle, instance, trigger);
         }
         if ran.offers_again {
             instance.record.mailbox.offered = instance.record.mailbox.first;
         }
-        self.outbox.records.tell_notes(&instance, given, &ran);
+        self.outbox.records.emit_notes(&instance, trigger, &ran);
         let records = &self.outbox.records;
-        let open = records.left_open(&instance, questions, given, &ran);
+        let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
         let survivor = before.as_deref().or(instance.run.as_deref());
         let survivor = survivor.filter(|_| !facts.restarts_from_start);
         let abandoned = records.abandoned_calls(calls, &ran, survivor);
-        let must_undo = records.prepare_end(&instance, given, &mut ran, facts.restarts);
-        self.record_turn(&mut instance, given, seed, &mut ran)?;
+        let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts);
+        self.record_turn(&mut instance, trigger, seed, &mut ran)?;
         self.outbox.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {
             self.outbox
                 .records
-                .reject_input(&instance, given, &thrown)?;
+                .reject_input(&instance, trigger, &thrown)?;
             let cancel = self.outbox.records.cancel_after(&mut instance, thrown);
-            return self.turn(place, instance, &cancel);
+            return self.turn(handle, instance, &cancel);
         }
         let failures = instance.record.failures;
-        self.after_turn(&program, &mut instance, given, ran.end, before)?;
+        self.after_turn(&program, &mut instance, trigger, ran.end, before)?;
         if let Some(open) = open {
-            self.outbox.records.refuse_let_go(&instance, open);
+            self.outbox.records.fail_dropped_calls(&instance, open);
         }
         if ran.late && vm::semantics::resets_failures_after_progress(self.outbox.records.semantics)
         {
             // A late reply is no progress, so it must not reset the failure count.
             instance.record.failures = failures;
         }
-        self.outbox.records.keep_frame(&instance);
+        self.outbox.records.store_frame(&instance);
         if let Some(run) = &mut *instance.run {
             self.outbox.records.label(&instance.record, &mut **run)?;
         }
         if let Some(run) = &*instance.run {
-            self.tell_readers(&instance, &**run, &given.stamp, given.hops)?;
+            self.notify_readers(&instance, &**run, &trigger.stamp, trigger.hops)?;
         }
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(())
     }
 
@@ -184,18 +184,18 @@ impl Workers {
     fn record_turn(
         &mut self,
         instance: &mut Instance,
-        given: &Given,
+        trigger: &TurnTrigger,
         seed: [u8; 16],
-        ran: &mut Ran,
+        ran: &mut TurnResult,
     ) -> Result<(), ShardError> {
-        let mut done = self.perform(instance, given, std::mem::take(&mut ran.effects))?;
+        let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects))?;
         done.hash = ran.remarks.mark(done.hash);
         let outcome = outcome_of(ran);
         let mut notes = std::mem::take(&mut ran.console);
         notes.append(&mut ran.remarks.unresolved);
         let records = &mut self.outbox.records;
-        records.note_turn(instance, given, seed, &done, &outcome, notes)?;
-        records.announce_turn(&instance.record, given, outcome, ran.instructions);
+        records.note_turn(instance, trigger, seed, &done, &outcome, notes)?;
+        records.announce_turn(&instance.record, trigger, outcome, ran.instructions);
         Ok(())
     }
 }
@@ -205,18 +205,18 @@ impl Records {
     fn announce_turn(
         &mut self,
         record: &InstanceRecord,
-        given: &Given,
+        trigger: &TurnTrigger,
         outcome: TurnOutcome,
         instructions: u64,
     ) {
         if self.observed {
-            let is_message = matches!(given.input, TurnInput::Message { .. });
-            self.actions.push(Action::Turn(TurnNews {
+            let is_message = matches!(trigger.input, TurnInput::Message { .. });
+            self.actions.push(Action::Turn(TurnEvent {
                 is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
                 instance: record.address.clone(),
                 run: record.run,
                 step: record.step,
-                stamp: given.stamp.clone(),
+                stamp: trigger.stamp.clone(),
                 outcome,
                 instructions,
                 time_ms: self.now_ms,
@@ -225,43 +225,48 @@ impl Records {
     }
 
     /// Converts a message to the input of a turn. Before version 2, a reply to a client failed the turn.
-    pub(in crate::shard) fn given(&self, message: Message) -> Given {
-        let given = Given::message(message);
-        match self.leaves_to_next() {
-            true => given.for_anybody(),
-            false => given,
+    pub(in crate::shard) fn trigger(&self, message: Message) -> TurnTrigger {
+        let trigger = TurnTrigger::message(message);
+        match self.carries_over() {
+            true => trigger.allow_client_reply(),
+            false => trigger,
         }
     }
 
     /// Runs the engine. A panic counts as a trap: the engine changes a run only when it is done.
-    fn execute(&self, instance: &mut Instance, given: &Given, seed: [u8; 16]) -> Ran {
+    fn execute(
+        &self,
+        instance: &mut Instance,
+        trigger: &TurnTrigger,
+        seed: [u8; 16],
+    ) -> TurnResult {
         let context = Context {
             now_ms: self.now_ms,
             seed,
             limits: &self.limits.turn,
-            input: self.keeps_requests().then_some(given.stamp.id.0),
+            input: self.uses_dispatchers().then_some(trigger.stamp.id.0),
             semantics: self.semantics,
         };
         let Some(run) = instance.run.as_mut() else {
-            return Ran::trapped(Failure::new(codes::INTERNAL, "the run was not loaded"));
+            return TurnResult::trapped(Failure::new(codes::INTERNAL, "the run was not loaded"));
         };
         let result = catch_unwind(AssertUnwindSafe(|| {
-            let mut ran = run.turn(given.engine_input(), &context);
+            let mut ran = run.turn(trigger.engine_input(), &context);
             if self.bounds_steps() {
-                ran.end.bound_text();
+                ran.end.truncate_message();
             }
             ran
         }));
         result.unwrap_or_else(|panic| {
-            let what = panic
+            let detail = panic
                 .downcast_ref::<&str>()
                 .map(|text| (*text).to_owned())
                 .or_else(|| panic.downcast_ref::<String>().cloned())
                 .unwrap_or_default();
-            Ran::trapped(Failure::new(
+            TurnResult::trapped(Failure::new(
                 codes::INTERNAL,
                 format!(
-                    "a bug in the engine: {what}. The turn was undone; please report it with \
+                    "a bug in the engine: {detail}. The turn was undone; please report it with \
                      the history of this instance"
                 ),
             ))
@@ -308,7 +313,7 @@ impl Records {
             cluster: self.identity.cluster,
             shard: self.identity.shard,
             incarnation: self.identity.incarnation,
-            run_began_at: run_number,
+            run_number: run_number,
             run_ordinal: 0,
         }
     }
@@ -326,9 +331,9 @@ impl Outbox {
     }
 
     /// Loads the run and resets its idle time. Modifies the record.
-    pub(crate) fn hear(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
+    pub(crate) fn load_for_input(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.load_run(instance)?;
-        instance.record.heard_ms = self.records.now_ms;
+        instance.record.last_input_ms = self.records.now_ms;
         Ok(())
     }
 
@@ -352,11 +357,11 @@ impl Outbox {
     }
 }
 
-fn outcome_of(ran: &Ran) -> TurnOutcome {
+fn outcome_of(ran: &TurnResult) -> TurnOutcome {
     match &ran.end {
         End::Waiting if ran.dropped => TurnOutcome::Dropped,
         End::Waiting if ran.late => TurnOutcome::Late,
-        End::Kept | End::Waiting => TurnOutcome::Waiting,
+        End::Deferred | End::Waiting => TurnOutcome::Waiting,
         End::Completed(_) => TurnOutcome::Completed,
         End::Failed(thrown) => TurnOutcome::Failed(thrown.failure.clone()),
         End::Trapped(thrown) => TurnOutcome::Trapped(thrown.failure.clone()),

@@ -29,11 +29,11 @@ pub fn a_replacement_is_all_or_nothing(subject: &mut impl Subject) {
     assert_eq!(content(&*store), old);
     for (second, pairs) in [("m", 1), ("a", 1)] {
         let unordered = [pair("m", "x"), pair(second, "x"), pair("z", "x")];
-        let refused = store.replace(20, &mut source(&unordered));
-        assert_eq!(refused, Err(StoreError::Order { pairs }));
+        let rejected = store.replace(20, &mut source(&unordered));
+        assert_eq!(rejected, Err(StoreError::Order { pairs }));
     }
-    let refused = store.replace(20, &mut source(&[pair("", "x")]));
-    assert!(matches!(refused, Err(StoreError::Limit { .. })));
+    let rejected = store.replace(20, &mut source(&[pair("", "x")]));
+    assert!(matches!(rejected, Err(StoreError::Limit { .. })));
     assert_eq!((store.committed(), content(&*store)), (7, old.clone()));
     store.flush().unwrap();
     subject.crash(vec![store], 0);

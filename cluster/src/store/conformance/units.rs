@@ -52,7 +52,7 @@ pub fn a_rejected_commit_leaves_the_unit_open(subject: &mut impl Subject) {
     let back = store.commit(5).unwrap_err();
     assert_eq!(
         back,
-        StoreError::IndexBack {
+        StoreError::StaleIndex {
             index: 5,
             committed: 5
         }
@@ -69,9 +69,9 @@ pub fn a_rejected_commit_leaves_the_unit_open(subject: &mut impl Subject) {
     ] {
         put(&mut *store, "b", "1");
         store.put(&key, value);
-        let refused = store.commit(7).unwrap_err();
-        assert!(matches!(refused, StoreError::Limit { .. }), "{refused}");
-        assert_eq!((store.committed(), refused.code()), (6, "E-store-limit"));
+        let rejected = store.commit(7).unwrap_err();
+        assert!(matches!(rejected, StoreError::Limit { .. }), "{rejected}");
+        assert_eq!((store.committed(), rejected.code()), (6, "E-store-limit"));
         store.rollback();
     }
     store.put(&[1; KEY_BYTES_MAX], Bytes::from(vec![7; 100_000]));
@@ -127,17 +127,17 @@ pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
     assert_eq!(content(&*view), vec![pair("flushed", "1")], "views stay");
     drop(view);
 
-    let mut anew = subject.stores().open(GROUP).unwrap();
+    let mut reopened = subject.stores().open(GROUP).unwrap();
     drop(store);
-    assert_eq!((anew.committed(), content(&*anew)), (0, vec![]));
-    put(&mut *anew, "anew", "1");
-    anew.commit(1).unwrap();
-    anew.flush().unwrap();
-    assert_eq!(content(&*anew), vec![pair("anew", "1")]);
-    subject.crash(vec![anew, other], 0);
-    let anew = subject.stores().open(GROUP).unwrap();
-    assert_eq!(content(&*anew), vec![pair("anew", "1")]);
-    drop(anew);
+    assert_eq!((reopened.committed(), content(&*reopened)), (0, vec![]));
+    put(&mut *reopened, "anew", "1");
+    reopened.commit(1).unwrap();
+    reopened.flush().unwrap();
+    assert_eq!(content(&*reopened), vec![pair("anew", "1")]);
+    subject.crash(vec![reopened, other], 0);
+    let reopened = subject.stores().open(GROUP).unwrap();
+    assert_eq!(content(&*reopened), vec![pair("anew", "1")]);
+    drop(reopened);
     subject.stores().remove(GROUP).unwrap();
     subject.stores().remove(GROUP).unwrap();
     subject.stores().remove(GroupId(77)).unwrap();
@@ -159,25 +159,25 @@ pub fn set_aside_content_is_retained_and_read_only(subject: &mut impl Subject) {
         assert!(subject.stores().set_aside(GROUP).unwrap());
         let closed = Err(StoreError::Closed { group: GROUP });
         assert_eq!(store.commit(round + 2), closed);
-        let mut anew = subject.stores().open(GROUP).unwrap();
-        put(&mut *anew, "anew", &value);
-        anew.commit(1).unwrap();
-        anew.flush().unwrap();
-        subject.crash(vec![store, anew], 0);
+        let mut reopened = subject.stores().open(GROUP).unwrap();
+        put(&mut *reopened, "anew", &value);
+        reopened.commit(1).unwrap();
+        reopened.flush().unwrap();
+        subject.crash(vec![store, reopened], 0);
         let expected = vec![GROUP, GROUP.aside()];
         assert_eq!(subject.stores().groups().unwrap(), expected);
         let mut kept = subject.stores().open(GROUP.aside()).unwrap();
         assert_eq!(content(&*kept), vec![pair("round", &value)]);
         assert_eq!(kept.committed(), round);
         let group = GROUP.aside();
-        let refused = Err(StoreError::Closed { group });
+        let rejected = Err(StoreError::Closed { group });
         put(&mut *kept, "changed", "1");
-        assert_eq!(kept.commit(9), refused);
-        assert_eq!(kept.replace(9, &mut source(&[])), refused);
+        assert_eq!(kept.commit(9), rejected);
+        assert_eq!(kept.replace(9, &mut source(&[])), rejected);
         drop(kept);
-        let anew = subject.stores().open(GROUP).unwrap();
-        assert_eq!(content(&*anew), vec![pair("anew", &value)]);
-        drop(anew);
+        let reopened = subject.stores().open(GROUP).unwrap();
+        assert_eq!(content(&*reopened), vec![pair("anew", &value)]);
+        drop(reopened);
         subject.stores().remove(GROUP).unwrap();
     }
     subject.stores().remove(GROUP.aside()).unwrap();

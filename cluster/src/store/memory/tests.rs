@@ -75,14 +75,14 @@ fn the_seed_of_a_crash_chooses_every_prefix() {
 }
 
 #[test]
-fn a_failed_disk_refuses_commits_and_keeps_what_was_flushed() {
+fn a_failed_disk_rejects_commits_and_keeps_flushed_units() {
     let (stores, mut store) = with_ten_units();
     stores.flush_up_to(GROUP, 7);
     stores.poison("no space left");
     store.request_flush();
-    let refused = store.commit(11).unwrap_err();
-    assert_eq!(refused.code(), "E-store-stopped");
-    assert!(refused.to_string().contains("no space left"));
+    let rejected = store.commit(11).unwrap_err();
+    assert_eq!(rejected.code(), "E-store-stopped");
+    assert!(rejected.to_string().contains("no space left"));
     assert!(store.flush().is_err());
     assert_eq!((store.flushed(), store.committed()), (7, 10));
     assert!(store.get(b"key").unwrap().is_some(), "reads still work");

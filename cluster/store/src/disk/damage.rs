@@ -50,7 +50,7 @@ impl DamagedGroups {
         self.reasons().get(&group).cloned()
     }
 
-    pub(super) fn forget(&self, group: GroupId) {
+    pub(super) fn clear(&self, group: GroupId) {
         self.reasons().remove(&group);
     }
 }
@@ -66,9 +66,9 @@ pub(super) fn open_error(what: &'static str, error: &fjall::Error) -> StoreError
 }
 
 /// Converts a fjall error that leaves the store usable.
-pub(super) fn io_error(what: &'static str, error: &fjall::Error) -> StoreError {
+pub(super) fn io_error(operation: &'static str, error: &fjall::Error) -> StoreError {
     StoreError::Io {
-        what,
+        operation,
         reason: describe(error).into(),
     }
 }

@@ -26,11 +26,11 @@ pub(super) struct Engine {
     pub(super) records: Keyspace,
     /// The open groups.
     pub(super) groups: Mutex<BTreeMap<GroupId, Arc<Group>>>,
-    pub(super) call: Mutex<Call>,
+    pub(super) signal: Mutex<WriterSignal>,
     /// Bytes of all groups that are committed but not durable.
     pub(super) unflushed: Arc<AtomicU64>,
     /// Wakes the writer.
-    pub(super) called: Condvar,
+    pub(super) signalled: Condvar,
     /// The number of completed writer rounds, which a flush waits on.
     pub(super) rounds: Mutex<u64>,
     pub(super) round_ended: Condvar,
@@ -43,7 +43,7 @@ pub(super) struct Engine {
 
 /// Pending requests to the writer thread.
 #[derive(Debug, Default)]
-pub(super) struct Call {
+pub(super) struct WriterSignal {
     /// Units were committed since the last round started.
     pub(super) dirty: bool,
     /// The next round should start immediately.
@@ -74,9 +74,9 @@ impl Engine {
             database,
             records,
             groups: Mutex::default(),
-            call: Mutex::default(),
+            signal: Mutex::default(),
             unflushed: Arc::default(),
-            called: Condvar::new(),
+            signalled: Condvar::new(),
             rounds: Mutex::default(),
             round_ended: Condvar::new(),
             failure: OnceLock::new(),
@@ -92,10 +92,10 @@ impl Engine {
     /// keyspaces, which use the same counter. If keyspaces were created or deleted just before a crash, later changes
     /// to the list would count as older, and names would reappear or point to other keyspaces. So each start skips more
     /// numbers than can have been used since the last change to a keyspace, and persists a change with the next one.
-    pub(super) fn number_above_all(&self) -> fjall::Result<()> {
-        const LEFT_OUT: u64 = 1 << 20;
+    pub(super) fn advance_sequence_number(&self) -> fjall::Result<()> {
+        const SKIPPED: u64 = 1 << 20;
         let last = &self.database.supervisor.seqno;
-        last.fetch_max(last.get() + LEFT_OUT);
+        last.fetch_max(last.get() + SKIPPED);
         let batch = self.database.batch();
         let mut batch = batch.durability(Some(PersistMode::SyncAll));
         batch.insert(&self.records, STARTED, &[][..]);
@@ -104,25 +104,25 @@ impl Engine {
 
     /// Notifies the writer of a committed unit of `bytes`.
     pub(super) fn committed(&self, bytes: u64) {
-        let mut call = lock(&self.call);
-        call.bytes += bytes;
-        let first = !call.dirty;
-        call.dirty = true;
-        let full = !call.urgent && call.bytes >= self.settings.flush_bytes;
-        call.urgent |= full;
-        drop(call);
+        let mut signal = lock(&self.signal);
+        signal.bytes += bytes;
+        let first = !signal.dirty;
+        signal.dirty = true;
+        let full = !signal.urgent && signal.bytes >= self.settings.flush_bytes;
+        signal.urgent |= full;
+        drop(signal);
         if first || full {
-            self.called.notify_all();
+            self.signalled.notify_all();
         }
     }
 
     /// Requests an immediate round.
     pub(super) fn request_flush(&self) {
-        let mut call = lock(&self.call);
-        call.dirty = true;
-        call.urgent = true;
-        drop(call);
-        self.called.notify_all();
+        let mut signal = lock(&self.signal);
+        signal.dirty = true;
+        signal.urgent = true;
+        drop(signal);
+        self.signalled.notify_all();
     }
 
     /// Waits until `group` is durable up to `index`.

@@ -39,7 +39,7 @@ pub(super) struct Overlay {
     /// When the first unit in `active` was committed.
     since: Option<Instant>,
     /// Whether a flush was requested since the writer last took units.
-    wanted: bool,
+    flush_requested: bool,
     /// Changes that the writer is making durable.
     pub(super) frozen: Arc<Layer>,
     /// Index of the last unit that the writer has taken.
@@ -54,17 +54,17 @@ pub(super) struct Overlay {
 }
 
 /// The units of a group that wait for the writer.
-pub(super) struct Waiting {
+pub(super) struct PendingUnits {
     /// Bytes of its units.
     pub(super) bytes: u64,
     pub(super) since: Instant,
-    pub(super) wanted: bool,
+    pub(super) flush_requested: bool,
     /// The keyspace to write them to.
     pub(super) base: Option<Keyspace>,
 }
 
 /// The changes that the writer took from a group.
-pub(super) struct Taken {
+pub(super) struct FrozenChanges {
     pub(super) changes: Arc<Layer>,
     pub(super) index: u64,
     pub(super) generation: u64,
@@ -90,7 +90,7 @@ impl Group {
                 active: Layer::new(),
                 replay_bytes: 0,
                 since: None,
-                wanted: false,
+                flush_requested: false,
                 frozen: Arc::default(),
                 taken: index,
                 recorded: base.is_some(),
@@ -144,7 +144,7 @@ impl Group {
     }
 
     /// Updates the node's total after this group's unflushed bytes changed from `before`.
-    fn count(&self, before: u64, overlay: &Overlay) {
+    fn update_total(&self, before: u64, overlay: &Overlay) {
         let now = overlay.bytes();
         // Adding first keeps the total from underflowing, whatever other groups do concurrently.
         self.total.fetch_add(now, Ordering::Relaxed);
@@ -162,18 +162,18 @@ impl Group {
         overlay.replay_bytes += bytes;
         overlay.since.get_or_insert_with(Instant::now);
         overlay.active.lay_over(unit);
-        self.count(before, &overlay);
+        self.update_total(before, &overlay);
         self.committed.store(index, Ordering::Release);
         Ok(bytes)
     }
 
     /// Requests that the next round writes this group.
     pub(super) fn want_flush(&self) {
-        self.write().wanted = true;
+        self.write().flush_requested = true;
     }
 
     /// Takes all pending units for the writer. Returns `None` if there are none.
-    pub(super) fn freeze(&self) -> Option<Taken> {
+    pub(super) fn freeze(&self) -> Option<FrozenChanges> {
         let mut overlay = self.write();
         let index = self.committed();
         if overlay.closed || index == overlay.taken {
@@ -182,8 +182,8 @@ impl Group {
         assert!(overlay.frozen.is_empty(), "rounds do not overlap");
         overlay.frozen = Arc::new(std::mem::take(&mut overlay.active));
         overlay.taken = index;
-        overlay.nothing_waits();
-        Some(Taken {
+        overlay.reset_pending();
+        Some(FrozenChanges {
             changes: Arc::clone(&overlay.frozen),
             index,
             generation: overlay.generation,
@@ -193,18 +193,18 @@ impl Group {
     }
 
     /// Describes the units that the writer has not taken, if any.
-    pub(super) fn waiting(&self) -> Option<Waiting> {
+    pub(super) fn waiting(&self) -> Option<PendingUnits> {
         let overlay = self.read().ok()?;
-        Some(Waiting {
+        Some(PendingUnits {
             bytes: overlay.replay_bytes,
             since: overlay.since?,
-            wanted: overlay.wanted,
+            flush_requested: overlay.flush_requested,
             base: overlay.base.clone(),
         })
     }
 
     /// Sets the group's first keyspace. Called by the writer.
-    pub(super) fn found(&self, base: Keyspace, generation: u64) {
+    pub(super) fn set_first_keyspace(&self, base: Keyspace, generation: u64) {
         let mut overlay = self.write();
         assert!(overlay.base.is_none(), "the group has no keyspace yet");
         overlay.base = Some(base);
@@ -212,12 +212,12 @@ impl Group {
     }
 
     /// Drops the frozen changes once they are durable and recorded.
-    pub(super) fn finish(&self, taken: &Taken) {
+    pub(super) fn finish(&self, taken: &FrozenChanges) {
         let mut overlay = self.write();
         if overlay.generation == taken.generation && !overlay.closed {
             let before = overlay.bytes();
             let done = std::mem::take(&mut overlay.frozen);
-            self.count(before, &overlay);
+            self.update_total(before, &overlay);
             overlay.recorded = true;
             self.flushed.fetch_max(taken.index, Ordering::AcqRel);
             drop(overlay);
@@ -231,8 +231,8 @@ impl Group {
         let mut overlay = self.write();
         let old = overlay.base.replace(base);
         let before = overlay.bytes();
-        overlay.forget();
-        self.count(before, &overlay);
+        overlay.clear();
+        self.update_total(before, &overlay);
         overlay.generation = generation;
         overlay.recorded = true;
         overlay.taken = index;
@@ -246,17 +246,17 @@ impl Group {
         let mut overlay = self.write();
         overlay.closed = true;
         let before = overlay.bytes();
-        overlay.forget();
-        self.count(before, &overlay);
+        overlay.clear();
+        self.update_total(before, &overlay);
         overlay.base.take()
     }
 }
 
 impl Overlay {
-    fn nothing_waits(&mut self) {
+    fn reset_pending(&mut self) {
         self.replay_bytes = 0;
         self.since = None;
-        self.wanted = false;
+        self.flush_requested = false;
     }
 
     /// Bytes of keys and values that are visible but not durable.
@@ -264,8 +264,8 @@ impl Overlay {
         self.active.bytes() + self.frozen.bytes()
     }
 
-    fn forget(&mut self) {
-        self.nothing_waits();
+    fn clear(&mut self) {
+        self.reset_pending();
         self.active = Layer::new();
         self.frozen = Arc::default();
     }

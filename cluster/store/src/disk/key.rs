@@ -26,7 +26,7 @@ pub(super) fn stored(key: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// The inverse of [`stored`]. Must not be called with [`INDEX`].
-pub(super) fn given(stored: &[u8]) -> &[u8] {
+pub(super) fn original(stored: &[u8]) -> &[u8] {
     match stored.iter().all(|byte| *byte == 0) {
         true => stored.get(1..).unwrap_or_default(),
         false => stored,
@@ -52,17 +52,17 @@ mod tests {
     /// All keys of up to four bytes made of 0, 1 and 255.
     fn keys() -> Vec<Vec<u8>> {
         let mut keys: Vec<Vec<u8>> = vec![Vec::new()];
-        let mut begun = 0;
+        let mut start = 0;
         for _ in 0..4 {
             let end = keys.len();
-            for at in begun..end {
+            for at in start..end {
                 for byte in [0, 1, 255] {
                     let mut longer = keys[at].clone();
                     longer.push(byte);
                     keys.push(longer);
                 }
             }
-            begun = end;
+            start = end;
         }
         keys.remove(0);
         keys.sort();
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_keys_keep_their_order_come_back_and_leave_one_key_free() {
+    fn stored_keys_keep_their_order_round_trip_and_avoid_the_index() {
         let keys = keys();
         assert_eq!(keys.len(), 120);
         for pair in keys.windows(2) {
@@ -78,7 +78,7 @@ mod tests {
         }
         assert!(stored(b"").is_empty());
         for key in &keys {
-            assert_eq!(given(&stored(key)), &key[..]);
+            assert_eq!(original(&stored(key)), &key[..]);
             assert!(&*stored(key) > INDEX, "{key:?}");
         }
     }

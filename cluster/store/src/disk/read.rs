@@ -77,6 +77,6 @@ pub(super) fn pairs(
 fn pair(entry: Guard) -> fjall::Result<Pair> {
     let (key, value) = entry.into_inner()?;
     // Copy, because a slice would keep its whole block in memory.
-    let key = Bytes::copy_from_slice(key::given(&key));
+    let key = Bytes::copy_from_slice(key::original(&key));
     Ok((key, Bytes::copy_from_slice(&value)))
 }

@@ -35,7 +35,7 @@ pub(super) fn replace(
     put_record(engine, group, Record { generation })
         .map_err(|error| engine.poison("switch to a snapshot", &error))?;
     let old = group.switch(base, generation, index);
-    group.damaged.forget(group.id);
+    group.damaged.clear(group.id);
     drop(writing);
     if let Some(old) = old {
         discard(engine, old);

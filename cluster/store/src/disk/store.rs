@@ -32,7 +32,7 @@ impl DiskStore {
     }
 
     /// Fails for a set-aside group, which is read-only.
-    fn check_changeable(&self) -> Result<(), StoreError> {
+    fn check_writable(&self) -> Result<(), StoreError> {
         let group = self.group.id;
         match group.is_aside() {
             true => Err(StoreError::Closed { group }),
@@ -87,7 +87,7 @@ impl StateStore for DiskStore {
     }
 
     fn commit(&mut self, index: u64) -> Result<(), StoreError> {
-        self.check_changeable()?;
+        self.check_writable()?;
         drop(self.group.read()?);
         self.running.engine.check()?;
         self.unit.check(index, self.group.committed())?;
@@ -150,7 +150,7 @@ impl StateStore for DiskStore {
         pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
     ) -> Result<(), StoreError> {
         self.unit.clear();
-        self.check_changeable()?;
+        self.check_writable()?;
         replace(&self.running.engine, &self.group, index, pairs)
     }
 }

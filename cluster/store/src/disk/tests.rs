@@ -10,10 +10,10 @@ use super::*;
 const GROUP: GroupId = GroupId(1);
 
 fn opened(settings: DiskSettings) -> (TempDir, DiskStores, Box<dyn StateStore>) {
-    let folder = TempDir::new().unwrap();
-    let stores = DiskStores::open(folder.path(), settings).unwrap();
+    let directory = TempDir::new().unwrap();
+    let stores = DiskStores::open(directory.path(), settings).unwrap();
     let store = stores.open(GROUP).unwrap();
-    (folder, stores, store)
+    (directory, stores, store)
 }
 
 fn group(stores: &DiskStores) -> Arc<Group> {
@@ -34,13 +34,13 @@ fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 #[test]
-fn a_disk_that_stands_still_holds_up_neither_commits_nor_reads() {
-    let (_folder, stores, mut store) = opened(DiskSettings::tiny());
+fn a_stalled_disk_blocks_neither_commits_nor_reads() {
+    let (_directory, stores, mut store) = opened(DiskSettings::tiny());
     store.put(b"before", Bytes::from_static(b"1"));
     store.commit(1).unwrap();
     store.flush().unwrap();
     let group = group(&stores);
-    let standing_still = lock(&group.writing);
+    let stalled = lock(&group.writing);
     for index in 2..=2000_u64 {
         store.put(&index.to_be_bytes(), Bytes::from(vec![1; 100]));
         store.commit(index).unwrap();
@@ -50,15 +50,15 @@ fn a_disk_that_stands_still_holds_up_neither_commits_nor_reads() {
     assert_eq!(stores.stats().unflushed_bytes, 1999 * 108);
     assert_eq!(store.scan(b"", None, 5000).unwrap().len(), 2000);
     assert_eq!(store.reader().scan_back(b"", None, 1).unwrap().len(), 1);
-    drop(standing_still);
+    drop(stalled);
     wait_until("the writer has caught up", || store.flushed() == 2000);
     assert_eq!(store.unflushed_bytes(), 0);
     assert_eq!(store.scan(b"", None, 5000).unwrap().len(), 2000);
 }
 
 #[test]
-fn units_become_durable_without_being_asked() {
-    let (_folder, _stores, mut store) = opened(DiskSettings {
+fn units_become_durable_without_a_flush_request() {
+    let (_directory, _stores, mut store) = opened(DiskSettings {
         flush_interval: Duration::from_millis(20),
         ..DiskSettings::default()
     });
@@ -70,7 +70,7 @@ fn units_become_durable_without_being_asked() {
 
 #[test]
 fn many_units_are_one_table() {
-    let (_folder, stores, mut store) = opened(DiskSettings {
+    let (_directory, stores, mut store) = opened(DiskSettings {
         flush_interval: Duration::from_secs(3600),
         ..DiskSettings::default()
     });
@@ -86,7 +86,7 @@ fn many_units_are_one_table() {
 
 #[test]
 fn the_largest_groups_are_written_first_and_only_until_little_is_left() {
-    let (_folder, stores, mut small) = opened(DiskSettings {
+    let (_directory, stores, mut small) = opened(DiskSettings {
         flush_interval: Duration::from_secs(3600),
         flush_bytes: 10_000,
         ..DiskSettings::default()
@@ -111,7 +111,7 @@ fn the_largest_groups_are_written_first_and_only_until_little_is_left() {
 
 #[test]
 fn a_unit_waits_no_longer_than_the_interval_whatever_other_groups_do() {
-    let (_folder, stores, mut quiet) = opened(DiskSettings {
+    let (_directory, stores, mut quiet) = opened(DiskSettings {
         flush_interval: Duration::from_millis(50),
         ..DiskSettings::default()
     });
@@ -131,14 +131,14 @@ fn a_unit_waits_no_longer_than_the_interval_whatever_other_groups_do() {
 fn keys_of_zeros_are_keys_like_others() {
     let longest = vec![0; cluster::store::KEY_BYTES_MAX];
     let keys = [&b"\0"[..], b"\0\0", b"\0\0\0", &longest, b"\0\x01", b"\x01"];
-    let (folder, stores, mut store) = opened(DiskSettings::default());
+    let (directory, stores, mut store) = opened(DiskSettings::default());
     for key in keys {
         store.put(key, Bytes::copy_from_slice(&key[..1]));
     }
     store.commit(1).unwrap();
     store.flush().unwrap();
     drop((store, stores));
-    let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+    let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
     let mut store = stores.open(GROUP).unwrap();
     let found = |pairs: Vec<(Bytes, Bytes)>| -> Vec<Bytes> {
         pairs.into_iter().map(|(key, _)| key).collect()
@@ -169,8 +169,8 @@ fn keys_of_zeros_are_keys_like_others() {
 }
 
 #[test]
-fn after_a_failed_write_nothing_is_accepted_and_reads_go_on() {
-    let (folder, stores, mut store) = opened(DiskSettings {
+fn after_a_failed_write_commits_fail_and_reads_continue() {
+    let (directory, stores, mut store) = opened(DiskSettings {
         flush_interval: Duration::from_secs(3600),
         ..DiskSettings::default()
     });
@@ -192,19 +192,19 @@ fn after_a_failed_write_nothing_is_accepted_and_reads_go_on() {
     assert_eq!(stores.remove(GROUP), Err(refused));
     assert!(store.get(b"lost").unwrap().is_some());
     drop((store, stores));
-    let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+    let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
     let store = stores.open(GROUP).unwrap();
     assert_eq!((store.committed(), store.get(b"lost").unwrap()), (1, None));
 }
 
 #[test]
-fn a_group_that_is_behind_is_left_for_later_and_comes_through() {
+fn a_group_with_unmerged_tables_is_postponed_then_written() {
     let settings = DiskSettings {
         unmerged_tables_max: 1,
         flush_interval: Duration::ZERO,
         ..DiskSettings::tiny()
     };
-    let (_folder, stores, mut store) = opened(settings);
+    let (_directory, stores, mut store) = opened(settings);
     let mut index = 0_u64;
     wait_until("a round skips the group", || {
         for _ in 0..50 {
@@ -222,8 +222,8 @@ fn a_group_that_is_behind_is_left_for_later_and_comes_through() {
 }
 
 #[test]
-fn a_start_removes_what_a_crash_left_of_a_replacement() {
-    let (folder, stores, mut store) = opened(DiskSettings::default());
+fn opening_removes_an_unfinished_replacement() {
+    let (directory, stores, mut store) = opened(DiskSettings::default());
     store.put(b"key", Bytes::from_static(b"1"));
     store.commit(1).unwrap();
     store.flush().unwrap();
@@ -232,7 +232,7 @@ fn a_start_removes_what_a_crash_left_of_a_replacement() {
     stores.running.engine.keyspace("group-7-1").unwrap();
     drop((half, store, stores));
 
-    let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+    let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
     let names = stores.running.engine.database.list_keyspace_names();
     let mut names: Vec<String> = names.iter().map(|name| name.to_string()).collect();
     names.sort();
@@ -243,8 +243,8 @@ fn a_start_removes_what_a_crash_left_of_a_replacement() {
 }
 
 #[test]
-fn old_lists_of_tables_are_not_left_to_the_next_start() {
-    let (_folder, stores, mut store) = opened(DiskSettings {
+fn old_table_lists_are_pruned_while_running() {
+    let (_directory, stores, mut store) = opened(DiskSettings {
         merged_tables: 100,
         unmerged_tables_max: 200,
         ..DiskSettings::default()
@@ -262,9 +262,9 @@ fn old_lists_of_tables_are_not_left_to_the_next_start() {
 }
 
 #[test]
-fn keyspaces_keep_their_names_whatever_came_and_went_before_a_crash() {
-    let folder = TempDir::new().unwrap();
-    let open = || DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+fn keyspace_names_survive_creations_and_deletions_before_a_crash() {
+    let directory = TempDir::new().unwrap();
+    let open = || DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
     let stores = open();
     for generation in 1..=20 {
         let name = format!("group-9-{generation}");
@@ -290,7 +290,7 @@ fn keyspaces_keep_their_names_whatever_came_and_went_before_a_crash() {
 
 #[test]
 fn a_group_without_its_files_is_corrupt_and_others_are_not() {
-    let (folder, stores, mut store) = opened(DiskSettings::default());
+    let (directory, stores, mut store) = opened(DiskSettings::default());
     let mut other = stores.open(GroupId(2)).unwrap();
     for store in [&mut store, &mut other] {
         store.put(b"key", Bytes::from_static(b"1"));
@@ -308,13 +308,13 @@ fn a_group_without_its_files_is_corrupt_and_others_are_not() {
     assert_eq!(unreadable.code(), "E-store-corrupt");
     assert!(stores.open(GroupId(2)).is_ok());
     drop(stores);
-    let refused = DiskStores::open(folder.path(), DiskSettings::default());
+    let refused = DiskStores::open(directory.path(), DiskSettings::default());
     assert_eq!(refused.err().unwrap(), unreadable);
 }
 
 #[test]
-fn what_comes_and_goes_before_it_is_durable_is_never_written() {
-    let (folder, stores, mut store) = opened(DiskSettings {
+fn keys_deleted_before_a_flush_are_never_written() {
+    let (directory, stores, mut store) = opened(DiskSettings {
         flush_interval: Duration::from_secs(3600),
         ..DiskSettings::default()
     });
@@ -341,13 +341,13 @@ fn what_comes_and_goes_before_it_is_durable_is_never_written() {
     store.commit(201).unwrap();
     store.flush().unwrap();
     drop((store, stores));
-    let stores = DiskStores::open(folder.path(), DiskSettings::default()).unwrap();
+    let stores = DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
     let store = stores.open(GROUP).unwrap();
     assert_eq!(store.scan(b"", None, 10).unwrap(), []);
 }
 
 /// Returns a closed store directory with one table, and that table's file.
-fn folder_with_a_table() -> (TempDir, std::path::PathBuf) {
+fn directory_with_a_table() -> (TempDir, std::path::PathBuf) {
     let parent = TempDir::new().unwrap();
     let stores = DiskStores::open(&parent.path().join("state"), DiskSettings::default()).unwrap();
     let mut store = stores.open(GROUP).unwrap();
@@ -378,16 +378,16 @@ fn flip_bit(file: &Path, at: impl Fn(usize) -> usize) {
 
 #[test]
 fn a_flipped_bit_is_found_by_a_read_and_by_the_scrubber() {
-    let (parent, table) = folder_with_a_table();
+    let (parent, table) = directory_with_a_table();
     flip_bit(&table, |length| length / 2);
-    let folder = parent.path().join("state");
+    let directory = parent.path().join("state");
     {
-        let stores = DiskStores::open(&folder, DiskSettings::default()).unwrap();
+        let stores = DiskStores::open(&directory, DiskSettings::default()).unwrap();
         let read = stores.open(GROUP).unwrap().scan(b"", None, usize::MAX);
         assert!(matches!(read, Err(StoreError::Corrupt { .. })));
         assert!(stores.damage(GROUP).is_some());
     }
-    let stores = DiskStores::open(&folder, DiskSettings::tiny()).unwrap();
+    let stores = DiskStores::open(&directory, DiskSettings::tiny()).unwrap();
     let _unread = stores.open(GROUP).unwrap();
     wait_until("the scrubber finds the damage", || {
         stores.damage(GROUP).is_some()
@@ -397,28 +397,28 @@ fn a_flipped_bit_is_found_by_a_read_and_by_the_scrubber() {
 }
 
 #[test]
-fn a_folder_that_does_not_open_is_replaced_only_on_request() {
-    let (parent, table) = folder_with_a_table();
+fn an_unreadable_directory_is_replaced_only_on_request() {
+    let (parent, table) = directory_with_a_table();
     flip_bit(&table, |length| length - 50);
-    let folder = parent.path().join("state");
-    let refused = DiskStores::open(&folder, DiskSettings::default());
+    let directory = parent.path().join("state");
+    let refused = DiskStores::open(&directory, DiskSettings::default());
     assert!(matches!(refused, Err(StoreError::Unreadable { .. })));
-    let stores = DiskStores::open_or_replace(&folder, DiskSettings::default()).unwrap();
+    let stores = DiskStores::open_or_replace(&directory, DiskSettings::default()).unwrap();
     assert_eq!(stores.groups().unwrap(), []);
     assert!(parent.path().join("state.damaged").is_dir());
 }
 
 #[test]
-fn a_merge_that_fails_on_damage_has_the_next_start_replace_the_folder() {
-    let (parent, table) = folder_with_a_table();
+fn the_directory_is_replaced_after_a_merge_fails_on_damage() {
+    let (parent, table) = directory_with_a_table();
     flip_bit(&table, |length| length / 2);
-    let folder = parent.path().join("state");
+    let directory = parent.path().join("state");
     {
         let settings = DiskSettings {
             merged_tables: 2,
             ..DiskSettings::default()
         };
-        let stores = DiskStores::open(&folder, settings).unwrap();
+        let stores = DiskStores::open(&directory, settings).unwrap();
         let mut store = stores.open(GROUP).unwrap();
         let mut index = 1_u64;
         wait_until("a merge stops the store", || {
@@ -427,6 +427,6 @@ fn a_merge_that_fails_on_damage_has_the_next_start_replace_the_folder() {
             store.commit(index).and_then(|()| store.flush()).is_err()
         });
     }
-    let stores = DiskStores::open_or_replace(&folder, DiskSettings::default()).unwrap();
+    let stores = DiskStores::open_or_replace(&directory, DiskSettings::default()).unwrap();
     assert_eq!(stores.groups().unwrap(), []);
 }

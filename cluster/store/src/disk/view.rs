@@ -29,14 +29,14 @@ impl DiskView {
         let _writing = lock(&group.writing);
         let base = group.read()?.base.clone();
         let snapshot = engine.database.snapshot();
-        let nothing = Self {
+        let empty = Self {
             group: group.id,
             damaged: group.damaged.clone(),
             index: 0,
             content: None,
         };
         let Some(base) = base else {
-            return Ok(nothing);
+            return Ok(empty);
         };
         let index = snapshot.get(&base, key::INDEX).map_err(|error| {
             group
@@ -44,12 +44,12 @@ impl DiskView {
                 .read_error(group.id, "read a group's index", &error)
         })?;
         let Some(index) = index else {
-            return Ok(nothing);
+            return Ok(empty);
         };
         Ok(Self {
             index: decode_index(group.id, &index)?,
             content: Some((snapshot, base)),
-            ..nothing
+            ..empty
         })
     }
 

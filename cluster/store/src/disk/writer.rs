@@ -13,13 +13,13 @@ use cluster::store::StoreError;
 use fjall::{AbstractTree, Keyspace, PersistMode};
 
 use super::engine::{Counters, Engine, lock};
-use super::group::{Group, Taken, Waiting};
+use super::group::{FrozenChanges, Group, PendingUnits};
 use super::key;
 use super::record::{Record, encode_index, keyspace_name, record_key};
 
 /// When the next round is due if none is requested.
 #[derive(Default)]
-struct Next {
+struct NextRound {
     /// A group was postponed because of its unmerged tables.
     behind: bool,
     /// When the oldest pending unit reaches the flush interval.
@@ -27,9 +27,9 @@ struct Next {
 }
 
 /// Fails the engine if the writer panics, so that no flush waits forever.
-struct Watch<'a>(&'a Engine);
+struct PanicGuard<'a>(&'a Engine);
 
-impl Drop for Watch<'_> {
+impl Drop for PanicGuard<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.0.fail("its writer thread panicked".to_owned());
@@ -39,9 +39,9 @@ impl Drop for Watch<'_> {
 
 /// Runs rounds until the node stops or a write fails.
 pub(super) fn run(engine: &Engine) {
-    let _watch = Watch(engine);
-    let mut next = Next::default();
-    while wait_for_call(engine, &next) {
+    let _guard = PanicGuard(engine);
+    let mut next = NextRound::default();
+    while wait_for_signal(engine, &next) {
         match round(engine) {
             Ok(after) => next = after,
             // The engine is poisoned, and every commit and flush reports that.
@@ -51,48 +51,49 @@ pub(super) fn run(engine: &Engine) {
 }
 
 /// Waits until a round is due. Returns `false` when the node stops.
-fn wait_for_call(engine: &Engine, next: &Next) -> bool {
+fn wait_for_signal(engine: &Engine, next: &NextRound) -> bool {
     let settings = &engine.settings;
     let retry = next
         .behind
         .then(|| Instant::now() + settings.retry_interval);
     let mut due = retry.into_iter().chain(next.due).min();
-    let mut call = lock(&engine.call);
+    let mut signal = lock(&engine.signal);
     // A postponed group needs time to merge, so wait even if the request is urgent.
-    while !(call.stop || call.urgent && !next.behind) {
-        if call.dirty && due.is_none() {
+    while !(signal.stop || signal.urgent && !next.behind) {
+        if signal.dirty && due.is_none() {
             due = Some(Instant::now() + settings.flush_interval);
         }
         let left = due.map(|due| due.saturating_duration_since(Instant::now()));
-        call = match left {
-            None => (engine.called.wait(call)).unwrap_or_else(PoisonError::into_inner),
+        signal = match left {
+            None => (engine.signalled.wait(signal)).unwrap_or_else(PoisonError::into_inner),
             Some(left) if left.is_zero() => break,
             Some(left) => {
-                let woken = engine.called.wait_timeout(call, left);
+                let woken = engine.signalled.wait_timeout(signal, left);
                 woken.unwrap_or_else(PoisonError::into_inner).0
             }
         };
     }
-    call.dirty = false;
-    call.urgent = false;
-    call.bytes = 0;
-    !call.stop
+    signal.dirty = false;
+    signal.urgent = false;
+    signal.bytes = 0;
+    !signal.stop
 }
 
 /// Writes the groups that requested a flush or reached the flush interval, then the largest ones until the rest is
 /// below `flush_bytes`.
-fn round(engine: &Engine) -> Result<Next, StoreError> {
+fn round(engine: &Engine) -> Result<NextRound, StoreError> {
     let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
     let (mut waiting, behind) = waiting(engine, &groups);
     let now = Instant::now();
-    let must = |waits: &Waiting| {
-        waits.wanted || now.duration_since(waits.since) >= engine.settings.flush_interval
+    let is_due = |pending: &PendingUnits| {
+        pending.flush_requested
+            || now.duration_since(pending.since) >= engine.settings.flush_interval
     };
-    waiting.sort_by_key(|(_, waits)| Reverse((must(waits), waits.bytes)));
-    let mut left: u64 = waiting.iter().map(|(_, waits)| waits.bytes).sum();
-    for (group, waits) in &waiting {
-        if must(waits) || left >= engine.settings.flush_bytes {
-            left -= waits.bytes;
+    waiting.sort_by_key(|(_, pending)| Reverse((is_due(pending), pending.bytes)));
+    let mut left: u64 = waiting.iter().map(|(_, pending)| pending.bytes).sum();
+    for (group, pending) in &waiting {
+        if is_due(pending) || left >= engine.settings.flush_bytes {
+            left -= pending.bytes;
             write_group(engine, group)?;
         }
     }
@@ -102,13 +103,13 @@ fn round(engine: &Engine) -> Result<Next, StoreError> {
         .persist(PersistMode::Buffer)
         .map_err(|error| engine.poison("merge tables", &error))?;
     engine.end_round();
-    let mut call = lock(&engine.call);
-    let still = groups.iter().filter_map(|group| group.waiting());
-    let still: Vec<Waiting> = still.collect();
-    call.bytes = still.iter().map(|waits| waits.bytes).sum();
-    call.urgent |= call.bytes >= engine.settings.flush_bytes;
-    let oldest = still.iter().map(|waits| waits.since).min();
-    Ok(Next {
+    let mut signal = lock(&engine.signal);
+    let remaining = groups.iter().filter_map(|group| group.waiting());
+    let remaining: Vec<PendingUnits> = remaining.collect();
+    signal.bytes = remaining.iter().map(|pending| pending.bytes).sum();
+    signal.urgent |= signal.bytes >= engine.settings.flush_bytes;
+    let oldest = remaining.iter().map(|pending| pending.since).min();
+    Ok(NextRound {
         behind,
         // Postponed groups are retried soon anyway, and may already be overdue.
         due: oldest
@@ -118,14 +119,17 @@ fn round(engine: &Engine) -> Result<Next, StoreError> {
 }
 
 /// Returns the groups with pending units that can be written, and whether any was postponed.
-fn waiting<'a>(engine: &Engine, groups: &'a [Arc<Group>]) -> (Vec<(&'a Group, Waiting)>, bool) {
+fn waiting<'a>(
+    engine: &Engine,
+    groups: &'a [Arc<Group>],
+) -> (Vec<(&'a Group, PendingUnits)>, bool) {
     let mut behind = false;
     let mut waiting = Vec::new();
     for group in groups {
-        let Some(waits) = group.waiting() else {
+        let Some(pending) = group.waiting() else {
             continue;
         };
-        if waits
+        if pending
             .base
             .as_ref()
             .is_some_and(|base| is_behind(engine, base))
@@ -133,7 +137,7 @@ fn waiting<'a>(engine: &Engine, groups: &'a [Arc<Group>]) -> (Vec<(&'a Group, Wa
             Counters::add(&engine.counters.postponed, 1);
             behind = true;
         } else {
-            waiting.push((&**group, waits));
+            waiting.push((&**group, pending));
         }
     }
     (waiting, behind)
@@ -141,18 +145,18 @@ fn waiting<'a>(engine: &Engine, groups: &'a [Arc<Group>]) -> (Vec<(&'a Group, Wa
 
 fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
     let _writing = lock(&group.writing);
-    let Some(waits) = group.waiting() else {
+    let Some(pending) = group.waiting() else {
         return Ok(());
     };
-    let base = match waits.base {
+    let base = match pending.base {
         Some(base) => base,
-        None => found(engine, group)?,
+        None => create_keyspace(engine, group)?,
     };
     let Some(taken) = group.freeze() else {
         return Ok(());
     };
     write_table(&base, &taken).map_err(|error| engine.poison("write a table", &error))?;
-    forget_old_lists(engine, &base);
+    prune_table_lists(engine, &base);
     if !taken.recorded {
         let generation = taken.generation;
         put_record(engine, group, Record { generation })
@@ -167,7 +171,7 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
 
 /// Writes the frozen changes as a table, bypassing fjall's journal and memtable. On return the table, its directory and
 /// the table list are flushed. The table is invisible until the list is.
-fn write_table(base: &Keyspace, taken: &Taken) -> fjall::Result<()> {
+fn write_table(base: &Keyspace, taken: &FrozenChanges) -> fjall::Result<()> {
     let mut table = base.start_ingestion()?;
     table.write(key::INDEX, &encode_index(taken.index)[..])?;
     let mut bytes = Vec::new();
@@ -184,7 +188,7 @@ fn write_table(base: &Keyspace, taken: &Taken) -> fjall::Result<()> {
 
 /// Removes table lists that no reader needs, and the tables that only they name. fjall does this only on merges,
 /// memtable flushes and startup.
-fn forget_old_lists(engine: &Engine, base: &Keyspace) {
+fn prune_table_lists(engine: &Engine, base: &Keyspace) {
     let tracker = &engine.database.supervisor.snapshot_tracker;
     let needed = tracker.get_seqno_safe_to_gc();
     let mut lists = base.tree.get_version_history_lock();
@@ -195,12 +199,12 @@ fn forget_old_lists(engine: &Engine, base: &Keyspace) {
 
 /// Creates the first keyspace of a group. Doing this on open would make a node's first start wait for the files of all
 /// groups.
-fn found(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
+fn create_keyspace(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
     let generation = group.take_generation();
     let base = engine
         .keyspace(&keyspace_name(group.id, generation))
         .map_err(|error| engine.poison("create a group's files", &error))?;
-    group.found(base.clone(), generation);
+    group.set_first_keyspace(base.clone(), generation);
     Ok(base)
 }
 
@@ -221,8 +225,8 @@ fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
 
 /// Stops the writer after its current round.
 pub(super) fn stop(engine: &Engine) {
-    lock(&engine.call).stop = true;
-    engine.called.notify_all();
+    lock(&engine.signal).stop = true;
+    engine.signalled.notify_all();
     tracing::debug!(
         writes = engine.counters.writes.load(Ordering::Relaxed),
         "state store stopping"

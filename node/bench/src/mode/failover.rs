@@ -8,21 +8,21 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
+use super::faults::{Injection, label, needs_others, until_leads};
 use super::start::ms;
-use super::ways::{Way, manner, needs_others, until_leads};
 use crate::Output;
-use crate::arguments::{BenchArguments, Fault, Form};
+use crate::arguments::{BenchArguments, Fault, OutputFormat};
+use crate::chart::{Mark, chart};
 use crate::distribution::distribution;
 use crate::drive::{Job, callers, drive_at};
 use crate::pace::{Load, Pace};
-use crate::picture::{Mark, picture};
 use crate::progress::{self, Progress};
-use crate::report::{Figure, Row, Waits};
+use crate::report::{Figure, Latencies, Row};
 use crate::rounds::{check, row};
-use crate::seen::Seen;
 use crate::series::Series;
 use crate::servers::Servers;
-use crate::work::Work;
+use crate::stats::ClientStats;
+use crate::work::Workload;
 use crate::work::adds::Adds;
 
 /// The default rate. It is low because this benchmark measures latency, not throughput.
@@ -30,16 +30,16 @@ const RATE: u64 = 500;
 /// The default number of clients. It is high enough that one is free even while shards have no leader.
 const CLIENTS: u32 = 512;
 /// The time after which a client retries on the next node.
-const PATIENCE: Duration = Duration::from_secs(1);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The shorter timeout for faults that a client can detect only by timing out.
-const PATIENCE_WITH_HANGS: Duration = Duration::from_millis(250);
+const ATTEMPT_TIMEOUT_WITH_HANGS: Duration = Duration::from_millis(250);
 /// How long to wait for a node to lead a shard before its fault. With few shards, it may never lead one.
 const SPREAD_WITHIN: Duration = Duration::from_secs(5);
 
 /// One fault and the recovery from it.
-struct Loss {
-    way: Way,
-    place: usize,
+struct Outage {
+    fault: Injection,
+    index: usize,
     led: u32,
     at: Instant,
     returns: Instant,
@@ -53,7 +53,7 @@ pub(crate) async fn failover(
     arguments: &BenchArguments,
     output: Output,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
-    let name = format!("add, {} × {}", arguments.kills, manner(arguments));
+    let name = format!("add, {} × {}", arguments.kills, label(arguments));
     let job = Job::new(Adds::new(&name, "failover", arguments.workers));
     servers.deploy(&job.work.scripts()).await?;
     let watch = Duration::from_secs(arguments.watch);
@@ -67,110 +67,119 @@ pub(crate) async fn failover(
         rate: Some(arguments.rate.unwrap_or(RATE)),
         length: watch * 3 * (arguments.kills + 1) + Duration::from_secs(3600),
         count: None,
-        careful: Some(if hangs { PATIENCE_WITH_HANGS } else { PATIENCE }),
+        attempt_timeout: Some(if hangs {
+            ATTEMPT_TIMEOUT_WITH_HANGS
+        } else {
+            ATTEMPT_TIMEOUT
+        }),
     };
-    let seen = Arc::new(Seen::over_time());
+    let stats = Arc::new(ClientStats::over_time());
     let callers = callers(&servers.addresses, &load).await;
     let pace = Pace::start(&load);
     let driving = drive_at(
         Arc::clone(&pace),
         Arc::clone(&job),
         callers,
-        Arc::clone(&seen),
+        Arc::clone(&stats),
     );
     let driving = tokio::spawn(driving);
-    let (start, losses) = {
+    let (start, outages) = {
         let length = watch * 2 * arguments.kills;
-        let progress = Progress::of(name.clone(), length, &seen);
+        let progress = Progress::of(name.clone(), length, &stats);
         tokio::time::sleep(watch).await;
         let start = Instant::now();
-        (start, lose_all(servers, arguments, &progress, &seen).await?)
+        (
+            start,
+            inject_faults(servers, arguments, &progress, &stats).await?,
+        )
     };
     let took = start.elapsed();
     pace.stop();
     driving.await??;
     check(servers, &job).await?;
-    let series = seen.series().context("latencies were recorded over time")?;
-    let waits = seen.waits();
+    let series = stats
+        .series()
+        .context("latencies were recorded over time")?;
+    let waits = stats.latencies();
     if let Some(path) = &arguments.picture {
-        let svg = picture(&name, &series.points(), &marks(&series, &losses));
+        let svg = chart(&name, &series.points(), &marks(&series, &outages));
         std::fs::write(path, svg).with_context(|| format!("cannot write `{}`", path.display()))?;
         progress::note(&format!("chart written to {}", path.display()));
     }
-    if arguments.output == Form::Table {
+    if arguments.output == OutputFormat::Table {
         (output.line)(&distribution(&waits.from_due_us));
     }
-    let answered = seen.count() as f64;
+    let answered = stats.count() as f64;
     let row = Row {
         per_second: answered / (took + watch).as_secs_f64(),
-        waits_ms: Some(Waits::of(&waits.from_due_us)),
-        ..row(servers, &job, &load, &seen)
+        waits_ms: Some(Latencies::of(&waits.from_due_us)),
+        ..row(servers, &job, &load, &stats)
     };
-    Ok((vec![row], figures(servers, arguments, &series, &losses)?))
+    Ok((vec![row], figures(servers, arguments, &series, &outages)?))
 }
 
-async fn lose_all(
+async fn inject_faults(
     servers: &mut Servers,
     arguments: &BenchArguments,
     progress: &Progress,
-    seen: &Seen,
-) -> anyhow::Result<Vec<Loss>> {
+    stats: &ClientStats,
+) -> anyhow::Result<Vec<Outage>> {
     let watch = Duration::from_secs(arguments.watch);
-    let mut losses = Vec::new();
+    let mut outages = Vec::new();
     for turn in 0..arguments.kills {
-        let place = turn as usize % servers.addresses.len();
-        let way = Way::of(arguments, turn);
-        let led = until_leads(servers, place, SPREAD_WITHIN, |leads| leads > 0).await?;
+        let index = turn as usize % servers.addresses.len();
+        let fault = Injection::of(arguments, turn);
+        let led = until_leads(servers, index, SPREAD_WITHIN, |leads| leads > 0).await?;
         let at = Instant::now();
-        way.lose(servers, place).await?;
+        fault.inject(servers, index).await?;
         if servers.addresses.len() > 1 {
-            tokio::time::sleep(way.lasts().unwrap_or(watch)).await;
+            tokio::time::sleep(fault.duration().unwrap_or(watch)).await;
         }
         let returns = Instant::now();
-        way.bring_back(servers, place).await?;
+        fault.recover(servers, index).await?;
         let back_after = returns.elapsed();
         tokio::time::sleep(watch).await;
-        let loss = Loss {
-            way,
-            place,
+        let outage = Outage {
+            fault,
+            index,
             led,
             at,
             returns,
             back_after,
             end: Instant::now(),
         };
-        if let Some(series) = seen.series() {
-            progress.note(&line(turn, &loss, &series));
+        if let Some(series) = stats.series() {
+            progress.note(&line(turn, &outage, &series));
         }
-        losses.push(loss);
+        outages.push(outage);
     }
-    Ok(losses)
+    Ok(outages)
 }
 
-fn line(turn: u32, loss: &Loss, series: &Series) -> String {
+fn line(turn: u32, outage: &Outage, series: &Series) -> String {
     format!(
         "{} {}: {} led {} shards; maximum latency {:.0} ms; recovered in {:.0} ms, then maximum latency {:.0} ms",
-        loss.way.name(),
+        outage.fault.name(),
         turn + 1,
-        loss.way.of_whom(loss.place),
-        loss.led,
-        series.longest_ms(loss.at, loss.returns),
-        ms(loss.back_after),
-        series.longest_ms(loss.returns, loss.end),
+        outage.fault.target_name(outage.index),
+        outage.led,
+        series.longest_ms(outage.at, outage.returns),
+        ms(outage.back_after),
+        series.longest_ms(outage.returns, outage.end),
     )
 }
 
-fn marks(series: &Series, losses: &[Loss]) -> Vec<Mark> {
-    let marks = losses.iter().flat_map(|loss| {
-        let node = loss.way.of_whom(loss.place);
+fn marks(series: &Series, outages: &[Outage]) -> Vec<Mark> {
+    let marks = outages.iter().flat_map(|outage| {
+        let node = outage.fault.target_name(outage.index);
         [
             Mark {
-                at_s: series.seconds(loss.at),
-                text: format!("{} {node}", loss.way.name()),
+                at_s: series.seconds(outage.at),
+                text: format!("{} {node}", outage.fault.name()),
                 is_loss: true,
             },
             Mark {
-                at_s: series.seconds(loss.returns + loss.back_after),
+                at_s: series.seconds(outage.returns + outage.back_after),
                 text: format!("{node} back"),
                 is_loss: false,
             },
@@ -183,15 +192,16 @@ fn figures(
     servers: &Servers,
     arguments: &BenchArguments,
     series: &Series,
-    losses: &[Loss],
+    outages: &[Outage],
 ) -> anyhow::Result<Vec<Figure>> {
     let nodes = servers.settings.nodes;
-    let manner = manner(arguments);
-    let each = |measure: &dyn Fn(&Loss) -> f64| losses.iter().map(measure).collect::<Vec<_>>();
-    let after_loss = each(&|loss| series.longest_ms(loss.at, loss.returns + loss.back_after));
-    let back = each(&|loss| ms(loss.back_after));
-    let after_return = each(&|loss| series.longest_ms(loss.returns, loss.end));
-    let dips = each(&|loss| series.lowest_rate(loss.returns, loss.end));
+    let manner = label(arguments);
+    let each = |measure: &dyn Fn(&Outage) -> f64| outages.iter().map(measure).collect::<Vec<_>>();
+    let after_loss =
+        each(&|outage| series.longest_ms(outage.at, outage.returns + outage.back_after));
+    let back = each(&|outage| ms(outage.back_after));
+    let after_return = each(&|outage| series.longest_ms(outage.returns, outage.end));
+    let dips = each(&|outage| series.lowest_rate(outage.returns, outage.end));
     let mut figures = Vec::new();
     if nodes == 1 {
         figures.push(Figure::of(
@@ -201,7 +211,7 @@ fn figures(
             &after_loss,
         )?);
     } else {
-        let until_return = each(&|loss| series.longest_ms(loss.at, loss.returns));
+        let until_return = each(&|outage| series.longest_ms(outage.at, outage.returns));
         figures.push(Figure::of(
             format!("{manner}, longest wait"),
             nodes,

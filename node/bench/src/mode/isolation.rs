@@ -9,8 +9,8 @@ use anyhow::{Context, ensure};
 use api::{BacklogPage, WorkerActionView};
 use serde_json::json;
 
-use super::migrate::{MOVED_WITHIN, move_all};
-use super::start::make;
+use super::migrate::{MIGRATION_TIMEOUT, migrate_all};
+use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::Job;
 use crate::pace::{Load, Pace};
@@ -19,7 +19,7 @@ use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare, round, round_beside};
 use crate::servers::{Script, Servers};
 use crate::traffic::Client;
-use crate::work::Work;
+use crate::work::Workload;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
 
@@ -42,7 +42,7 @@ pub(crate) async fn isolation(
     servers.deploy(&savers.work.scripts()).await?;
     servers.deploy(&[RUNAWAY]).await?;
     progress::note(&format!("starting {} workers", arguments.workers));
-    make(servers, &savers, arguments.workers).await?;
+    populate(servers, &savers, arguments.workers).await?;
     let adds = prepare(servers, Adds::new("add", "i", COUNTERS)).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {
@@ -53,32 +53,32 @@ pub(crate) async fn isolation(
     let mut situations = vec![("alone".to_owned(), alone)];
     let mut figures = Vec::new();
     let figure =
-        |what: String, unit, value| Figure::of(what, servers.settings.nodes, unit, &[value]);
+        |label: String, unit, value| Figure::of(label, servers.settings.nodes, unit, &[value]);
 
     let until_moved = Load {
-        length: MOVED_WITHIN,
+        length: MIGRATION_TIMEOUT,
         ..load
     };
     let migrating = async |pace: &Pace| {
-        let moved = move_all(servers, arguments.workers).await;
+        let moved = migrate_all(servers, arguments.workers).await;
         pace.stop();
         moved
     };
     let (row, _, moved) = round_beside(servers, &adds, &until_moved, migrating).await?;
     situations.push(("beside a migration".to_owned(), row));
-    let what = format!("migration of {} workers", arguments.workers);
-    figures.push(figure(what, "s", moved.took.as_secs_f64())?);
+    let label = format!("migration of {} workers", arguments.workers);
+    figures.push(figure(label, "s", moved.took.as_secs_f64())?);
 
     // Enough starts to put a loop in most shards and children in all of them.
     let runaways = [
         ("Loop", "self-send loops", 2 * servers.settings.shards),
         ("Tree", "multiplying children", 1),
     ];
-    for (name, what, starts) in runaways {
+    for (name, label, starts) in runaways {
         let (row, stopped_after) = beside_runaway(servers, &adds, &load, (name, starts)).await?;
-        situations.push((format!("beside {what}"), row));
-        let what = format!("{what}: from kill --all until nothing is queued");
-        figures.push(figure(what, "s", stopped_after.as_secs_f64())?);
+        situations.push((format!("beside {label}"), row));
+        let label = format!("{label}: from kill --all until nothing is queued");
+        figures.push(figure(label, "s", stopped_after.as_secs_f64())?);
     }
     check(servers, &adds).await?;
 
@@ -99,7 +99,7 @@ async fn beside_runaway(
     load: &Load,
     (name, starts): (&str, u32),
 ) -> anyhow::Result<(Row, Duration)> {
-    let mut client = servers.client(0).patient();
+    let mut client = servers.client(0).with_long_timeout();
     for key in 0..starts {
         let path = format!("/v1/workers/{name}/messages");
         let sent = client.post(&path, None, &json!({ "key": key })).await?;
@@ -113,7 +113,9 @@ async fn beside_runaway(
     let running = await_backlog(&mut client, name, true).await;
     running.with_context(|| format!("{name} stopped before it was killed"))?;
     let start = Instant::now();
-    let _: WorkerActionView = client.ask(&format!("/v1/workers/{name}/kill"), &()).await?;
+    let _: WorkerActionView = client
+        .post_json(&format!("/v1/workers/{name}/kill"), &())
+        .await?;
     let stopped = await_backlog(&mut client, name, false).await;
     stopped.with_context(|| format!("{name} is still running after `kill --all`"))?;
     Ok((row, start.elapsed()))

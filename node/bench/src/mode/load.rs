@@ -8,7 +8,7 @@ use crate::progress;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare};
 use crate::servers::Servers;
-use crate::work::Work;
+use crate::work::Workload;
 use crate::work::ring::Ring;
 use crate::work::timers::{DELAY, Timers};
 
@@ -16,7 +16,7 @@ use crate::work::timers::{DELAY, Timers};
 const TIMERS: u64 = 500;
 
 /// Measures a workload for each number of clients, then verifies its results.
-pub(crate) async fn requests<W: Work>(
+pub(crate) async fn requests<W: Workload>(
     servers: &Servers,
     arguments: &BenchArguments,
     work: W,
@@ -62,7 +62,7 @@ pub(crate) async fn timers(
     check(servers, &job).await?;
     let (p99, max) = job.work.late_ms();
     let nodes = servers.settings.nodes;
-    let figure = |what: &str, ms: u64| Figure::of(what, nodes, "ms", &[ms as f64]);
+    let figure = |label: &str, ms: u64| Figure::of(label, nodes, "ms", &[ms as f64]);
     let figures = vec![
         figure("timer late by its shard's time, 99 in 100", p99)?,
         figure("timer late by its shard's time, the latest", max)?,

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
-use super::start::make;
+use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::Job;
 use crate::pace::{Load, Pace};
@@ -12,7 +12,7 @@ use crate::progress;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, round_beside};
 use crate::servers::Servers;
-use crate::work::Work;
+use crate::work::Workload;
 use crate::work::savers::{NEXT, Savers};
 
 /// The default rate.
@@ -22,10 +22,10 @@ const CLIENTS: u32 = 64;
 /// The number of adds after the migration, which only the new program counts.
 const AFTER: u64 = 1_000;
 /// The timeout of the migration.
-pub(super) const MOVED_WITHIN: Duration = Duration::from_secs(1800);
+pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// The result of migrating all instances.
-pub(super) struct Move {
+pub(super) struct Migration {
     workers: u64,
     moved: u64,
     stayed: u64,
@@ -41,7 +41,7 @@ pub(crate) async fn migrate(
     let job = Job::new(Savers::new(workers));
     servers.deploy(&job.work.scripts()).await?;
     progress::note(&format!("starting {workers} workers"));
-    make(servers, &job, workers).await?;
+    populate(servers, &job, workers).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {
         rate: Some(arguments.rate.unwrap_or(RATE)),
@@ -49,19 +49,19 @@ pub(crate) async fn migrate(
     };
     let before = measure(servers, &job, &load, arguments.rounds).await?;
     let until_moved = Load {
-        length: MOVED_WITHIN,
+        length: MIGRATION_TIMEOUT,
         ..load
     };
     let moving = async |pace: &Pace| {
-        let moved = move_all(servers, workers).await;
+        let moved = migrate_all(servers, workers).await;
         pace.stop();
         moved
     };
-    let (beside, seen, moved) = round_beside(servers, &job, &until_moved, moving).await?;
+    let (beside, stats, moved) = round_beside(servers, &job, &until_moved, moving).await?;
     job.work.moved();
-    make(servers, &job, AFTER).await?;
+    populate(servers, &job, AFTER).await?;
     check(servers, &job).await?;
-    let figures = moved.figures(servers, seen.count(), &before, &beside)?;
+    let figures = moved.figures(servers, stats.count(), &before, &beside)?;
     let named = |row: Row, work: &str| Row {
         work: work.to_owned(),
         ..row
@@ -73,9 +73,9 @@ pub(crate) async fn migrate(
     Ok((rows, figures))
 }
 
-pub(super) async fn move_all(servers: &Servers, workers: u64) -> anyhow::Result<Move> {
+pub(super) async fn migrate_all(servers: &Servers, workers: u64) -> anyhow::Result<Migration> {
     let start = Instant::now();
-    let migrated = servers.migrate(NEXT, MOVED_WITHIN).await?;
+    let migrated = servers.migrate(NEXT, MIGRATION_TIMEOUT).await?;
     let took = start.elapsed();
     let waits = || migrated.iter().flat_map(|worker| &worker.waits);
     let stayed = waits().map(|wait| wait.instances).sum();
@@ -85,7 +85,7 @@ pub(super) async fn move_all(servers: &Servers, workers: u64) -> anyhow::Result<
         "{stayed} instances were not migrated: {}",
         why.unwrap_or("they started during the migration")
     );
-    Ok(Move {
+    Ok(Migration {
         workers,
         moved: migrated.iter().map(|worker| worker.moved).sum(),
         stayed,
@@ -93,7 +93,7 @@ pub(super) async fn move_all(servers: &Servers, workers: u64) -> anyhow::Result<
     })
 }
 
-impl Move {
+impl Migration {
     fn figures(
         &self,
         servers: &Servers,
@@ -105,8 +105,8 @@ impl Move {
         let (before, beside) = waits.context("no latencies were recorded")?;
         let seconds = self.took.as_secs_f64();
         let figure = |name: &str, unit: &str, value: f64| {
-            let what = format!("new code for {} running workers: {name}", self.workers);
-            Figure::of(what, servers.settings.nodes, unit, &[value])
+            let label = format!("new code for {} running workers: {name}", self.workers);
+            Figure::of(label, servers.settings.nodes, unit, &[value])
         };
         Ok(vec![
             figure("until all have it", "s", seconds)?,

@@ -1,7 +1,7 @@
 //! Measures capacity with a closed loop, then sends twice that rate with an open loop.
 //!
 //! Under overload, throughput should stay at capacity, latency should stay bounded, and the excess should be rejected
-//! with `Retry-After`.
+//! with `Retry-EngineState`.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::arguments::BenchArguments;
 use crate::pace::Load;
-use crate::report::{Figure, Row, Waits};
+use crate::report::{Figure, Latencies, Row};
 use crate::rounds::{check, measure, prepare, round};
 use crate::servers::Servers;
 use crate::work::adds::Adds;
@@ -20,7 +20,7 @@ const WAITING: u32 = 256;
 /// The overload as a multiple of capacity.
 const TIMES: f64 = 2.0;
 /// The maximum number of requests in flight. It exceeds what a cluster should queue.
-const UNDER_WAY: u32 = 8_192;
+const IN_FLIGHT_MAX: u32 = 8_192;
 /// The number of open files needed in addition to connections.
 const FILES: u64 = 1_000;
 
@@ -47,22 +47,25 @@ pub(crate) async fn overload(
         .unwrap_or((capacity.per_second * TIMES) as u64);
     let load = Load {
         rate: Some(rate),
-        ..Load::closed(UNDER_WAY, length)
+        ..Load::closed(IN_FLIGHT_MAX, length)
     };
-    let (over, seen) = round(servers, &job, &load).await?;
+    let (over, stats) = round(servers, &job, &load).await?;
     check(servers, &job).await?;
-    let (refused, without_time) = seen.refusals();
+    let (refused, without_time) = stats.rejections();
     ensure!(
         without_time == 0,
         "{without_time} of {refused} rejections had no Retry-After header"
     );
     let nodes = servers.settings.nodes;
-    let waits = seen.waits();
-    let (done, refusals) = (Waits::of(&waits.from_sent_us), Waits::of(&waits.refused_us));
-    let sent = (seen.count() + refused + seen.failures()) as f64;
-    let seconds = seen.count() as f64 / over.per_second;
-    let figure = |what: &str, unit: &str, value: f64| {
-        Figure::of(format!("overload: {what}"), nodes, unit, &[value])
+    let waits = stats.latencies();
+    let (done, refusals) = (
+        Latencies::of(&waits.from_sent_us),
+        Latencies::of(&waits.refused_us),
+    );
+    let sent = (stats.count() + refused + stats.failures()) as f64;
+    let seconds = stats.count() as f64 / over.per_second;
+    let figure = |label: &str, unit: &str, value: f64| {
+        Figure::of(format!("overload: {label}"), nodes, unit, &[value])
     };
     let figures = vec![
         figure("sent", "a second", sent / seconds)?,
@@ -84,8 +87,8 @@ pub(crate) async fn overload(
 }
 
 /// Raises the open file limit, which the nodes inherit, to cover the connections of an overload.
-pub(crate) fn allow_many_files() -> anyhow::Result<()> {
-    let wanted = u64::from(UNDER_WAY) + FILES;
+pub(crate) fn raise_file_limit() -> anyhow::Result<()> {
+    let wanted = u64::from(IN_FLIGHT_MAX) + FILES;
     let limit = getrlimit(Resource::Nofile);
     let is_enough = limit.current.is_none_or(|files| files >= wanted);
     let raised = Rlimit {

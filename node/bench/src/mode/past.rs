@@ -9,12 +9,12 @@ use bytes::Bytes;
 use hdrhistogram::Histogram;
 use hyper::Method;
 
-use super::start::make;
+use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::Job;
-use crate::report::{Figure, Row, Waits};
+use crate::report::{Figure, Latencies, Row};
 use crate::servers::Servers;
-use crate::work::Work;
+use crate::work::Workload;
 use crate::work::adds::Adds;
 
 /// The default length of the history.
@@ -30,14 +30,14 @@ pub(crate) async fn past(
     let steps = arguments.up_to.unwrap_or(STEPS);
     let job: Arc<Job<Adds>> = Job::new(Adds::new("add", "past", 1));
     servers.deploy(&job.work.scripts()).await?;
-    make(servers, &job, steps).await?;
-    let mut client = servers.client(0).patient();
+    populate(servers, &job, steps).await?;
+    let mut client = servers.client(0).with_long_timeout();
     let mut waits = Histogram::<u64>::new(3)?;
     let until = Instant::now() + Duration::from_secs(arguments.seconds);
-    let mut look = 0;
+    let mut queries = 0;
     while Instant::now() < until {
         // The first step is the start, and each later step adds one.
-        let step = 1 + look * STRIDE % steps;
+        let step = 1 + queries * STRIDE % steps;
         let path = format!("/v1/workers/Counter/instances/past0/states?at={step}");
         let reply = client.call(Method::GET, &path, None, Bytes::new()).await?;
         let text = String::from_utf8_lossy(&reply.body).into_owned();
@@ -46,14 +46,14 @@ pub(crate) async fn past(
         let state = page.steps.first().and_then(|step| step.state.as_deref());
         let is_right = state.is_some_and(|state| state[0].as_str() == (step - 1).to_string());
         ensure!(is_right, "after step {step}: {text}");
-        look += 1;
+        queries += 1;
         waits.record(u64::try_from(reply.took.as_micros())?.max(1))?;
     }
-    let found = Waits::of(&waits);
+    let found = Latencies::of(&waits);
     let nodes = servers.settings.nodes;
     let figure = |name: &str, took: Duration| {
-        let what = format!("any past state of a worker with {steps} steps: {name}");
-        Figure::of(what, nodes, "ms", &[took.as_secs_f64() * 1000.0])
+        let label = format!("any past state of a worker with {steps} steps: {name}");
+        Figure::of(label, nodes, "ms", &[took.as_secs_f64() * 1000.0])
     };
     let ms = |ms: f64| Duration::from_secs_f64(ms / 1000.0);
     let figures = vec![figure("p50", ms(found.p50))?, figure("p99", ms(found.p99))?];

@@ -4,19 +4,19 @@ use std::time::{Duration, Instant};
 
 use crate::arguments::BenchArguments;
 use crate::drive::{Job, drive};
-use crate::measure::{Costs, resident_bytes};
+use crate::measure::{UsageSnapshot, resident_bytes};
 use crate::pace::Load;
 use crate::progress;
 use crate::report::Figure;
-use crate::seen::Seen;
 use crate::servers::{Servers, Settings};
-use crate::work::Work;
+use crate::stats::ClientStats;
+use crate::work::Workload;
 use crate::work::adds::Adds;
 
 /// The delay before measuring idle nodes. It excludes the state tables that nodes write 5 s after startup.
-const REST: Duration = Duration::from_secs(10);
+const SETTLE_TIME: Duration = Duration::from_secs(10);
 /// The minimum duration of the idle measurement.
-const LOOK: Duration = Duration::from_secs(5);
+const IDLE_SAMPLE_TIME: Duration = Duration::from_secs(5);
 /// The number of clients that create instances.
 const CLIENTS: u32 = 64;
 
@@ -36,8 +36,8 @@ pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Res
         ));
         servers.stop()?;
     }
-    let what = "start to first durable add";
-    Ok(vec![Figure::of(what, nodes, "ms", &took)?])
+    let label = "start to first durable add";
+    Ok(vec![Figure::of(label, nodes, "ms", &took)?])
 }
 
 /// Measures the time from killing a node until it is ready, and until an add through it is durable.
@@ -53,13 +53,13 @@ pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::R
         } else {
             arguments.workers.min(TAIL)
         };
-        make(&servers, &job, adds).await?;
-        let place = number as usize % servers.addresses.len();
-        servers.kill(place)?;
+        populate(&servers, &job, adds).await?;
+        let index = number as usize % servers.addresses.len();
+        servers.kill(index)?;
         let start = Instant::now();
-        servers.restart(place).await?;
+        servers.restart(index).await?;
         serves.push(ms(start.elapsed()));
-        servers.first_add(place).await?;
+        servers.first_add(index).await?;
         added.push(ms(start.elapsed()));
         progress::note(&format!(
             "{} workers, kill {number}: serving after {:.0} ms",
@@ -88,7 +88,7 @@ pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::R
 }
 
 /// Runs `counters` operations without measuring them.
-pub(crate) async fn make<W: Work>(
+pub(crate) async fn populate<W: Workload>(
     servers: &Servers,
     job: &std::sync::Arc<Job<W>>,
     counters: u64,
@@ -97,7 +97,13 @@ pub(crate) async fn make<W: Work>(
         count: Some(counters),
         ..Load::closed(CLIENTS, Duration::from_secs(3600))
     };
-    drive(job, servers, &load, &std::sync::Arc::new(Seen::new())).await
+    drive(
+        job,
+        servers,
+        &load,
+        &std::sync::Arc::new(ClientStats::new()),
+    )
+    .await
 }
 
 /// Measures the memory and CPU usage of idle nodes.
@@ -106,9 +112,9 @@ pub(crate) async fn idle(
     arguments: &BenchArguments,
 ) -> anyhow::Result<Vec<Figure>> {
     let nodes = servers.settings.nodes;
-    tokio::time::sleep(REST).await;
-    let before = Costs::now(servers).await?;
-    tokio::time::sleep(LOOK.max(Duration::from_secs(arguments.seconds))).await;
+    tokio::time::sleep(SETTLE_TIME).await;
+    let before = UsageSnapshot::now(servers).await?;
+    tokio::time::sleep(IDLE_SAMPLE_TIME.max(Duration::from_secs(arguments.seconds))).await;
     let spent = before.spent(servers).await?;
     let resident: Vec<f64> = servers
         .node_processes()

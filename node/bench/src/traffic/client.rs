@@ -7,12 +7,12 @@ use anyhow::{Context, ensure};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 
-use super::{Answer, Connection, ConnectionError};
+use super::{Connection, ConnectionError, Response};
 
 /// The default timeout of the first attempt.
 const ATTEMPT_DEADLINE: Duration = Duration::from_secs(3);
 /// The time after which no more attempts are made.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
+const TOTAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay after a failed attempt.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -31,8 +31,8 @@ pub struct Reply {
 
 impl Reply {
     fn read<T: serde::de::DeserializeOwned>(&self) -> anyhow::Result<T> {
-        let said = || String::from_utf8_lossy(&self.body);
-        ensure!(self.status.is_success(), "{}: {}", self.status, said());
+        let body = || String::from_utf8_lossy(&self.body);
+        ensure!(self.status.is_success(), "{}: {}", self.status, body());
         Ok(serde_json::from_slice(&self.body)?)
     }
 }
@@ -59,13 +59,13 @@ impl Client {
 
     /// Sets a long attempt timeout, for slow requests such as deploys.
     #[must_use]
-    pub fn patient(self) -> Client {
-        self.attempting_for(GIVE_UP_AFTER)
+    pub fn with_long_timeout(self) -> Client {
+        self.with_timeout(TOTAL_TIMEOUT)
     }
 
     /// Sets the timeout of the first attempt. It doubles after each attempt that times out.
     #[must_use]
-    pub fn attempting_for(mut self, deadline: Duration) -> Client {
+    pub fn with_timeout(mut self, deadline: Duration) -> Client {
         self.attempt_deadline = deadline;
         self
     }
@@ -98,23 +98,23 @@ impl Client {
                 deadline *= 2;
             }
             let why = match attempt {
-                Ok(answer) if !is_passing(answer.status) => {
+                Ok(response) if !is_retryable(response.status) => {
                     return Ok(Reply {
-                        status: answer.status,
-                        body: answer.body,
+                        status: response.status,
+                        body: response.body,
                         retries,
                         took: start.elapsed(),
                     });
                 }
-                Ok(answer) => format!(
+                Ok(response) => format!(
                     "{}: {}",
-                    answer.status,
-                    String::from_utf8_lossy(&answer.body)
+                    response.status,
+                    String::from_utf8_lossy(&response.body)
                 ),
                 Err(error) => error.to_string(),
             };
-            if start.elapsed() > GIVE_UP_AFTER {
-                anyhow::bail!("{path}: no response within {GIVE_UP_AFTER:?}; last error: {why}");
+            if start.elapsed() > TOTAL_TIMEOUT {
+                anyhow::bail!("{path}: no response within {TOTAL_TIMEOUT:?}; last error: {why}");
             }
             retries += 1;
             self.connection = None;
@@ -155,7 +155,7 @@ impl Client {
     ///
     /// # Errors
     /// See [`Client::get`].
-    pub async fn ask<T: serde::de::DeserializeOwned>(
+    pub async fn post_json<T: serde::de::DeserializeOwned>(
         &mut self,
         path: &str,
         body: &impl serde::Serialize,
@@ -172,7 +172,7 @@ impl Client {
         path: &str,
         idempotency_key: Option<&str>,
         body: Bytes,
-    ) -> Result<Answer, ConnectionError> {
+    ) -> Result<Response, ConnectionError> {
         let connection = match &mut self.connection {
             Some(connection) => connection,
             // Connecting can block too: a hung node's listen backlog fills up.
@@ -183,17 +183,17 @@ impl Client {
                 empty.insert(opened.map_err(late)??)
             }
         };
-        let answer = connection
+        let response = connection
             .call(method, path, idempotency_key, body, deadline)
             .await;
-        if answer.is_err() {
+        if response.is_err() {
             self.connection = None;
         }
-        answer
+        response
     }
 }
 
-fn is_passing(status: StatusCode) -> bool {
+fn is_retryable(status: StatusCode) -> bool {
     matches!(
         status,
         StatusCode::TOO_MANY_REQUESTS
@@ -210,34 +210,34 @@ mod tests {
     use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
     /// Starts a server that returns an empty response to every request.
-    async fn answers() -> SocketAddr {
+    async fn start_server() -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
                 let mut request = [0; 4096];
                 let _ = stream.read(&mut request).await;
-                let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
-                let _ = stream.write_all(answer).await;
+                let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
+                let _ = stream.write_all(response).await;
             }
         });
         address
     }
 
     #[tokio::test]
-    async fn a_node_that_takes_no_connections_is_given_up_like_one_that_does_not_answer() {
+    async fn connect_timeout_fails_over_to_the_next_node() {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let hangs = socket.listen(1).unwrap();
         let hanging = hangs.local_addr().unwrap();
         // The backlog is full once a connection attempt blocks.
         let mut queue = Vec::new();
-        let moment = Duration::from_millis(200);
-        while let Ok(stream) = tokio::time::timeout(moment, TcpStream::connect(hanging)).await {
+        let timeout = Duration::from_millis(200);
+        while let Ok(stream) = tokio::time::timeout(timeout, TcpStream::connect(hanging)).await {
             queue.push(stream.unwrap());
         }
-        let nodes = vec![hanging, answers().await];
-        let mut client = Client::new(nodes, 0).attempting_for(Duration::from_millis(50));
+        let nodes = vec![hanging, start_server().await];
+        let mut client = Client::new(nodes, 0).with_timeout(Duration::from_millis(50));
         let reply = client.call(Method::GET, "/", None, Bytes::new()).await;
         let reply = reply.unwrap();
         assert!(reply.status.is_success() && reply.retries > 0, "{reply:?}");

@@ -23,7 +23,7 @@ pub(crate) enum ConnectionError {
     Connect(#[from] std::io::Error),
     /// The connection was lost. The request may have been applied.
     #[error("connection lost: {0}")]
-    Broke(#[from] hyper::Error),
+    Lost(#[from] hyper::Error),
     /// The request is malformed.
     #[error("invalid request: {0}")]
     Request(#[from] hyper::http::Error),
@@ -34,10 +34,10 @@ pub(crate) enum ConnectionError {
 
 /// An HTTP response.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     /// The HTTP status.
     pub status: StatusCode,
-    /// The `Retry-After` header, in seconds.
+    /// The `Retry-EngineState` header, in seconds.
     pub retry_after_s: Option<u64>,
     /// The body.
     pub body: Bytes,
@@ -50,7 +50,7 @@ pub(crate) struct Connection {
 }
 
 /// Performs the HTTP handshake and spawns the connection's task.
-async fn begin<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+async fn start_http<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
 ) -> Result<SendRequest<Full<Bytes>>, ConnectionError> {
     let (sender, connection) = handshake(TokioIo::new(stream)).await?;
@@ -69,9 +69,9 @@ impl Connection {
         let sender = match tls {
             Some(tls) => {
                 let name = ServerName::from(address.ip());
-                begin(tls.connect(name, stream).await?).await?
+                start_http(tls.connect(name, stream).await?).await?
             }
-            None => begin(stream).await?,
+            None => start_http(stream).await?,
         };
         Ok(Connection {
             sender,
@@ -87,7 +87,7 @@ impl Connection {
         idempotency_key: Option<&str>,
         body: Bytes,
         deadline: Duration,
-    ) -> Result<Answer, ConnectionError> {
+    ) -> Result<Response, ConnectionError> {
         let mut request = Request::builder()
             .method(method)
             .uri(path)
@@ -103,7 +103,7 @@ impl Connection {
         let exchange = async {
             let response = self.sender.send_request(request).await?;
             let retry_after = response.headers().get(RETRY_AFTER);
-            Ok(Answer {
+            Ok(Response {
                 status: response.status(),
                 retry_after_s: retry_after
                     .and_then(|value| value.to_str().ok())

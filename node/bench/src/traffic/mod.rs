@@ -5,5 +5,5 @@ mod connection;
 mod secured;
 
 pub use client::{Client, Reply};
-pub(crate) use connection::{Answer, Connection, ConnectionError};
+pub(crate) use connection::{Connection, ConnectionError, Response};
 pub(crate) use secured::secure;

@@ -31,12 +31,12 @@ pub(super) fn secured() -> Option<&'static Secured> {
 }
 
 /// Loads the token, and the certificates of a secrets directory. Must be called before the first connection.
-pub(crate) fn secure(folder: &Path) -> anyhow::Result<()> {
+pub(crate) fn secure(directory: &Path) -> anyhow::Result<()> {
     let file = std::env::var(TOKEN_FILE)
         .with_context(|| format!("set {TOKEN_FILE} to a file with an administrator's token"))?;
     let token = std::fs::read_to_string(&file).with_context(|| format!("cannot read `{file}`"))?;
-    let tls = match folder.join("tls.crt").exists() {
-        true => Some(connector(folder)?),
+    let tls = match directory.join("tls.crt").exists() {
+        true => Some(connector(directory)?),
         false => None,
     };
     let bearer = HeaderValue::from_str(&format!("Bearer {}", token.trim()))?;
@@ -46,11 +46,11 @@ pub(crate) fn secure(folder: &Path) -> anyhow::Result<()> {
 }
 
 /// Creates a connector that trusts `ca.crt`, or `tls.crt` if there is no CA certificate.
-fn connector(folder: &Path) -> anyhow::Result<TlsConnector> {
-    let authority = folder.join("ca.crt");
+fn connector(directory: &Path) -> anyhow::Result<TlsConnector> {
+    let authority = directory.join("ca.crt");
     let trusted = match authority.exists() {
         true => authority,
-        false => folder.join("tls.crt"),
+        false => directory.join("tls.crt"),
     };
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_file_iter(&trusted)? {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::tally::Tally;
-use super::{Operation, Script, Work};
+use super::{Operation, Script, Workload};
 use crate::servers::{COUNTER, Servers};
 
 /// Adds to counters whose keys share a prefix.
@@ -29,11 +29,11 @@ impl Adds {
 
     /// Returns a read of the counter that add `number` targets.
     pub(crate) fn read(&self, number: u64) -> Operation {
-        Operation::get(self.path(self.tally.place(number)))
+        Operation::get(self.path(self.tally.counter_for(number)))
     }
 }
 
-impl Work for Adds {
+impl Workload for Adds {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -43,17 +43,17 @@ impl Work for Adds {
     }
 
     fn operation(&self, number: u64) -> Operation {
-        let path = self.path(self.tally.place(number)) + "/messages";
+        let path = self.path(self.tally.counter_for(number)) + "/messages";
         Operation::post(path, Bytes::from_static(br#"{"type":"ADD","amount":1}"#))
     }
 
-    fn done(&self, number: u64, _answer: &Bytes) -> Result<(), String> {
-        self.tally.add(self.tally.place(number));
+    fn done(&self, number: u64, _response: &Bytes) -> Result<(), String> {
+        self.tally.add(self.tally.counter_for(number));
         Ok(())
     }
 
     fn unknown(&self, number: u64) {
-        self.tally.may_add(self.tally.place(number));
+        self.tally.may_add(self.tally.counter_for(number));
     }
 
     async fn check(&self, servers: &Servers) -> anyhow::Result<String> {

@@ -8,26 +8,26 @@ use api::InstanceView;
 use bytes::Bytes;
 
 use super::tally::number;
-use super::{Operation, Script, Work};
+use super::{Operation, Script, Workload};
 use crate::servers::Servers;
 
 const GATHERER: &str = "/v1/workers/FanGatherer/instances/default";
 /// How long messages may take to arrive after the last one is acknowledged.
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct FanIn {
     senders: u64,
-    sure: AtomicU64,
-    unsure: AtomicU64,
+    acknowledged: AtomicU64,
+    uncertain: AtomicU64,
 }
 
 impl FanIn {
     pub(crate) fn new(senders: u64) -> FanIn {
         FanIn {
             senders,
-            sure: AtomicU64::new(0),
-            unsure: AtomicU64::new(0),
+            acknowledged: AtomicU64::new(0),
+            uncertain: AtomicU64::new(0),
         }
     }
 }
@@ -38,7 +38,7 @@ async fn gathered(servers: &Servers) -> anyhow::Result<u64> {
     ))
 }
 
-impl Work for FanIn {
+impl Workload for FanIn {
     fn name(&self) -> String {
         "message, many to one".to_owned()
     }
@@ -55,37 +55,44 @@ impl Work for FanIn {
         )
     }
 
-    fn done(&self, _number: u64, _answer: &Bytes) -> Result<(), String> {
-        self.sure.fetch_add(1, Ordering::Relaxed);
+    fn done(&self, _number: u64, _response: &Bytes) -> Result<(), String> {
+        self.acknowledged.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
     fn unknown(&self, _number: u64) {
-        self.unsure.fetch_add(1, Ordering::Relaxed);
+        self.uncertain.fetch_add(1, Ordering::Relaxed);
     }
 
     async fn settle(&self, servers: &Servers) -> anyhow::Result<()> {
-        let (sure, deadline) = (self.sure.load(Ordering::Relaxed), Instant::now() + PATIENCE);
+        let (acknowledged, deadline) = (
+            self.acknowledged.load(Ordering::Relaxed),
+            Instant::now() + ARRIVAL_TIMEOUT,
+        );
         loop {
-            let there = gathered(servers).await?;
-            if there >= sure {
+            let arrived = gathered(servers).await?;
+            if arrived >= acknowledged {
                 return Ok(());
             }
             ensure!(
                 Instant::now() < deadline,
-                "only {there} of {sure} messages arrived within {PATIENCE:?}"
+                "only {arrived} of {acknowledged} messages arrived within {ARRIVAL_TIMEOUT:?}"
             );
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     async fn check(&self, servers: &Servers) -> anyhow::Result<String> {
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let (there, sure, unsure) = (gathered(servers).await?, of(&self.sure), of(&self.unsure));
-        ensure!(
-            (sure..=sure + unsure).contains(&there),
-            "{there} messages arrived, but {sure} were acknowledged and {unsure} more may have been applied"
+        let (arrived, acknowledged, uncertain) = (
+            gathered(servers).await?,
+            of(&self.acknowledged),
+            of(&self.uncertain),
         );
-        Ok(format!("{there} messages arrived, once each"))
+        ensure!(
+            (acknowledged..=acknowledged + uncertain).contains(&arrived),
+            "{arrived} messages arrived, but {acknowledged} were acknowledged and {uncertain} more may have been applied"
+        );
+        Ok(format!("{arrived} messages arrived, once each"))
     }
 }

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 
 use super::adds::Adds;
-use super::workflow::{Steps, Workflows};
-use super::{Operation, Script, Work};
+use super::workflow::{StepPlacement, Workflows};
+use super::{Operation, Script, Workload};
 use crate::servers::{FIRST, Servers};
 
 enum Kind {
@@ -29,7 +29,7 @@ impl Mixed {
     pub(crate) fn new(workers: u64) -> Mixed {
         Mixed {
             adds: Adds::new("", "mixed", workers),
-            workflows: Workflows::new("mixed", Steps::Together, workers),
+            workflows: Workflows::new("mixed", StepPlacement::Colocated, workers),
             added: AtomicU64::new(NONE),
         }
     }
@@ -43,7 +43,7 @@ impl Mixed {
     }
 }
 
-impl Work for Mixed {
+impl Workload for Mixed {
     fn name(&self) -> String {
         "mixed: adds, reads, workflows".to_owned()
     }
@@ -63,14 +63,14 @@ impl Work for Mixed {
         }
     }
 
-    fn done(&self, number: u64, answer: &Bytes) -> Result<(), String> {
+    fn done(&self, number: u64, response: &Bytes) -> Result<(), String> {
         match Mixed::kind(number) {
             Kind::Add => {
                 self.added.store(number, Ordering::Relaxed);
-                self.adds.done(number, answer)
+                self.adds.done(number, response)
             }
             Kind::Read => Ok(()),
-            Kind::Workflow => self.workflows.done(number, answer),
+            Kind::Workflow => self.workflows.done(number, response),
         }
     }
 

@@ -44,7 +44,7 @@ impl Operation {
 }
 
 /// A workload in which each operation is one request.
-pub(super) trait Work: Send + Sync + 'static {
+pub(super) trait Workload: Send + Sync + 'static {
     /// Returns the operation's name in the results.
     fn name(&self) -> String;
 
@@ -55,13 +55,13 @@ pub(super) trait Work: Send + Sync + 'static {
     fn operation(&self, number: u64) -> Operation;
 
     /// Records a completed operation. Returns an error if the response is wrong.
-    fn done(&self, number: u64, answer: &Bytes) -> Result<(), String>;
+    fn done(&self, number: u64, response: &Bytes) -> Result<(), String>;
 
     /// Records an operation that may or may not have been applied.
     fn unknown(&self, number: u64);
 
     /// Returns the intended part of an operation's duration, which does not count as latency.
-    fn meant(&self) -> Duration {
+    fn intended_delay(&self) -> Duration {
         Duration::ZERO
     }
 

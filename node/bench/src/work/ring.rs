@@ -11,7 +11,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
 use super::tally::number;
-use crate::measure::Costs;
+use crate::measure::UsageSnapshot;
 use crate::progress;
 use crate::report::{Row, median};
 use crate::servers::Servers;
@@ -20,9 +20,9 @@ use crate::servers::Servers;
 const TRIAL_HOPS: u64 = 200;
 /// The timeout of a round.
 const DEADLINE: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The number of concurrent requests when starting or reading instances.
-const AT_A_TIME: usize = 16;
+const CONCURRENCY: usize = 16;
 
 pub(crate) struct Ring<'a> {
     servers: &'a Servers,
@@ -46,7 +46,7 @@ impl<'a> Ring<'a> {
             .await?;
         let starts = (0..workers).map(|number| start_worker(servers, number, workers));
         stream::iter(starts)
-            .buffer_unordered(AT_A_TIME)
+            .buffer_unordered(CONCURRENCY)
             .try_collect::<Vec<()>>()
             .await?;
         Ok(Ring {
@@ -74,12 +74,12 @@ impl<'a> Ring<'a> {
     }
 
     async fn round(&mut self, hops: u64) -> anyhow::Result<Row> {
-        let before = Costs::now(self.servers).await?;
+        let before = UsageSnapshot::now(self.servers).await?;
         let mut client = self.servers.client(0);
         let token = json!({ "type": "TOKEN", "left": hops });
         for number in 0..u64::from(self.tokens) {
-            let place = number * self.workers / u64::from(self.tokens);
-            let path = format!("/v1/workers/Ring/instances/{place}/messages");
+            let index = number * self.workers / u64::from(self.tokens);
+            let path = format!("/v1/workers/Ring/instances/{index}/messages");
             let reply = client.post(&path, None, &token).await?;
             ensure!(
                 reply.status.is_success(),
@@ -100,7 +100,7 @@ impl<'a> Ring<'a> {
             direct: settings.direct,
             clients: self.tokens,
             per_second: count / spent.took.as_secs_f64(),
-            costs: Some(spent.of_each(count)),
+            costs: Some(spent.per_operation(count)),
             other_cores: Some(spent.other_cores()),
             ..Row::default()
         })
@@ -120,7 +120,7 @@ impl<'a> Ring<'a> {
                 "only {arrived} of {} tokens finished in time",
                 self.arrived
             );
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -132,7 +132,7 @@ impl<'a> Ring<'a> {
             anyhow::Ok(client.get::<InstanceView>(&path).await?.step)
         });
         let steps: Vec<u64> = stream::iter(reads)
-            .buffer_unordered(AT_A_TIME)
+            .buffer_unordered(CONCURRENCY)
             .try_collect()
             .await?;
         let turns = steps.iter().sum::<u64>();

@@ -6,11 +6,11 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use anyhow::{Context, ensure};
-use api::{ChosenView, QueryPage, QueryRequest};
+use api::{QueryPage, QueryRequest, QueryRowView};
 use bytes::Bytes;
 
 use super::tally::Tally;
-use super::{Operation, Script, Work};
+use super::{Operation, Script, Workload};
 use crate::servers::Servers;
 
 /// The script to migrate to. It has the same file name as the original.
@@ -25,7 +25,7 @@ pub(crate) struct Savers {
 }
 
 /// The states of all instances.
-struct Held {
+struct InstanceStates {
     totals: Vec<u64>,
     workers: u64,
     /// The number of instances still on the old program.
@@ -48,30 +48,30 @@ impl Savers {
         self.is_moved.store(true, Ordering::Relaxed);
     }
 
-    fn judge(&self, held: &Held) -> anyhow::Result<String> {
-        let totals: Vec<(u64, u64)> = (0..).zip(held.totals.iter().copied()).collect();
+    fn verify(&self, observed: &InstanceStates) -> anyhow::Result<String> {
+        let totals: Vec<(u64, u64)> = (0..).zip(observed.totals.iter().copied()).collect();
         self.tally.compare(&totals, path)?;
         ensure!(
-            held.stayed == 0,
+            observed.stayed == 0,
             "{} of {} workers have the old program",
-            held.stayed,
-            held.workers
+            observed.stayed,
+            observed.workers
         );
         let since = self.acknowledged_since.load(Ordering::Relaxed);
         ensure!(
-            since > 0 && held.counted >= since,
+            since > 0 && observed.counted >= since,
             "{since} adds were acknowledged after the migration, but the new program counted {}",
-            held.counted
+            observed.counted
         );
         Ok(format!(
             "{} workers hold the acknowledged total of {}, and all have the new program",
-            held.workers,
-            held.totals.iter().sum::<u64>()
+            observed.workers,
+            observed.totals.iter().sum::<u64>()
         ))
     }
 }
 
-impl Work for Savers {
+impl Workload for Savers {
     fn name(&self) -> String {
         "add".to_owned()
     }
@@ -81,12 +81,12 @@ impl Work for Savers {
     }
 
     fn operation(&self, number: u64) -> Operation {
-        let path = path(self.tally.place(number)) + "/messages";
+        let path = path(self.tally.counter_for(number)) + "/messages";
         Operation::post(path, Bytes::from_static(br#"{"type":"ADD","amount":1}"#))
     }
 
-    fn done(&self, number: u64, _answer: &Bytes) -> Result<(), String> {
-        self.tally.add(self.tally.place(number));
+    fn done(&self, number: u64, _response: &Bytes) -> Result<(), String> {
+        self.tally.add(self.tally.counter_for(number));
         if self.is_moved.load(Ordering::Relaxed) {
             self.acknowledged_since.fetch_add(1, Ordering::Relaxed);
         }
@@ -94,17 +94,17 @@ impl Work for Savers {
     }
 
     fn unknown(&self, number: u64) {
-        self.tally.may_add(self.tally.place(number));
+        self.tally.may_add(self.tally.counter_for(number));
     }
 
     async fn check(&self, servers: &Servers) -> anyhow::Result<String> {
-        self.judge(&read(servers, self.tally.len()).await?)
+        self.verify(&read(servers, self.tally.len()).await?)
     }
 }
 
-impl Held {
-    fn none(workers: usize) -> Held {
-        Held {
+impl InstanceStates {
+    fn none(workers: usize) -> InstanceStates {
+        InstanceStates {
             totals: vec![0; workers],
             workers: 0,
             stayed: 0,
@@ -112,12 +112,12 @@ impl Held {
         }
     }
 
-    fn add(&mut self, worker: &ChosenView) -> anyhow::Result<()> {
+    fn add(&mut self, worker: &QueryRowView) -> anyhow::Result<()> {
         let states: Vec<u64> = worker.value.read()?;
         let key = worker.instance.rsplit('/').next();
         let total = key
             .and_then(|key| key.parse().ok())
-            .and_then(|place: usize| self.totals.get_mut(place));
+            .and_then(|index: usize| self.totals.get_mut(index));
         let unknown = || format!("unexpected instance {}", worker.instance);
         *total.with_context(unknown)? = states.first().copied().unwrap_or(0);
         self.workers += 1;
@@ -134,20 +134,22 @@ fn path(worker: u64) -> String {
 }
 
 /// Reads the states of all instances.
-async fn read(servers: &Servers, workers: usize) -> anyhow::Result<Held> {
-    let mut held = Held::none(workers);
+async fn read(servers: &Servers, workers: usize) -> anyhow::Result<InstanceStates> {
+    let mut observed = InstanceStates::none(workers);
     let mut request = QueryRequest {
         select: Some("(s, w) => w.states".to_owned()),
         limit: PAGE,
         ..QueryRequest::default()
     };
-    let mut client = servers.client(0).patient();
+    let mut client = servers.client(0).with_long_timeout();
     loop {
-        let page: QueryPage = client.ask("/v1/workers/Saver/query", &request).await?;
-        page.rows.iter().try_for_each(|row| held.add(row))?;
+        let page: QueryPage = client
+            .post_json("/v1/workers/Saver/query", &request)
+            .await?;
+        page.rows.iter().try_for_each(|row| observed.add(row))?;
         request.cursor = page.next;
         if request.cursor.is_none() {
-            return Ok(held);
+            return Ok(observed);
         }
     }
 }
@@ -168,24 +170,24 @@ mod tests {
         savers
     }
 
-    fn held(states: [&str; 2]) -> Held {
-        let mut held = Held::none(2);
-        for (place, states) in states.into_iter().enumerate() {
-            let worker = ChosenView {
-                instance: format!("Saver/{place}"),
+    fn observed(states: [&str; 2]) -> InstanceStates {
+        let mut observed = InstanceStates::none(2);
+        for (index, states) in states.into_iter().enumerate() {
+            let worker = QueryRowView {
+                instance: format!("Saver/{index}"),
                 value: JsonText::parse(states).unwrap(),
                 rank: None,
             };
-            held.add(&worker).unwrap();
+            observed.add(&worker).unwrap();
         }
-        held
+        observed
     }
 
     #[test]
-    fn a_run_holds_only_where_all_moved_and_nothing_was_lost() {
+    fn verification_requires_full_migration_and_exact_totals() {
         let savers = savers();
-        let wrong = |states| savers.judge(&held(states)).unwrap_err().to_string();
-        assert!(savers.judge(&held(["[2,1]", "[1,0]"])).is_ok());
+        let wrong = |states| savers.verify(&observed(states)).unwrap_err().to_string();
+        assert!(savers.verify(&observed(["[2,1]", "[1,0]"])).is_ok());
         assert!(wrong(["[2,1]", "[1]"]).contains("1 of 2 workers have the old program"));
         assert!(wrong(["[2,0]", "[1,0]"]).contains("the new program counted 0"));
         assert!(wrong(["[1,1]", "[1,0]"]).contains("lost"));

@@ -16,52 +16,52 @@ const READ_MAX: usize = 100_000;
 
 /// The acknowledged and uncertain adds of each counter.
 pub(crate) struct Tally {
-    sure: Vec<AtomicU64>,
-    unsure: Vec<AtomicU64>,
+    acknowledged: Vec<AtomicU64>,
+    uncertain: Vec<AtomicU64>,
 }
 
 impl Tally {
     pub(crate) fn new(counters: u64) -> Tally {
         let zeros = || (0..counters).map(|_| AtomicU64::new(0)).collect();
         Tally {
-            sure: zeros(),
-            unsure: zeros(),
+            acknowledged: zeros(),
+            uncertain: zeros(),
         }
     }
 
     /// Returns the number of counters.
     pub(crate) fn len(&self) -> usize {
-        self.sure.len()
+        self.acknowledged.len()
     }
 
     /// Returns the counter that an operation targets. Operations visit all counters in a scattered order.
-    pub(crate) fn place(&self, operation: u64) -> u64 {
+    pub(crate) fn counter_for(&self, operation: u64) -> u64 {
         // Multiplying by a prime is a permutation, unless the number of counters is a multiple of it.
-        operation.wrapping_mul(7919) % self.sure.len() as u64
+        operation.wrapping_mul(7919) % self.acknowledged.len() as u64
     }
 
     /// Records an acknowledged add.
     pub(crate) fn add(&self, counter: u64) {
-        self.sure[counter as usize].fetch_add(1, Ordering::Relaxed);
+        self.acknowledged[counter as usize].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records an add that may have been applied.
     pub(crate) fn may_add(&self, counter: u64) {
-        self.unsure[counter as usize].fetch_add(1, Ordering::Relaxed);
+        self.uncertain[counter as usize].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Checks that a counter's value is within its expected range.
-    pub(crate) fn judge(&self, counter: u64, holds: u64) -> Result<(), String> {
+    pub(crate) fn verify(&self, counter: u64, value: u64) -> Result<(), String> {
         let of = |counts: &[AtomicU64]| counts[counter as usize].load(Ordering::Relaxed);
-        let (sure, unsure) = (of(&self.sure), of(&self.unsure));
-        if holds < sure {
+        let (acknowledged, uncertain) = (of(&self.acknowledged), of(&self.uncertain));
+        if value < acknowledged {
             return Err(format!(
-                "the value is {holds} after {sure} acknowledged adds: some were lost"
+                "the value is {value} after {acknowledged} acknowledged adds: some were lost"
             ));
         }
-        if holds > sure + unsure {
+        if value > acknowledged + uncertain {
             return Err(format!(
-                "the value is {holds} after {sure} acknowledged and {unsure} uncertain adds: some were applied twice"
+                "the value is {value} after {acknowledged} acknowledged and {uncertain} uncertain adds: some were applied twice"
             ));
         }
         Ok(())
@@ -85,7 +85,7 @@ impl Tally {
             .try_concat()
             .await?;
         self.compare(&read, path)?;
-        let sum: u64 = read.iter().map(|(_, holds)| holds).sum();
+        let sum: u64 = read.iter().map(|(_, value)| value).sum();
         let of = if every == 1 {
             String::new()
         } else {
@@ -103,13 +103,13 @@ impl Tally {
         read: &[(u64, u64)],
         path: impl Fn(u64) -> String,
     ) -> anyhow::Result<()> {
-        let judged = read
+        let errors = read
             .iter()
-            .filter_map(|(counter, holds)| Some((counter, self.judge(*counter, *holds).err()?)));
-        let wrong: Vec<_> = judged.collect();
-        if let Some((counter, what)) = wrong.first() {
+            .filter_map(|(counter, value)| Some((counter, self.verify(*counter, *value).err()?)));
+        let wrong: Vec<_> = errors.collect();
+        if let Some((counter, error)) = wrong.first() {
             bail!(
-                "{} of {} counters are wrong; the first is {}: {what}",
+                "{} of {} counters are wrong; the first is {}: {error}",
                 wrong.len(),
                 read.len(),
                 path(**counter)
@@ -120,8 +120,8 @@ impl Tally {
 
     /// Returns the counters that have acknowledged adds.
     fn used(&self) -> Vec<u64> {
-        let all = 0..self.sure.len() as u64;
-        all.filter(|counter| self.judge(*counter, 0).is_err())
+        let all = 0..self.acknowledged.len() as u64;
+        all.filter(|counter| self.verify(*counter, 0).is_err())
             .collect()
     }
 }
@@ -133,8 +133,8 @@ async fn read_each(
 ) -> anyhow::Result<Vec<(u64, u64)>> {
     let mut read = Vec::with_capacity(counters.len());
     for (counter, path) in counters {
-        let holds = number(&client.get::<InstanceView>(&path).await?);
-        read.push((counter, holds));
+        let value = number(&client.get::<InstanceView>(&path).await?);
+        read.push((counter, value));
     }
     Ok(read)
 }
@@ -155,21 +155,23 @@ mod tests {
     #[test]
     fn operations_go_through_all_counters() {
         let tally = Tally::new(10);
-        let mut places: Vec<u64> = (0..10).map(|operation| tally.place(operation)).collect();
-        places.sort_unstable();
-        assert_eq!(places, (0..10).collect::<Vec<_>>());
+        let mut counters: Vec<u64> = (0..10)
+            .map(|operation| tally.counter_for(operation))
+            .collect();
+        counters.sort_unstable();
+        assert_eq!(counters, (0..10).collect::<Vec<_>>());
     }
 
     #[test]
-    fn a_counter_may_hold_what_is_sure_and_what_may_be() {
+    fn value_must_be_within_the_expected_range() {
         let tally = Tally::new(2);
         tally.add(1);
         tally.add(1);
         tally.may_add(1);
-        assert!(tally.judge(1, 1).unwrap_err().contains("lost"));
-        assert_eq!(tally.judge(1, 2), Ok(()));
-        assert_eq!(tally.judge(1, 3), Ok(()));
-        assert!(tally.judge(1, 4).unwrap_err().contains("twice"));
-        assert_eq!(tally.judge(0, 0), Ok(()));
+        assert!(tally.verify(1, 1).unwrap_err().contains("lost"));
+        assert_eq!(tally.verify(1, 2), Ok(()));
+        assert_eq!(tally.verify(1, 3), Ok(()));
+        assert!(tally.verify(1, 4).unwrap_err().contains("twice"));
+        assert_eq!(tally.verify(0, 0), Ok(()));
     }
 }

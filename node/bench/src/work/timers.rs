@@ -11,7 +11,7 @@ use hdrhistogram::Histogram;
 use serde_json::json;
 
 use super::workflow::result;
-use super::{Operation, Script, Work};
+use super::{Operation, Script, Workload};
 use crate::servers::Servers;
 
 /// The delay of each timer.
@@ -35,7 +35,7 @@ impl Timers {
     }
 }
 
-impl Work for Timers {
+impl Workload for Timers {
     fn name(&self) -> String {
         "timer, beyond its delay".to_owned()
     }
@@ -52,8 +52,8 @@ impl Work for Timers {
         )
     }
 
-    fn done(&self, _number: u64, answer: &Bytes) -> Result<(), String> {
-        match result(answer) {
+    fn done(&self, _number: u64, response: &Bytes) -> Result<(), String> {
+        match result(response) {
             Some(late) if late >= 0.0 => {
                 let mut all = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
                 // Recording cannot fail, because the histogram resizes automatically.
@@ -62,14 +62,14 @@ impl Work for Timers {
             }
             _ => Err(format!(
                 "expected a timer's lateness as the result, got {}",
-                String::from_utf8_lossy(answer)
+                String::from_utf8_lossy(response)
             )),
         }
     }
 
     fn unknown(&self, _number: u64) {}
 
-    fn meant(&self) -> Duration {
+    fn intended_delay(&self) -> Duration {
         DELAY
     }
 

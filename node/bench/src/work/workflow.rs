@@ -5,29 +5,29 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::tally::Tally;
-use super::{Operation, Script, Work};
+use super::{Operation, Script, Workload};
 use crate::servers::Servers;
 
 const STEPS: u64 = 5;
 
 /// The placement of the instances that perform a workflow's steps.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Steps {
+pub(crate) enum StepPlacement {
     /// One instance in the workflow's shard performs all steps.
-    Together,
+    Colocated,
     /// A different instance, in any shard, performs each step.
-    Apart,
+    Distributed,
 }
 
 pub(crate) struct Workflows {
     family: &'static str,
-    steps: Steps,
+    steps: StepPlacement,
     done: Tally,
 }
 
 impl Workflows {
     /// Creates a workload with `workers` step instances whose keys start with `family`.
-    pub(crate) fn new(family: &'static str, steps: Steps, workers: u64) -> Workflows {
+    pub(crate) fn new(family: &'static str, steps: StepPlacement, workers: u64) -> Workflows {
         Workflows {
             family,
             steps,
@@ -36,25 +36,26 @@ impl Workflows {
     }
 
     /// Returns the index of the instance that performs each step of a workflow.
-    fn places(&self, number: u64) -> impl Iterator<Item = u64> + '_ {
+    fn step_instances(&self, number: u64) -> impl Iterator<Item = u64> + '_ {
         (0..STEPS).map(move |step| match self.steps {
-            Steps::Together => self.done.place(number),
-            Steps::Apart => self.done.place(number * STEPS + step),
+            StepPlacement::Colocated => self.done.counter_for(number),
+            StepPlacement::Distributed => self.done.counter_for(number * STEPS + step),
         })
     }
 
     /// Returns a key that puts the workflow in its step instance's shard, if they are colocated.
     fn key(&self, number: u64) -> Option<String> {
-        let place = self.done.place(number);
-        (self.steps == Steps::Together).then(|| format!("{{{}{place}}}/{number}", self.family))
+        let index = self.done.counter_for(number);
+        (self.steps == StepPlacement::Colocated)
+            .then(|| format!("{{{}{index}}}/{number}", self.family))
     }
 }
 
-impl Work for Workflows {
+impl Workload for Workflows {
     fn name(&self) -> String {
         let across = match self.steps {
-            Steps::Together => "",
-            Steps::Apart => " across shards",
+            StepPlacement::Colocated => "",
+            StepPlacement::Distributed => " across shards",
         };
         format!("workflow of {STEPS} durable steps{across}")
     }
@@ -65,8 +66,8 @@ impl Work for Workflows {
 
     fn operation(&self, number: u64) -> Operation {
         let steps: Vec<_> = self
-            .places(number)
-            .map(|place| json!({ "$address": format!("WorkflowStep/{}{place}", self.family) }))
+            .step_instances(number)
+            .map(|index| json!({ "$address": format!("WorkflowStep/{}{index}", self.family) }))
             .collect();
         let start = json!({ "key": self.key(number), "message": { "steps": steps } });
         Operation::post(
@@ -75,36 +76,36 @@ impl Work for Workflows {
         )
     }
 
-    fn done(&self, number: u64, answer: &Bytes) -> Result<(), String> {
-        for place in self.places(number) {
-            self.done.add(place);
+    fn done(&self, number: u64, response: &Bytes) -> Result<(), String> {
+        for index in self.step_instances(number) {
+            self.done.add(index);
         }
-        let result = result(answer);
+        let result = result(response);
         let wanted = STEPS * (STEPS + 1) / 2;
         if result == Some(wanted as f64) {
             return Ok(());
         }
         Err(format!(
             "expected the workflow result {wanted}, got {}",
-            String::from_utf8_lossy(answer)
+            String::from_utf8_lossy(response)
         ))
     }
 
     fn unknown(&self, number: u64) {
-        for place in self.places(number) {
-            self.done.may_add(place);
+        for index in self.step_instances(number) {
+            self.done.may_add(index);
         }
     }
 
     async fn check(&self, servers: &Servers) -> anyhow::Result<String> {
-        let path = |place| format!("/v1/workers/WorkflowStep/instances/{}{place}", self.family);
-        let found = self.done.check(servers, path).await?;
-        Ok(format!("steps: {found}"))
+        let path = |index| format!("/v1/workers/WorkflowStep/instances/{}{index}", self.family);
+        let summary = self.done.check(servers, path).await?;
+        Ok(format!("steps: {summary}"))
     }
 }
 
 /// Extracts the run's result from a response, if it is a number.
-pub(super) fn result(answer: &Bytes) -> Option<f64> {
-    let accepted: Accepted = serde_json::from_slice(answer).ok()?;
+pub(super) fn result(response: &Bytes) -> Option<f64> {
+    let accepted: Accepted = serde_json::from_slice(response).ok()?;
     accepted.outcome?.result?.read().ok()
 }

@@ -52,8 +52,8 @@ impl Rules {
     }
 
     /// Returns the external subjects that workers of any namespace may use; all subjects if no namespace has a table.
-    fn subjects_reached(&self) -> BTreeSet<String> {
-        let mut tables = self.all_reached().peekable();
+    fn external_subjects(&self) -> BTreeSet<String> {
+        let mut tables = self.policies().peekable();
         if tables.peek().is_none() {
             return BTreeSet::from([">".to_owned()]);
         }
@@ -78,7 +78,7 @@ impl BusUser {
                 self.publish.insert(INBOXES.to_owned());
                 self.publish.extend(STREAMS.map(str::to_owned));
                 self.subscribe.extend(own);
-                let reached = rules.subjects_reached();
+                let reached = rules.external_subjects();
                 self.publish.extend(reached.iter().cloned());
                 self.subscribe.extend(reached);
             }
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_for_an_impossible_namespace_covers_no_subject() {
+    fn a_permission_for_an_invalid_namespace_covers_no_subject() {
         let key = nkeys::KeyPair::new_user().public_key();
         let namespace = "n".repeat(65);
         let text = format!("[who.ci]\nnkey = \"{key}\"\nmay = [\"deploy {namespace}\"]\n");
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_hears_its_requests_and_nothing_else() {
+    fn a_service_receives_only_its_requests() {
         let key = nkeys::KeyPair::new_user().public_key();
         let text = format!("[who.bank]\nnkey = \"{key}\"\nmay = [\"serve default/Bank\"]\n");
         let users = users(&text);

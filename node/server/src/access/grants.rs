@@ -4,11 +4,11 @@
 
 /// The permission that a route requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
+pub enum Permission {
     /// None: health probes, the OpenAPI document and callbacks.
     Nothing,
     /// Any authenticated client.
-    Name,
+    Authenticated,
     /// Reading cluster status and metrics.
     Status,
     /// Reading instances and their history.
@@ -27,38 +27,42 @@ pub enum Need {
 
 /// A permission on a worker, a namespace or the cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted<'a> {
+pub struct AccessRequest<'a> {
     /// The required permission.
-    pub need: Need,
+    pub need: Permission,
     /// The namespace in the request's path.
     pub namespace: &'a str,
     /// The worker in the request's path, if any.
     pub name: Option<&'a str>,
 }
 
-impl Wanted<'_> {
+impl AccessRequest<'_> {
     /// Returns whether the request concerns a namespace rather than the cluster.
     #[must_use]
     pub fn is_of_namespace(&self) -> bool {
         matches!(
             self.need,
-            Need::Read | Need::Send | Need::Outcome | Need::Operate | Need::Deploy
+            Permission::Read
+                | Permission::Send
+                | Permission::Outcome
+                | Permission::Operate
+                | Permission::Deploy
         )
     }
 }
 
-impl std::fmt::Display for Wanted<'_> {
+impl std::fmt::Display for AccessRequest<'_> {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let verb = match self.need {
-            Need::Nothing | Need::Name => return out.write_str("nothing"),
-            Need::Status => return out.write_str("status"),
-            Need::Admin => return out.write_str("admin"),
-            Need::Read => "read",
-            Need::Send | Need::Outcome => "send",
-            Need::Operate => "operate",
-            Need::Deploy => "deploy",
+            Permission::Nothing | Permission::Authenticated => return out.write_str("nothing"),
+            Permission::Status => return out.write_str("status"),
+            Permission::Admin => return out.write_str("admin"),
+            Permission::Read => "read",
+            Permission::Send | Permission::Outcome => "send",
+            Permission::Operate => "operate",
+            Permission::Deploy => "deploy",
         };
-        match self.name.filter(|_| self.need != Need::Deploy) {
+        match self.name.filter(|_| self.need != Permission::Deploy) {
             Some(name) => write!(out, "{verb} {}/{name}", self.namespace),
             None => write!(out, "{verb} {}", self.namespace),
         }
@@ -100,8 +104,8 @@ impl Grant {
                  NAMESPACE/WORKER\", \"send …\", \"operate …\", \"serve …\" or \"deploy NAMESPACE\""
             )
         };
-        let (verb, place) = match text.split_once(' ') {
-            Some((verb, place)) => (verb, place.trim()),
+        let (verb, scope) = match text.split_once(' ') {
+            Some((verb, scope)) => (verb, scope.trim()),
             None => {
                 return match text {
                     "admin" => Ok(Grant::Admin),
@@ -111,9 +115,9 @@ impl Grant {
                 };
             }
         };
-        let (namespace, name) = match place.split_once('/') {
+        let (namespace, name) = match scope.split_once('/') {
             Some((namespace, name)) => (namespace, Some(name.to_owned())),
-            None => (place, None),
+            None => (scope, None),
         };
         let verb = match verb {
             "read" => Verb::Read,
@@ -133,10 +137,10 @@ impl Grant {
         })
     }
 
-    pub(super) fn allows(&self, wanted: &Wanted<'_>) -> bool {
+    pub(super) fn allows(&self, wanted: &AccessRequest<'_>) -> bool {
         match self {
             Grant::Admin => true,
-            Grant::Status => wanted.need == Need::Status,
+            Grant::Status => wanted.need == Permission::Status,
             Grant::Node => false,
             Grant::In {
                 verb,
@@ -147,7 +151,7 @@ impl Grant {
                 let is_named = name.is_none()
                     || name.as_deref() == wanted.name
                     // The path has only the id. The handler checks again once it knows the receiver.
-                    || wanted.need == Need::Outcome && wanted.name.is_none();
+                    || wanted.need == Permission::Outcome && wanted.name.is_none();
                 is_here && is_named && verb.covers(wanted.need)
             }
         }
@@ -155,18 +159,18 @@ impl Grant {
 }
 
 impl Verb {
-    fn covers(self, need: Need) -> bool {
+    fn covers(self, need: Permission) -> bool {
         match self {
             Verb::Serve => false,
-            Verb::Read => matches!(need, Need::Read | Need::Outcome),
-            Verb::Send => matches!(need, Need::Send | Need::Outcome),
+            Verb::Read => matches!(need, Permission::Read | Permission::Outcome),
+            Verb::Send => matches!(need, Permission::Send | Permission::Outcome),
             Verb::Operate => {
                 matches!(
                     need,
-                    Need::Read | Need::Send | Need::Outcome | Need::Operate
+                    Permission::Read | Permission::Send | Permission::Outcome | Permission::Operate
                 )
             }
-            Verb::Deploy => !matches!(need, Need::Status | Need::Admin),
+            Verb::Deploy => !matches!(need, Permission::Status | Permission::Admin),
         }
     }
 }
@@ -175,8 +179,8 @@ impl Verb {
 mod tests {
     use super::*;
 
-    fn allows(grant: &str, need: Need, namespace: &str, name: Option<&str>) -> bool {
-        let wanted = Wanted {
+    fn allows(grant: &str, need: Permission, namespace: &str, name: Option<&str>) -> bool {
+        let wanted = AccessRequest {
             need,
             namespace,
             name,
@@ -185,39 +189,64 @@ mod tests {
     }
 
     #[test]
-    fn a_right_holds_for_its_worker_or_its_namespace() {
+    fn a_permission_covers_its_worker_or_namespace() {
         let order = Some("Order");
-        assert!(allows("send shop/Order", Need::Send, "shop", order));
+        assert!(allows("send shop/Order", Permission::Send, "shop", order));
         assert!(!allows(
             "send shop/Order",
-            Need::Send,
+            Permission::Send,
             "shop",
             Some("Stock")
         ));
-        assert!(!allows("send shop/Order", Need::Read, "shop", order));
-        assert!(!allows("send shop/Order", Need::Send, "other", order));
+        assert!(!allows("send shop/Order", Permission::Read, "shop", order));
+        assert!(!allows("send shop/Order", Permission::Send, "other", order));
         assert!(
-            !allows("read shop/Order", Need::Read, "shop", None),
+            !allows("read shop/Order", Permission::Read, "shop", None),
             "a list is of the whole namespace"
         );
-        assert!(allows("read shop", Need::Read, "shop", None));
-        assert!(allows("send shop/Order", Need::Outcome, "shop", None));
-        assert!(!allows("send shop/Order", Need::Outcome, "other", None));
-        assert!(allows("send shop/Order", Need::Outcome, "shop", order));
-        assert!(!allows("read shop/Stock", Need::Outcome, "shop", order));
-        assert!(allows("read */*", Need::Read, "any", order));
-        assert!(allows("operate shop/Order", Need::Read, "shop", order));
-        assert!(!allows("operate shop", Need::Deploy, "shop", None));
-        assert!(allows("deploy shop", Need::Operate, "shop", None));
-        assert!(!allows("deploy shop", Need::Status, "", None));
-        assert!(!allows("deploy *", Need::Admin, "", None));
-        assert!(allows("status", Need::Status, "", None));
-        assert!(allows("admin", Need::Admin, "", None));
-        assert!(!allows("serve shop/Mail", Need::Read, "shop", Some("Mail")));
+        assert!(allows("read shop", Permission::Read, "shop", None));
+        assert!(allows("send shop/Order", Permission::Outcome, "shop", None));
+        assert!(!allows(
+            "send shop/Order",
+            Permission::Outcome,
+            "other",
+            None
+        ));
+        assert!(allows(
+            "send shop/Order",
+            Permission::Outcome,
+            "shop",
+            order
+        ));
+        assert!(!allows(
+            "read shop/Stock",
+            Permission::Outcome,
+            "shop",
+            order
+        ));
+        assert!(allows("read */*", Permission::Read, "any", order));
+        assert!(allows(
+            "operate shop/Order",
+            Permission::Read,
+            "shop",
+            order
+        ));
+        assert!(!allows("operate shop", Permission::Deploy, "shop", None));
+        assert!(allows("deploy shop", Permission::Operate, "shop", None));
+        assert!(!allows("deploy shop", Permission::Status, "", None));
+        assert!(!allows("deploy *", Permission::Admin, "", None));
+        assert!(allows("status", Permission::Status, "", None));
+        assert!(allows("admin", Permission::Admin, "", None));
+        assert!(!allows(
+            "serve shop/Mail",
+            Permission::Read,
+            "shop",
+            Some("Mail")
+        ));
     }
 
     #[test]
-    fn what_is_no_right_is_refused() {
+    fn invalid_permissions_are_rejected() {
         for wrong in [
             "",
             "reed shop",

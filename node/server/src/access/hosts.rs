@@ -24,7 +24,7 @@ enum Host {
     /// Exactly this host, in lower case.
     Exactly(String),
     /// Hosts with this suffix, which starts with a dot.
-    Below(String),
+    Subdomains(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ struct Rule {
 
 /// The IP addresses to which an allowed host may resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Addresses {
+pub enum AddressScope {
     /// Public addresses only. Applies to hosts that match only `*`.
     Public,
     /// Private and loopback addresses too. Applies to hosts allowed by name.
@@ -44,14 +44,14 @@ pub enum Addresses {
     Any,
 }
 
-impl Addresses {
+impl AddressScope {
     /// Returns whether `address` is allowed.
     #[must_use]
-    pub fn have(self, address: IpAddr) -> bool {
+    pub fn allows(self, address: IpAddr) -> bool {
         match self {
-            Addresses::Any => true,
-            Addresses::Private => !is_link_local(address),
-            Addresses::Public => !is_link_local(address) && !is_private(address),
+            AddressScope::Any => true,
+            AddressScope::Private => !is_link_local(address),
+            AddressScope::Public => !is_link_local(address) && !is_private(address),
         }
     }
 }
@@ -93,7 +93,7 @@ impl AllowList {
 
     /// Returns the addresses to which the URL's host may resolve; `None` if the host is not allowed.
     #[must_use]
-    pub fn allows(&self, url: &Url) -> Option<Addresses> {
+    pub fn allows(&self, url: &Url) -> Option<AddressScope> {
         let host = url.host_str().unwrap_or("");
         let port = url.port_or_known_default();
         let usual = url.port().is_none();
@@ -107,14 +107,14 @@ impl AllowList {
                 && match &rule.host {
                     Host::Any => true,
                     Host::Exactly(name) => host == name,
-                    Host::Below(end) => host.ends_with(end.as_str()) && host.len() > end.len(),
+                    Host::Subdomains(end) => host.ends_with(end.as_str()) && host.len() > end.len(),
                 }
         };
         let fitting = self.0.iter().filter(|rule| allows(rule));
         let addresses = fitting.map(|rule| match &rule.host {
-            Host::Any => Addresses::Public,
-            Host::Exactly(name) if is_address(name) => Addresses::Any,
-            Host::Exactly(_) | Host::Below(_) => Addresses::Private,
+            Host::Any => AddressScope::Public,
+            Host::Exactly(name) if is_address(name) => AddressScope::Any,
+            Host::Exactly(_) | Host::Subdomains(_) => AddressScope::Private,
         });
         addresses.max()
     }
@@ -146,7 +146,7 @@ fn rule(pattern: &str) -> Result<Rule, BadHost> {
         None => rest.ends_with(":80").then_some(80),
     };
     let host = match below {
-        true => Host::Below(format!(".{host}")),
+        true => Host::Subdomains(format!(".{host}")),
         false => Host::Exactly(host.to_owned()),
     };
     Ok(Rule { host, port })
@@ -175,11 +175,11 @@ mod tests {
     }
 
     #[test]
-    fn a_name_leads_to_private_addresses_only_where_somebody_named_it() {
+    fn only_named_hosts_may_resolve_to_private_addresses() {
         let leads = |pattern: &str, url: &str, address: &str| {
             let list = AllowList::new(&[pattern]).unwrap();
             let allowed = list.allows(&Url::parse(url).unwrap()).unwrap();
-            allowed.have(address.parse().unwrap())
+            allowed.allows(address.parse().unwrap())
         };
         let url = "https://a.example/";
         assert!(leads("*", url, "93.184.215.14") && leads("*", url, "2606:2800::1"));
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_allowed_unless_it_is_said() {
+    fn hosts_are_denied_by_default() {
         assert!(!allows(&[], "http://a.example/"));
         assert!(allows(&["*"], "https://a.example:8443/x"));
         assert!(allows(&["a.example"], "http://A.example/"));
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_and_names_below_are_allowed_where_they_are_named() {
+    fn ports_and_subdomains_must_be_listed() {
         assert!(allows(&["a.example:8443"], "https://a.example:8443/"));
         assert!(!allows(&["a.example:8443"], "https://a.example/"));
         assert!(allows(&["a.example:80"], "http://a.example/"));
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_host_is_refused_by_name() {
+    fn invalid_patterns_are_reported() {
         for pattern in ["", "http://a", "a/b", "a b", "*.", "a.*", "a:b", "me@a"] {
             let error = AllowList::new(&[pattern]).unwrap_err();
             assert_eq!(error.pattern, pattern);

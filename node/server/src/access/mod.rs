@@ -6,13 +6,13 @@
 mod bus;
 mod grants;
 pub mod hosts;
+mod in_flight;
 mod jwt;
 mod namespaces;
 mod one_or_more;
 mod rules;
 pub mod text_file;
 pub mod tokens;
-mod under_way;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,17 +23,17 @@ use anyhow::Context;
 use tokio::sync::watch;
 
 pub use bus::BusUser;
-pub use grants::{Need, Wanted};
-pub use hosts::{Addresses, AllowList, BadHost};
-pub use namespaces::Reached;
+pub use grants::{AccessRequest, Permission};
+pub use hosts::{AddressScope, AllowList, BadHost};
+pub use in_flight::InFlight;
+pub use namespaces::NamespacePolicy;
 pub use rules::{Client, Rules};
-pub use under_way::UnderWay;
 
 /// The name of the rules file in the secrets directory.
 pub const FILE: &str = "access.toml";
 
 /// How often the file is checked for changes.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const RELOAD_EVERY: Duration = Duration::from_secs(2);
 
 /// The current access rules, reloaded when their file changes.
 #[derive(Debug)]
@@ -41,9 +41,9 @@ pub struct Access {
     path: PathBuf,
     rules: watch::Sender<Arc<Rules>>,
     is_refused: AtomicBool,
-    issued: jwt::Checker,
+    jwt: jwt::Checker,
     /// The in-flight requests of namespaces that have a limit.
-    pub under_way: UnderWay,
+    pub in_flight: InFlight,
 }
 
 impl Access {
@@ -51,14 +51,14 @@ impl Access {
     ///
     /// # Errors
     /// If the file is missing or invalid.
-    pub fn open(folder: &Path) -> anyhow::Result<Arc<Access>> {
-        let path = folder.join(FILE);
+    pub fn open(directory: &Path) -> anyhow::Result<Arc<Access>> {
+        let path = directory.join(FILE);
         let text = text_file::read(&path);
         let text = text.with_context(|| {
             format!(
                 "cannot read `{}`; create it with `troupe secrets new {}`",
                 path.display(),
-                folder.display()
+                directory.display()
             )
         })?;
         let rules = Rules::read(&text).with_context(|| format!("`{}`", path.display()))?;
@@ -66,10 +66,10 @@ impl Access {
             path,
             rules: watch::Sender::new(Arc::new(rules)),
             is_refused: AtomicBool::new(false),
-            issued: jwt::Checker::default(),
-            under_way: UnderWay::default(),
+            jwt: jwt::Checker::default(),
+            in_flight: InFlight::default(),
         });
-        drop(tokio::spawn(look(Arc::downgrade(&access), text)));
+        drop(tokio::spawn(watch_file(Arc::downgrade(&access), text)));
         Ok(access)
     }
 
@@ -92,16 +92,16 @@ impl Access {
     }
 
     /// Returns the client that a Troupe token or an external JWT identifies.
-    pub async fn who(&self, rules: &Rules, token: &str) -> Option<Client> {
-        if let Some(client) = rules.who(token) {
+    pub async fn authenticate(&self, rules: &Rules, token: &str) -> Option<Client> {
+        if let Some(client) = rules.by_token(token) {
             return Some(client.clone());
         }
         if rules.issuers.is_empty() {
             return None;
         }
-        let folder = self.path.parent()?;
-        let said = self.issued.claims(folder, &rules.issuers, token).await?;
-        rules.whose(&said).cloned()
+        let directory = self.path.parent()?;
+        let claims = self.jwt.claims(directory, &rules.issuers, token).await?;
+        rules.by_claims(&claims).cloned()
     }
 
     /// Returns the value of a script secret, read from the file of that name in the secrets directory.
@@ -131,10 +131,10 @@ impl Access {
 }
 
 /// Reloads the file whenever it changes.
-async fn look(access: Weak<Access>, text: String) {
+async fn watch_file(access: Weak<Access>, text: String) {
     let mut known = Ok(text);
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(RELOAD_EVERY).await;
         let Some(access) = access.upgrade() else {
             return;
         };

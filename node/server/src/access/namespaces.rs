@@ -27,7 +27,7 @@ pub(super) struct Table {
 
 /// The external access and request limit of a namespace.
 #[derive(Clone, Debug, Default)]
-pub struct Reached {
+pub struct NamespacePolicy {
     /// The allowed HTTP hosts.
     pub http: AllowList,
     /// The subjects that workers may publish and subscribe to.
@@ -42,9 +42,9 @@ pub struct Reached {
 
 impl Table {
     /// Validates the table.
-    pub(super) fn read(self, namespace: &str) -> anyhow::Result<Reached> {
-        let place = || format!("[namespace.{namespace}]");
-        Namespace::new(namespace).with_context(place)?;
+    pub(super) fn read(self, namespace: &str) -> anyhow::Result<NamespacePolicy> {
+        let section = || format!("[namespace.{namespace}]");
+        Namespace::new(namespace).with_context(section)?;
         let (streams, subjects): (Vec<_>, Vec<_>) =
             self.bus.iter().partition(|entry| entry.starts_with(STREAM));
         let subjects = subjects.iter().map(|subject| {
@@ -64,31 +64,33 @@ impl Table {
             let hosts = AllowList::new(&Vec::from(hosts))?;
             Ok((name, hosts))
         });
-        Ok(Reached {
-            http: AllowList::new(&self.http).with_context(place)?,
+        Ok(NamespacePolicy {
+            http: AllowList::new(&self.http).with_context(section)?,
             subjects: subjects
                 .collect::<anyhow::Result<_>>()
-                .with_context(place)?,
+                .with_context(section)?,
             streams: streams
                 .iter()
                 .map(|stream| stream[STREAM.len()..].to_owned())
                 .collect(),
-            secrets: secrets.collect::<anyhow::Result<_>>().with_context(place)?,
+            secrets: secrets
+                .collect::<anyhow::Result<_>>()
+                .with_context(section)?,
             requests: self.requests,
         })
     }
 }
 
-impl Reached {
+impl NamespacePolicy {
     /// Returns whether workers may publish to a subject.
     #[must_use]
-    pub fn publishes(&self, subject: &Subject) -> bool {
+    pub fn may_publish(&self, subject: &Subject) -> bool {
         self.subjects.iter().any(|pattern| pattern.matches(subject))
     }
 
     /// Returns whether workers may subscribe to a pattern, which an allowed pattern must fully cover.
     #[must_use]
-    pub fn hears(&self, wanted: &str) -> bool {
+    pub fn may_subscribe(&self, wanted: &str) -> bool {
         self.subjects
             .iter()
             .any(|pattern| covers(pattern.as_str(), wanted))
@@ -96,7 +98,7 @@ impl Reached {
 
     /// Returns whether workers may consume a stream.
     #[must_use]
-    pub fn takes(&self, stream: &str) -> bool {
+    pub fn may_consume(&self, stream: &str) -> bool {
         self.streams.iter().any(|known| known == stream)
     }
 }
@@ -120,19 +122,27 @@ fn covers(allowed: &str, wanted: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn table(text: &str) -> anyhow::Result<Reached> {
+    fn table(text: &str) -> anyhow::Result<NamespacePolicy> {
         toml::from_str::<Table>(text)?.read("shop")
     }
 
     #[test]
     fn a_pattern_covers_narrower_ones_only() {
         let shop = table("bus = [\"orders.>\", \"prices.*\", \"jetstream:ORDERS\"]").unwrap();
-        assert!(shop.hears("orders.eu.*") && shop.hears("orders.>") && shop.hears("prices.x"));
-        assert!(!shop.hears("orders") && !shop.hears(">") && !shop.hears("prices.>"));
-        assert!(!shop.hears("*.eu") && !shop.hears("prices.a.b"));
-        assert!(shop.takes("ORDERS") && !shop.takes("orders.>"));
-        assert!(shop.publishes(&Subject::new("orders.1").unwrap()));
-        assert!(!shop.publishes(&Subject::new("invoices.1").unwrap()));
+        assert!(
+            shop.may_subscribe("orders.eu.*")
+                && shop.may_subscribe("orders.>")
+                && shop.may_subscribe("prices.x")
+        );
+        assert!(
+            !shop.may_subscribe("orders")
+                && !shop.may_subscribe(">")
+                && !shop.may_subscribe("prices.>")
+        );
+        assert!(!shop.may_subscribe("*.eu") && !shop.may_subscribe("prices.a.b"));
+        assert!(shop.may_consume("ORDERS") && !shop.may_consume("orders.>"));
+        assert!(shop.may_publish(&Subject::new("orders.1").unwrap()));
+        assert!(!shop.may_publish(&Subject::new("invoices.1").unwrap()));
     }
 
     #[test]

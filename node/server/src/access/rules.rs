@@ -8,9 +8,9 @@ use anyhow::{Context, anyhow, ensure};
 use nkeys::KeyPair;
 use serde::Deserialize;
 
-use super::grants::{Grant, Wanted};
+use super::grants::{AccessRequest, Grant};
 use super::jwt::{self, Claims, Issuer};
-use super::namespaces::{Reached, Table};
+use super::namespaces::{NamespacePolicy, Table};
 use super::one_or_more::OneOrMore;
 use super::tokens::{self, Hash};
 
@@ -20,9 +20,9 @@ pub struct Rules {
     /// The known clients.
     pub clients: Vec<Client>,
     /// The policy of each namespace. If empty, the node's settings apply.
-    namespaces: BTreeMap<String, Reached>,
+    namespaces: BTreeMap<String, NamespacePolicy>,
     /// The empty policy, for namespaces without a table.
-    nothing: Reached,
+    deny_all: NamespacePolicy,
     /// The trusted JWT issuers.
     pub issuers: Vec<Issuer>,
 }
@@ -91,13 +91,13 @@ impl Rules {
             clients: clients.collect::<anyhow::Result<_>>()?,
             issuers: issuers.values().cloned().collect(),
             namespaces: namespaces.collect::<anyhow::Result<_>>()?,
-            nothing: Reached::default(),
+            deny_all: NamespacePolicy::default(),
         })
     }
 
     /// Returns the client that a certificate with these names identifies.
     #[must_use]
-    pub fn certified(&self, names: &[String]) -> Option<&Client> {
+    pub fn by_certificate(&self, names: &[String]) -> Option<&Client> {
         let is_theirs = |client: &&Client| {
             let mut known = client.certificates.iter();
             known.any(|name| names.contains(name))
@@ -107,29 +107,31 @@ impl Rules {
 
     /// Returns the client that a validated JWT identifies.
     #[must_use]
-    pub fn whose(&self, said: &Claims) -> Option<&Client> {
-        let issuer = said.get("iss").and_then(|issuer| issuer.as_str());
+    pub fn by_claims(&self, claims: &Claims) -> Option<&Client> {
+        let issuer = claims.get("iss").and_then(|issuer| issuer.as_str());
         self.clients.iter().find(|client| {
             let wanted = client.jwt.as_ref();
-            wanted.is_some_and(|(url, wanted)| issuer == Some(url) && jwt::fits(wanted, said))
+            wanted.is_some_and(|(url, wanted)| {
+                issuer == Some(url) && jwt::claims_match(wanted, claims)
+            })
         })
     }
 
     /// Returns the policy of a namespace; `None` if no namespace has a table, in which case the node's settings apply.
     #[must_use]
-    pub fn reached(&self, namespace: &str) -> Option<&Reached> {
+    pub fn policy(&self, namespace: &str) -> Option<&NamespacePolicy> {
         let own = self.namespaces.get(namespace);
-        own.or_else(|| (!self.namespaces.is_empty()).then_some(&self.nothing))
+        own.or_else(|| (!self.namespaces.is_empty()).then_some(&self.deny_all))
     }
 
     /// Returns the policies of all namespaces that have a table.
-    pub(super) fn all_reached(&self) -> impl Iterator<Item = &Reached> {
+    pub(super) fn policies(&self) -> impl Iterator<Item = &NamespacePolicy> {
         self.namespaces.values()
     }
 
     /// Returns the client that a token identifies.
     #[must_use]
-    pub fn who(&self, token: &str) -> Option<&Client> {
+    pub fn by_token(&self, token: &str) -> Option<&Client> {
         let hash = tokens::hash(token);
         let mut clients = self.clients.iter();
         clients.find(|client| client.tokens.contains(&hash))
@@ -141,7 +143,7 @@ fn client(
     entry: Entry,
     issuers: &BTreeMap<String, Issuer>,
 ) -> anyhow::Result<Client> {
-    let place = || format!("[who.{name}]");
+    let section = || format!("[who.{name}]");
     let tokens = Vec::from(entry.token);
     let nkeys = Vec::from(entry.nkey);
     for key in &nkeys {
@@ -149,20 +151,20 @@ fn client(
         ensure!(
             is_one,
             "{}: `{key}` is not a public user NKey; generate one with `troupe secrets key`",
-            place()
+            section()
         );
     }
     let jwt = entry.jwt.map(|claims| issued(claims, issuers));
-    let jwt = jwt.transpose().with_context(place)?;
+    let jwt = jwt.transpose().with_context(section)?;
     let tokens = tokens.iter().map(|token| tokens::read_hash(token));
     let tokens = tokens
         .collect::<anyhow::Result<Vec<Hash>>>()
-        .with_context(place)?;
-    ensure!(!entry.may.is_empty(), "{}: `may` is empty", place());
+        .with_context(section)?;
+    ensure!(!entry.may.is_empty(), "{}: `may` is empty", section());
     let grants = entry.may.iter().map(|may| Grant::read(may));
     let grants = grants.collect::<Result<Vec<Grant>, String>>();
     Ok(Client {
-        grants: grants.map_err(|why| anyhow!(why)).with_context(place)?,
+        grants: grants.map_err(|why| anyhow!(why)).with_context(section)?,
         may: entry.may,
         tokens,
         nkeys,
@@ -192,7 +194,7 @@ fn issued(
 impl Client {
     /// Returns whether the client has a permission.
     #[must_use]
-    pub fn may(&self, wanted: &Wanted<'_>) -> bool {
+    pub fn may(&self, wanted: &AccessRequest<'_>) -> bool {
         self.grants.iter().any(|grant| grant.allows(wanted))
     }
 }
@@ -200,27 +202,27 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::access::Need;
+    use crate::access::Permission;
 
     #[test]
-    fn a_token_names_its_client_and_what_it_may() {
+    fn a_token_identifies_its_client_and_permissions() {
         let (one, other) = ("troupe_one", "troupe_other");
         let text = format!(
             "[who.ann]\ntoken = \"{}\"\nmay = [\"admin\"]\n\n[who.checkout]\ntoken = [\"{}\", \"{}\"]\nmay = [\"send shop/Order\"]\n",
-            tokens::shown(&tokens::hash("troupe_admin")),
-            tokens::shown(&tokens::hash(one)),
-            tokens::shown(&tokens::hash(other)),
+            tokens::format_hash(&tokens::hash("troupe_admin")),
+            tokens::format_hash(&tokens::hash(one)),
+            tokens::format_hash(&tokens::hash(other)),
         );
         let rules = Rules::read(&text).unwrap();
-        assert_eq!(rules.who(one).unwrap().name, "checkout");
-        let client = rules.who(other).unwrap();
-        let send = |name| Wanted {
-            need: Need::Send,
+        assert_eq!(rules.by_token(one).unwrap().name, "checkout");
+        let client = rules.by_token(other).unwrap();
+        let send = |name| AccessRequest {
+            need: Permission::Send,
             namespace: "shop",
             name: Some(name),
         };
         assert!(client.may(&send("Order")) && !client.may(&send("Stock")));
-        assert!(rules.who("troupe_none").is_none());
+        assert!(rules.by_token("troupe_none").is_none());
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub fn hash(token: &str) -> Hash {
 
 /// Formats a hash for `access.toml`.
 #[must_use]
-pub fn shown(hash: &Hash) -> String {
+pub fn format_hash(hash: &Hash) -> String {
     format!("{HASHED}{hash}")
 }
 
@@ -58,7 +58,7 @@ mod tests {
         let token = new();
         assert!(token.starts_with(PREFIX) && token.len() == PREFIX.len() + 64);
         assert_ne!(token, new());
-        let kept = shown(&hash(&token));
+        let kept = format_hash(&hash(&token));
         assert!(!kept.contains(&token[PREFIX.len()..]));
         assert_eq!(read_hash(&kept).unwrap(), hash(&format!("{token}\n")));
         assert!(read_hash("blake3:12").is_err());

@@ -2,7 +2,7 @@
 //!
 //! Turn limits affect script results, so they take effect through each shard's log.
 
-mod typed;
+mod normalize;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use transport_direct::{DirectOptions, TlsFiles};
 use crate::access::AllowList;
 use crate::secrets;
 use crate::telemetry::LogFormat;
-pub use typed::in_home;
+pub use normalize::expand_home;
 
 /// The upper bound of `message_kib_max`, which equals the shards' limit.
 pub const MESSAGE_KIB_MAX: u64 = 8 << 10;
@@ -151,7 +151,7 @@ impl Config {
     /// If the file cannot be read or contains an unknown setting.
     pub fn read(path: &Path) -> anyhow::Result<Config> {
         let cannot = || format!("cannot read settings from `{}`", path.display());
-        let bytes = std::fs::read(in_home(path)?).with_context(cannot)?;
+        let bytes = std::fs::read(expand_home(path)?).with_context(cannot)?;
         let text = vm::data::decode_text(&bytes).with_context(cannot)?;
         toml::from_str(&text).with_context(|| format!("in `{}`", path.display()))
     }
@@ -167,7 +167,7 @@ impl Config {
             bail!("cluster = `{name}`: expected 1 to 64 characters from A-Z a-z 0-9 - _");
         }
         if bus != EMBEDDED && !bus.starts_with("nats://") && !bus.starts_with("tls://") {
-            let bus = transport_nats::shown(bus);
+            let bus = transport_nats::redact_urls(bus);
             bail!("bus = `{bus}`: expected nats://HOST:PORT, tls://HOST:PORT or embedded");
         }
         if let Some(url) = &self.public_url
@@ -294,14 +294,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_largest_message_is_what_shards_take() {
+    fn the_message_limit_equals_that_of_shards() {
         let of_shards = cluster::limits::ShardLimits::default().turn.message_bytes;
         assert_eq!(MESSAGE_KIB_MAX << 10, of_shards);
         assert_eq!(Config::default().message_kib_max, MESSAGE_KIB_MAX);
     }
 
     #[test]
-    fn values_that_cannot_work_are_refused() {
+    fn invalid_values_are_rejected() {
         let refused = |change: fn(&mut Config)| {
             let mut config = Config::default();
             change(&mut config);

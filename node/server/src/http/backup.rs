@@ -13,12 +13,12 @@ use serde::Deserialize;
 
 use super::Context;
 use super::request::Parameters;
-use crate::door::DoorError;
+use crate::gateway::GatewayError;
 
 /// `?cut=N&from=BYTE`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
-pub(super) struct GoOn {
+pub(super) struct ResumeParameters {
     /// The `cut` of an interrupted backup, to resume it.
     cut: Option<u64>,
     /// The byte offset at which to resume.
@@ -28,18 +28,18 @@ pub(super) struct GoOn {
 /// `POST /v1/cluster/backup`
 pub(super) async fn make(
     State(context): State<Context>,
-    Parameters(go_on): Parameters<GoOn>,
-) -> Result<Response, DoorError> {
-    let door = context.door()?;
-    let backup = match (go_on.cut, go_on.from) {
-        (None, None) => door.backup().await?,
-        (Some(cut), Some(from)) => door.resume_backup(cut, from)?,
+    Parameters(resume): Parameters<ResumeParameters>,
+) -> Result<Response, GatewayError> {
+    let gateway = context.gateway()?;
+    let backup = match (resume.cut, resume.from) {
+        (None, None) => gateway.backup().await?,
+        (Some(cut), Some(from)) => gateway.resume_backup(cut, from)?,
         _ => {
             let reason = "pass both `cut` and `from` to resume a backup, or neither to start one";
-            return Err(DoorError::BadRequest(reason.to_owned()));
+            return Err(GatewayError::BadRequest(reason.to_owned()));
         }
     };
-    tracing::info!(cut = backup.head().cut, ?go_on, "backup download started");
+    tracing::info!(cut = backup.head().cut, ?resume, "backup download started");
     let kind = [(header::CONTENT_TYPE, "application/octet-stream")];
     let body = Body::from_stream(futures::stream::try_unfold(backup, next));
     Ok((kind, body).into_response())
@@ -48,7 +48,7 @@ pub(super) async fn make(
 /// `?cut=N`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Whole {
+pub(super) struct ReleaseParameters {
     /// The backup's `cut`.
     cut: u64,
 }
@@ -56,11 +56,11 @@ pub(super) struct Whole {
 /// `DELETE /v1/cluster/backup`
 pub(super) async fn release(
     State(context): State<Context>,
-    Parameters(whole): Parameters<Whole>,
-) -> Result<Json<api::ReleasedBackup>, DoorError> {
-    context.door()?.release_backup(whole.cut)?;
+    Parameters(parameters): Parameters<ReleaseParameters>,
+) -> Result<Json<api::ReleasedBackup>, GatewayError> {
+    context.gateway()?.release_backup(parameters.cut)?;
     Ok(Json(api::ReleasedBackup {
-        released: whole.cut,
+        released: parameters.cut,
     }))
 }
 

@@ -4,40 +4,40 @@ use api::{FailCallRequest, InstanceView};
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use cluster::dispatch::CallOrder;
+use cluster::dispatch::CallAction;
 
 use super::Context;
 use super::instances::{instance_address, show};
-use super::request::{Body, Place, WaitName, delivery};
-use crate::door::{Consistency, DoorError};
+use super::request::{Body, PathParameters, WaitName, delivery};
+use crate::gateway::{Consistency, GatewayError};
 
 /// The maximum size in bytes of a failure message, which is stored in history.
 const MESSAGE_BYTES_MAX: usize = 1000;
 
 pub(super) async fn retry(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
-) -> Result<Json<InstanceView>, DoorError> {
-    carry_out(&context, &place, &headers, CallOrder::Retry).await
+) -> Result<Json<InstanceView>, GatewayError> {
+    resolve(&context, &path, &headers, CallAction::Retry).await
 }
 
 pub(super) async fn answer(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<InstanceView>, DoorError> {
-    let reply = context.door()?.answer_body(body.message(&context)?)?;
-    carry_out(&context, &place, &headers, CallOrder::Answer(reply)).await
+) -> Result<Json<InstanceView>, GatewayError> {
+    let reply = context.gateway()?.reply_body(body.message(&context)?)?;
+    resolve(&context, &path, &headers, CallAction::Answer(reply)).await
 }
 
 pub(super) async fn fail(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<InstanceView>, DoorError> {
+) -> Result<Json<InstanceView>, GatewayError> {
     let request: FailCallRequest = match body.is_empty() {
         true => FailCallRequest::default(),
         false => body.json()?,
@@ -46,20 +46,23 @@ pub(super) async fn fail(
     let message = message.unwrap_or_else(|| "an operator ended the call".to_owned());
     if message.len() > MESSAGE_BYTES_MAX {
         let why = format!("`message` exceeds the limit of {MESSAGE_BYTES_MAX} bytes");
-        return Err(DoorError::BadRequest(why));
+        return Err(GatewayError::BadRequest(why));
     }
-    carry_out(&context, &place, &headers, CallOrder::Fail(message)).await
+    resolve(&context, &path, &headers, CallAction::Fail(message)).await
 }
 
-async fn carry_out(
+async fn resolve(
     context: &Context,
-    place: &Place,
+    path: &PathParameters,
     headers: &HeaderMap,
-    order: CallOrder,
-) -> Result<Json<InstanceView>, DoorError> {
-    let caller = instance_address(context, place).await?;
+    order: CallAction,
+) -> Result<Json<InstanceView>, GatewayError> {
+    let caller = instance_address(context, path).await?;
     let delivery = delivery(headers, WaitName::Commit)?;
-    let call = (&caller, place.get("call"));
-    context.door()?.order_call(call, order, &delivery).await?;
+    let call = (&caller, path.get("call"));
+    context
+        .gateway()?
+        .resolve_call(call, order, &delivery)
+        .await?;
     show(context, &caller, Consistency::Linearisable).await
 }

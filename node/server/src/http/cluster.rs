@@ -1,52 +1,52 @@
 //! `/v1/cluster`: cluster status, draining and removing members, leadership transfer and rebalancing.
 
 use api::{
-    BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
-    SemanticsRequest, ShardView, TransferRequest,
+    ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
+    RebalanceView, SemanticsRequest, ShardView, TransferRequest,
 };
 use axum::Json;
 use axum::extract::{Path, State};
 use cluster::SystemState;
-use cluster::placement::{Move, Place, Wish};
+use cluster::placement::{Move, Placement, PlacementReason};
 use cluster::system::MemberState;
 use cluster_raft::routing::REMOVED;
 use cluster_raft::status::Status;
-use cluster_raft::status::{Behind, NodeStatus, ShardStatus};
+use cluster_raft::status::{LaggingReplica, NodeStatus, ShardStatus};
 use cluster_raft::types::Problem;
 use transport::{NodeId, ShardId};
 
 use super::Context;
 use super::request::Body;
-use crate::door::{Door, DoorError};
+use crate::gateway::{Gateway, GatewayError};
 
 /// `POST /v1/cluster/nodes/{node}/drain`
 pub(super) async fn drain(
     State(context): State<Context>,
     Path(node): Path<String>,
-) -> Result<Json<ClusterView>, DoorError> {
-    let door = context.door()?;
-    door.set_draining(door.member(&node)?, true).await?;
-    Ok(Json(view(door).await?))
+) -> Result<Json<ClusterView>, GatewayError> {
+    let gateway = context.gateway()?;
+    gateway.set_draining(gateway.member(&node)?, true).await?;
+    Ok(Json(view(gateway).await?))
 }
 
 /// `POST /v1/cluster/nodes/{node}/undrain`
 pub(super) async fn undrain(
     State(context): State<Context>,
     Path(node): Path<String>,
-) -> Result<Json<ClusterView>, DoorError> {
-    let door = context.door()?;
-    door.set_draining(door.member(&node)?, false).await?;
-    Ok(Json(view(door).await?))
+) -> Result<Json<ClusterView>, GatewayError> {
+    let gateway = context.gateway()?;
+    gateway.set_draining(gateway.member(&node)?, false).await?;
+    Ok(Json(view(gateway).await?))
 }
 
 /// `DELETE /v1/cluster/nodes/{node}`
 pub(super) async fn remove(
     State(context): State<Context>,
     Path(node): Path<String>,
-) -> Result<Json<ClusterView>, DoorError> {
-    let door = context.door()?;
-    door.remove_member(door.member(&node)?).await?;
-    Ok(Json(view(door).await?))
+) -> Result<Json<ClusterView>, GatewayError> {
+    let gateway = context.gateway()?;
+    gateway.remove_member(gateway.member(&node)?).await?;
+    Ok(Json(view(gateway).await?))
 }
 
 /// `POST /v1/cluster/shards/{shard}/transfer`
@@ -54,33 +54,35 @@ pub(super) async fn transfer(
     State(context): State<Context>,
     Path(shard): Path<String>,
     body: Body,
-) -> Result<Json<ClusterView>, DoorError> {
-    let door = context.door()?;
+) -> Result<Json<ClusterView>, GatewayError> {
+    let gateway = context.gateway()?;
     let request: TransferRequest = body.json()?;
     let shard = self::shard(&shard)?;
-    door.transfer(shard, door.member(&request.to)?).await?;
-    Ok(Json(view(door).await?))
+    gateway
+        .transfer(shard, gateway.member(&request.to)?)
+        .await?;
+    Ok(Json(view(gateway).await?))
 }
 
 /// `POST /v1/cluster/rebalance`
 pub(super) async fn rebalance(
     State(context): State<Context>,
     body: Body,
-) -> Result<Json<RebalanceView>, DoorError> {
-    let door = context.door()?;
+) -> Result<Json<RebalanceView>, GatewayError> {
+    let gateway = context.gateway()?;
     let request: RebalanceRequest = match body.is_empty() {
         true => RebalanceRequest::default(),
         false => body.json()?,
     };
-    let places = door.uneven();
-    let changes = places.iter().map(|(shard, one)| place(*shard, one));
+    let placements = gateway.rebalance_plan();
+    let changes = placements.iter().map(|(shard, one)| placement(*shard, one));
     let changes = changes.collect();
     if !request.dry_run {
-        door.rebalance(places).await?;
+        gateway.rebalance(placements).await?;
     }
     Ok(Json(RebalanceView {
         changes,
-        cluster: view(door).await?,
+        cluster: view(gateway).await?,
     }))
 }
 
@@ -88,53 +90,55 @@ pub(super) async fn rebalance(
 pub(super) async fn raise_semantics(
     State(context): State<Context>,
     body: Body,
-) -> Result<Json<ClusterView>, DoorError> {
-    let door = context.door()?;
+) -> Result<Json<ClusterView>, GatewayError> {
+    let gateway = context.gateway()?;
     let request: SemanticsRequest = body.json()?;
-    door.raise_semantics(request.to).await?;
-    Ok(Json(view(door).await?))
+    gateway.raise_semantics(request.to).await?;
+    Ok(Json(view(gateway).await?))
 }
 
 /// Parses a shard number from a path.
-pub(super) fn shard(text: &str) -> Result<ShardId, DoorError> {
+pub(super) fn shard(text: &str) -> Result<ShardId, GatewayError> {
     let number = text.parse().map(ShardId);
-    number.map_err(|_| DoorError::BadRequest(format!("invalid shard number `{text}`")))
+    number.map_err(|_| GatewayError::BadRequest(format!("invalid shard number `{text}`")))
 }
 
-fn place(shard: ShardId, place: &Place) -> PlaceView {
-    PlaceView {
+fn placement(shard: ShardId, placement: &Placement) -> PlacementView {
+    PlacementView {
         shard: shard.0,
-        by: match place.wish {
-            Wish::Transfer => "transfer",
-            Wish::Rebalance => "rebalance",
+        by: match placement.reason {
+            PlacementReason::Transfer => "transfer",
+            PlacementReason::Rebalance => "rebalance",
         }
         .to_owned(),
-        leader: place.leader.map(|node| node.0),
-        replicas: place.replicas.iter().map(|node| node.0).collect(),
+        leader: placement.leader.map(|node| node.0),
+        replicas: placement.replicas.iter().map(|node| node.0).collect(),
     }
 }
 
 /// `GET /v1/cluster`
-pub(super) async fn show(State(context): State<Context>) -> Result<Json<ClusterView>, DoorError> {
-    let starting = match context.door() {
-        Ok(door) => return Ok(Json(view(door).await?)),
+pub(super) async fn show(
+    State(context): State<Context>,
+) -> Result<Json<ClusterView>, GatewayError> {
+    let starting = match context.gateway() {
+        Ok(gateway) => return Ok(Json(view(gateway).await?)),
         Err(starting) => starting,
     };
-    let Some((system, status)) = context.beginning.status().await else {
+    let Some((system, status)) = context.startup.status().await else {
         return Err(starting);
     };
     let mut view = view_of(&system, &status);
     view.name.clone_from(&context.cluster);
-    view.waits = Some(context.beginning.waits());
+    view.waits = Some(context.startup.waiting_for());
     Ok(Json(view))
 }
 
 /// Returns the cluster status, which most of these routes respond with.
-pub(super) async fn view(door: &Door) -> Result<ClusterView, DoorError> {
-    let status = door.groups().status().await;
+pub(super) async fn view(gateway: &Gateway) -> Result<ClusterView, GatewayError> {
+    let status = gateway.groups().status().await;
     match status.cluster {
-        Some(_) => Ok(view_of(&door.system(), &status)),
-        None => Err(DoorError::NotReady),
+        Some(_) => Ok(view_of(&gateway.system(), &status)),
+        None => Err(GatewayError::NotReady),
     }
 }
 
@@ -173,7 +177,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
 }
 
 /// Describes a move for `cluster status`, which prints it after the shard.
-fn said(step: Move, system: &SystemState) -> String {
+fn describe_move(step: Move, system: &SystemState) -> String {
     let name = |node: NodeId| {
         let member = system.members.get(&node);
         let same = |name: &str| {
@@ -189,7 +193,7 @@ fn said(step: Move, system: &SystemState) -> String {
     match step {
         Move::AddReplica { node, .. } => format!("add on {}", name(node)),
         Move::RemoveReplica { node, .. } => format!("remove from {}", name(node)),
-        Move::TransferLead { to, .. } => format!("transfer leadership to {}", name(to)),
+        Move::TransferLeadership { to, .. } => format!("transfer leadership to {}", name(to)),
     }
 }
 
@@ -208,12 +212,12 @@ fn shard_view(shard: &ShardStatus, system: &SystemState) -> ShardView {
         agreed_hash: hash(shard.agreed.and_then(|(_, hash)| hash)).unwrap_or_default(),
         fenced: shard.fenced.clone(),
         damaged: shard.damaged.clone(),
-        moving: moving.map(|moving| said(moving.step, system)),
+        moving: moving.map(|moving| describe_move(moving.step, system)),
         reason: moving.and_then(|moving| Some(moving.reason?.to_string())),
         caught_up_percent: moving.and_then(|moving| moving.percent),
         load: shard.load,
         behind: shard.behind.iter().map(behind).collect(),
-        asked: shard.place.as_ref().map(|one| place(shard.shard, one)),
+        asked: shard.place.as_ref().map(|one| placement(shard.shard, one)),
     }
 }
 
@@ -225,8 +229,8 @@ fn problem(problem: &Problem) -> NodeProblem {
     }
 }
 
-fn behind(one: &Behind) -> BehindView {
-    BehindView {
+fn behind(one: &LaggingReplica) -> LaggingReplicaView {
+    LaggingReplicaView {
         node: one.node,
         entries: one.units,
         snapshot_bytes: one.snapshot_bytes,

@@ -1,19 +1,19 @@
 //! `/v1/dead-letters`: lists, retries and discards dead letters.
 
-use api::{DeadLetterFilter, DeadLetterId, DeadLetterPage, DeadLetterView, DeadLettersDone};
+use api::{DeadLetterFilter, DeadLetterPage, DeadLetterRef, DeadLetterView, DeadLettersResult};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use cluster::codes;
-use cluster::outcome::Refusal;
+use cluster::outcome::Rejection;
 use cluster::record::DeadLetter;
 use serde::Deserialize;
 use transport::{Namespace, ShardId};
 
-use super::request::{Body, Parameters, Place, WaitName, delivery};
+use super::request::{Body, Parameters, PathParameters, WaitName, delivery};
 use super::{Context, views};
-use crate::door::questions::DeadLetters;
-use crate::door::{Consistency, DoorError, LetterName, Settling};
+use crate::gateway::queries::DeadLetters;
+use crate::gateway::{Consistency, DeadLetterAction, DeadLetterId, GatewayError};
 
 /// The maximum page size.
 const PAGE_MAX: usize = 1000;
@@ -47,28 +47,28 @@ fn page_default() -> usize {
 /// `GET /v1/dead-letters`
 pub(super) async fn list(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<ListParameters>,
-) -> Result<Json<DeadLetterPage>, DoorError> {
+) -> Result<Json<DeadLetterPage>, GatewayError> {
     let limit = parameters.limit.clamp(1, PAGE_MAX);
-    let after = parameters.after.as_deref().map(named).transpose()?;
+    let after = parameters.after.as_deref().map(parse_id).transpose()?;
     let filter = DeadLetterFilter {
         to: parameters.to,
         code: parameters.code,
         since_ms: parameters.since_ms,
         before_ms: parameters.before_ms,
     };
-    let namespace = Namespace::new(place.namespace())?;
+    let namespace = Namespace::new(path.namespace())?;
     let begin = (after, parameters.from);
     let found = context
-        .door()?
+        .gateway()?
         .dead_letters(&namespace, &filter, begin, limit);
     let found = found.await?;
     let last = found.last().filter(|_| found.len() == limit);
     let next = last.map(|((shard, number), _)| format!("{}/{number}", shard.0));
     let letters = found
         .iter()
-        .map(|((shard, number), letter)| shown(*shard, *number, letter));
+        .map(|((shard, number), letter)| view(*shard, *number, letter));
     Ok(Json(DeadLetterPage {
         dead_letters: letters.collect::<Result<_, _>>()?,
         next,
@@ -78,49 +78,49 @@ pub(super) async fn list(
 /// `POST /v1/dead-letters/retry`: resends all dead letters that match the filter in the body.
 pub(super) async fn retry_all(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     body: Body,
-) -> Result<Json<DeadLettersDone>, DoorError> {
-    settle(&context, &place, &body, Settling::Retry).await
+) -> Result<Json<DeadLettersResult>, GatewayError> {
+    settle(&context, &path, &body, DeadLetterAction::Retry).await
 }
 
 /// `POST /v1/dead-letters/discard`: deletes all dead letters that match the filter in the body.
 pub(super) async fn discard_all(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     body: Body,
-) -> Result<Json<DeadLettersDone>, DoorError> {
-    settle(&context, &place, &body, Settling::Discard).await
+) -> Result<Json<DeadLettersResult>, GatewayError> {
+    settle(&context, &path, &body, DeadLetterAction::Discard).await
 }
 
 async fn settle(
     context: &Context,
-    place: &Place,
+    path: &PathParameters,
     body: &Body,
-    settling: Settling,
-) -> Result<Json<DeadLettersDone>, DoorError> {
+    action: DeadLetterAction,
+) -> Result<Json<DeadLettersResult>, GatewayError> {
     let filter: DeadLetterFilter = body.json()?;
-    let namespace = Namespace::new(place.namespace())?;
+    let namespace = Namespace::new(path.namespace())?;
     let settled = context
-        .door()?
-        .settle_dead_letters(&namespace, &filter, settling);
+        .gateway()?
+        .settle_dead_letters(&namespace, &filter, action);
     let letters = settled.await?;
-    Ok(Json(DeadLettersDone { letters }))
+    Ok(Json(DeadLettersResult { letters }))
 }
 
 /// Parses `SHARD/NUMBER`.
-fn named(text: &str) -> Result<LetterName, DoorError> {
+fn parse_id(text: &str) -> Result<DeadLetterId, GatewayError> {
     let parts = text
         .split_once('/')
         .and_then(|(shard, number)| Some((ShardId(shard.parse().ok()?), number.parse().ok()?)));
     parts.ok_or_else(|| {
-        DoorError::BadRequest(format!(
+        GatewayError::BadRequest(format!(
             "invalid dead letter id `{text}`; expected SHARD/NUMBER"
         ))
     })
 }
 
-fn shown(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterView, DoorError> {
+fn view(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterView, GatewayError> {
     let message = &letter.message;
     Ok(DeadLetterView {
         shard: shard.0,
@@ -137,17 +137,17 @@ fn shown(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterV
 /// `POST /v1/dead-letters/{shard}/{number}/retry`
 pub(super) async fn retry(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
-) -> Result<(StatusCode, Json<DeadLetterId>), DoorError> {
-    let (shard, number) = letter(&context, &place).await?;
+) -> Result<(StatusCode, Json<DeadLetterRef>), GatewayError> {
+    let (shard, number) = letter(&context, &path).await?;
     context
-        .door()?
+        .gateway()?
         .retry_dead_letter(shard, number, &delivery(&headers, WaitName::Commit)?)
         .await?;
     Ok((
         StatusCode::ACCEPTED,
-        Json(DeadLetterId {
+        Json(DeadLetterRef {
             shard: shard.0,
             number,
         }),
@@ -157,17 +157,17 @@ pub(super) async fn retry(
 /// `DELETE /v1/dead-letters/{shard}/{number}`
 pub(super) async fn discard(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
-) -> Result<(StatusCode, Json<DeadLetterId>), DoorError> {
-    let (shard, number) = letter(&context, &place).await?;
+) -> Result<(StatusCode, Json<DeadLetterRef>), GatewayError> {
+    let (shard, number) = letter(&context, &path).await?;
     context
-        .door()?
+        .gateway()?
         .discard_dead_letter(shard, number, &delivery(&headers, WaitName::Commit)?)
         .await?;
     Ok((
         StatusCode::OK,
-        Json(DeadLetterId {
+        Json(DeadLetterRef {
             shard: shard.0,
             number,
         }),
@@ -175,18 +175,20 @@ pub(super) async fn discard(
 }
 
 /// Returns the dead letter that the path names, after checking that it belongs to the path's namespace.
-async fn letter(context: &Context, place: &Place) -> Result<(ShardId, u64), DoorError> {
-    let (shard, number) = named(&format!("{}/{}", place.get("shard"), place.get("number")))?;
+async fn letter(context: &Context, path: &PathParameters) -> Result<(ShardId, u64), GatewayError> {
+    let (shard, number) = parse_id(&format!("{}/{}", path.get("shard"), path.get("number")))?;
     let (from, limit) = (number, 1);
     let wanted = DeadLetters { from, limit };
-    let asked = context.door()?;
-    let found = asked.ask(shard, wanted, Consistency::Linearisable).await?;
+    let gateway = context.gateway()?;
+    let found = gateway
+        .query_shard(shard, wanted, Consistency::Linearisable)
+        .await?;
     let is_here = |(at, letter): &(u64, DeadLetter)| {
-        *at == number && letter.message.to.namespace().as_str() == place.namespace()
+        *at == number && letter.message.to.namespace().as_str() == path.namespace()
     };
     match found.iter().any(is_here) {
         true => Ok((shard, number)),
-        false => Err(DoorError::Refused(Refusal::new(
+        false => Err(GatewayError::Refused(Rejection::new(
             codes::UNKNOWN_DEAD_LETTER,
             format!("shard {shard} has no dead letter {number}"),
         ))),

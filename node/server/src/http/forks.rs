@@ -2,33 +2,33 @@
 //!
 //! The response lists each sender's messages from its first difference on.
 
-use api::{ForkRequest, ForkView, ForkedView, JsonText, SaidView};
+use api::{ForkInstanceView, ForkMessageView, ForkRequest, ForkView, JsonText};
 use axum::Json;
 use axum::extract::State;
-use sandbox::recording::{Comparison, Emitted, Forked, Standing};
+use sandbox::recording::{Comparison, Emitted, FinalState, ForkResult};
 use transport::Address;
 use vm::Data;
 
 use super::Context;
-use super::gate::Caller;
+use super::authorization::Caller;
 use super::instances::instance_address;
-use super::request::{Body, Place};
-use crate::door::{DoorError, Otherwise};
+use super::request::{Body, PathParameters};
+use crate::gateway::{ForkChanges, GatewayError};
 
 /// `POST …/fork`
 pub(super) async fn make(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     caller: Caller,
     body: Body,
-) -> Result<Json<ForkView>, DoorError> {
+) -> Result<Json<ForkView>, GatewayError> {
     let request: ForkRequest = body.json()?;
-    let address = instance_address(&context, &place).await?;
-    let door = context.door()?;
-    let when = request.at.parse().map_err(DoorError::BadRequest)?;
+    let address = instance_address(&context, &path).await?;
+    let gateway = context.gateway()?;
+    let when = request.at.parse().map_err(GatewayError::BadRequest)?;
     let data = |text: &JsonText| {
-        let data = Data::from_exact_json(text.as_str(), door.limits());
-        data.map_err(|error| DoorError::of_json(&error, door.limits()))
+        let data = Data::from_exact_json(text.as_str(), gateway.limits());
+        data.map_err(|error| GatewayError::of_json(&error, gateway.limits()))
     };
     let answers = request
         .answers
@@ -38,30 +38,30 @@ pub(super) async fn make(
         .replace
         .iter()
         .map(|(step, text)| Ok((*step, data(text)?)));
-    let otherwise = Otherwise {
+    let changes = ForkChanges {
         messages: request
             .messages
             .iter()
             .map(data)
             .collect::<Result<_, _>>()?,
-        answers: answers.collect::<Result<_, DoorError>>()?,
+        answers: answers.collect::<Result<_, GatewayError>>()?,
         for_ms: request.for_ms,
         is_live: request.live || !request.without.is_empty() || !request.replace.is_empty(),
         without: request.without.iter().copied().collect(),
-        replaced: replaced.collect::<Result<_, DoorError>>()?,
+        replaced: replaced.collect::<Result<_, GatewayError>>()?,
     };
     let may_read = |owner: &Address| caller.may_read(owner);
-    let (step, forked) = door.fork(&address, when, otherwise, &may_read).await?;
+    let (step, forked) = gateway.fork(&address, when, changes, &may_read).await?;
     Ok(Json(view(step, &forked)))
 }
 
-fn view(step: u64, forked: &Forked) -> ForkView {
+fn view(step: u64, forked: &ForkResult) -> ForkView {
     let messages = Comparison::new(&forked.then, &forked.now);
     let then_of = |instance: &str| {
         let mut all = forked.then.instances.iter();
-        all.find(|standing| standing.instance == instance)
+        all.find(|outcome| outcome.instance == instance)
     };
-    let instances = forked.now.instances.iter().map(|now| ForkedView {
+    let instances = forked.now.instances.iter().map(|now| ForkInstanceView {
         instance: now.instance.clone(),
         then: then_of(&now.instance).map(states).unwrap_or_default(),
         now: states(now),
@@ -70,38 +70,38 @@ fn view(step: u64, forked: &Forked) -> ForkView {
         result: result(now),
         result_then: then_of(&now.instance).and_then(result),
     });
-    let unanswered = forked.questions.iter().map(|question| SaidView {
+    let unanswered = forked.unanswered_calls.iter().map(|call| ForkMessageView {
         at_ms: 0,
-        from: question.from.to_string(),
-        to: question.to.to_string(),
+        from: call.from.to_string(),
+        to: call.to.to_string(),
         kind: "call".to_owned(),
-        message: JsonText::of(question.message.to_json()),
+        message: JsonText::of(call.message.to_json()),
     });
     ForkView {
         step,
         same: messages.same,
-        then: messages.then.into_iter().map(said).collect(),
-        now: messages.now.into_iter().map(said).collect(),
+        then: messages.then.into_iter().map(message_view).collect(),
+        now: messages.now.into_iter().map(message_view).collect(),
         warnings: forked.warnings.clone(),
         instances: instances.collect(),
         unanswered: unanswered.collect(),
     }
 }
 
-fn result(standing: &Standing) -> Option<JsonText> {
-    let has_result = !matches!(standing.result, Data::Undefined);
-    has_result.then(|| JsonText::of(standing.result.to_json()))
+fn result(outcome: &FinalState) -> Option<JsonText> {
+    let has_result = !matches!(outcome.result, Data::Undefined);
+    has_result.then(|| JsonText::of(outcome.result.to_json()))
 }
 
-fn states(standing: &Standing) -> Vec<JsonText> {
-    let states = standing.states.iter();
+fn states(outcome: &FinalState) -> Vec<JsonText> {
+    let states = outcome.states.iter();
     states
         .map(|(_, value)| JsonText::of(value.to_json()))
         .collect()
 }
 
-fn said(sent: &Emitted) -> SaidView {
-    SaidView {
+fn message_view(sent: &Emitted) -> ForkMessageView {
+    ForkMessageView {
         at_ms: sent.at_ms,
         from: sent.from.clone(),
         to: sent.to.clone(),

@@ -16,7 +16,7 @@ use cluster_raft::routing::REMOVED;
 use transport::{NodeId, ShardId};
 
 use super::Context;
-use crate::door::{Door, DoorError};
+use crate::gateway::{Gateway, GatewayError};
 
 /// `GET /healthz`
 pub(super) async fn live() -> &'static str {
@@ -37,25 +37,25 @@ pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<R
 pub(super) fn readiness(context: &Context) -> Readiness {
     let leaving = *context.leaving.borrow();
     let (mut shards, mut led, mut serves, mut obstacle) = (0, 0, false, None);
-    let mut unheard = Vec::new();
-    let door = context.door();
-    if let Ok(door) = &door {
-        let leaderless = leaderless(door);
-        shards = door.shards().len();
+    let mut failing = Vec::new();
+    let gateway = context.gateway();
+    if let Ok(gateway) = &gateway {
+        let leaderless = leaderless(gateway);
+        shards = gateway.shards().len();
         led = shards - leaderless.len();
-        serves = door.groups().is_ready();
-        let removed = door.groups().is_removed();
+        serves = gateway.groups().is_ready();
+        let removed = gateway.groups().is_removed();
         obstacle = removed
             .then(|| REMOVED.to_owned())
-            .or_else(|| cut_off(door))
-            .or_else(|| door.groups().shortage())
-            .or_else(|| without_quorum(door, &leaderless));
-        unheard = of_subscriptions(door);
+            .or_else(|| cut_off(gateway))
+            .or_else(|| gateway.groups().shortage())
+            .or_else(|| without_quorum(gateway, &leaderless));
+        failing = of_subscriptions(gateway);
     }
     let reason = match (leaving, serves, obstacle) {
         (true, ..) => Some("the node is leaving".to_owned()),
         (_, _, Some(obstacle)) => Some(obstacle),
-        (_, false, _) => Some(door.err().unwrap_or(DoorError::NotReady).to_string()),
+        (_, false, _) => Some(gateway.err().unwrap_or(GatewayError::NotReady).to_string()),
         _ => None,
     };
     Readiness {
@@ -64,16 +64,16 @@ pub(super) fn readiness(context: &Context) -> Readiness {
         shards,
         led,
         reason,
-        failing_subscriptions: unheard,
+        failing_subscriptions: failing,
     }
 }
 
 /// Returns the reason if this node cannot reach a majority of the nodes.
-fn cut_off(door: &Door) -> Option<String> {
-    let (system, own) = (door.system(), NodeId(door.groups().local()));
+fn cut_off(gateway: &Gateway) -> Option<String> {
+    let (system, own) = (gateway.system(), NodeId(gateway.groups().local()));
     let members = system.members.len();
     let others = system.members.keys().filter(|node| **node != own);
-    let reached = 1 + others.filter(|node| door.bus().reaches(**node)).count();
+    let reached = 1 + others.filter(|node| gateway.bus().reaches(**node)).count();
     (2 * reached <= members).then(|| {
         format!(
             "the node is disconnected from the bus and reaches only {reached} of {members} nodes, including \
@@ -83,14 +83,14 @@ fn cut_off(door: &Door) -> Option<String> {
 }
 
 /// Returns the shards for which this node knows no leader.
-fn leaderless(door: &Door) -> Vec<ShardId> {
-    let mut shards = door.shards();
-    shards.retain(|shard| door.groups().leader_of(*shard).is_none());
+fn leaderless(gateway: &Gateway) -> Vec<ShardId> {
+    let mut shards = gateway.shards();
+    shards.retain(|shard| gateway.groups().leader_of(*shard).is_none());
     shards
 }
 
 /// Describes the leaderless shards and the unreachable nodes that hold their replicas.
-fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
+fn without_quorum(gateway: &Gateway, leaderless: &[ShardId]) -> Option<String> {
     let count = match leaderless.len() {
         0 => return None,
         1 => "1 shard has".to_owned(),
@@ -98,7 +98,7 @@ fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
     };
     let replicas = leaderless
         .iter()
-        .flat_map(|shard| door.groups().replicas(*shard));
+        .flat_map(|shard| gateway.groups().replicas(*shard));
     let silent: BTreeSet<NodeId> = replicas
         .filter(|replica| replica.is_silent)
         .map(|replica| NodeId(replica.node))
@@ -106,7 +106,7 @@ fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
     if silent.is_empty() {
         return Some(format!("{count} no leader yet"));
     }
-    let system = door.system();
+    let system = gateway.system();
     let name = |node: &NodeId| {
         let member = system.members.get(node);
         member.map_or_else(|| node.0.to_string(), |member| member.name.clone())
@@ -119,9 +119,9 @@ fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
 }
 
 /// Returns the failing subscriptions on this node.
-fn of_subscriptions(door: &Door) -> Vec<FailingSubscription> {
-    let unheard = door.subscriptions().unheard().into_iter();
-    let shown = unheard.map(|one| FailingSubscription {
+fn of_subscriptions(gateway: &Gateway) -> Vec<FailingSubscription> {
+    let failing = gateway.subscriptions().failing().into_iter();
+    let shown = failing.map(|one| FailingSubscription {
         worker: one.worker.to_string(),
         subscribe: one.source,
         reason: one.reason,

@@ -11,14 +11,14 @@ use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::limits::PAGE_BYTES_MAX;
 use cluster::record::HistoryRecord;
-use cluster_raft::state_machine::news::Topic;
+use cluster_raft::state_machine::events::Topic;
 use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
-use super::request::{Parameters, Place};
-use super::{Context, live, views};
-use crate::door::{Consistency, DoorError, questions};
+use super::request::{Parameters, PathParameters};
+use super::{Context, sse, views};
+use crate::gateway::{Consistency, GatewayError, queries};
 
 /// The maximum page size.
 const PAGE_MAX: usize = 1000;
@@ -42,16 +42,16 @@ fn page_default() -> usize {
 /// Returns a page of history, oldest first, or a stream if the client accepts one.
 pub(super) async fn page_or_stream(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<PageParameters>,
     headers: HeaderMap,
-) -> Result<Response, DoorError> {
-    let address = instance_address(&context, &place).await?;
-    let shard = context.door()?.shard_of(&address)?;
-    let incarnation = live::incarnation(&context, shard)?;
-    let is_stream = live::is_wanted(&headers);
-    let resumed = live::last_id(&headers).filter(|_| is_stream);
-    let from = resumed.map_or(Ok(parameters.cursor), live::number_after)?;
+) -> Result<Response, GatewayError> {
+    let address = instance_address(&context, &path).await?;
+    let shard = context.gateway()?.shard_of(&address)?;
+    let incarnation = sse::incarnation(&context, shard)?;
+    let is_stream = sse::is_requested(&headers);
+    let resumed = sse::last_id(&headers).filter(|_| is_stream);
+    let from = resumed.map_or(Ok(parameters.cursor), sse::number_after)?;
     let reader = Reader {
         context,
         address,
@@ -60,28 +60,23 @@ pub(super) async fn page_or_stream(
     };
     // Subscribe before the first read, so that no step is missed.
     let topic = Topic::Steps(reader.address.clone());
-    let listener = reader.context.door()?.listen(shard, topic);
+    let listener = reader.context.gateway()?.listen(shard, topic);
     let limit = parameters.limit.clamp(1, PAGE_MAX);
     let mut steps = reader.read(from, limit).await?;
     let mut first = steps.first().map(|(step, _)| *step);
     if first.is_none() {
         // The page is empty: find out whether the instance exists at all.
-        let door = reader.context.door()?;
-        let found = door.instance(&reader.address, Consistency::Linearisable);
+        let gateway = reader.context.gateway()?;
+        let found = gateway.instance(&reader.address, Consistency::Linearisable);
         let Some(found) = found.await? else {
-            return Err(door.unknown_instance(&reader.address).await);
+            return Err(gateway.unknown_instance(&reader.address).await);
         };
         first = Some(found.view.history_first);
         steps = reader.read(from, limit).await?;
     }
-    live::check_kept(from, first.unwrap_or(from), incarnation)?;
+    sse::check_retained(from, first.unwrap_or(from), incarnation)?;
     if is_stream {
-        return Ok(live::respond(
-            reader.context.clone(),
-            reader,
-            listener,
-            from,
-        ));
+        return Ok(sse::respond(reader.context.clone(), reader, listener, from));
     }
     let next = reader.next(&steps, limit).await?;
     let events = steps
@@ -104,7 +99,7 @@ impl Reader {
         &self,
         steps: &[(u64, HistoryRecord)],
         limit: usize,
-    ) -> Result<Option<String>, DoorError> {
+    ) -> Result<Option<String>, GatewayError> {
         let Some((last, _)) = steps.last() else {
             return Ok(None);
         };
@@ -113,20 +108,26 @@ impl Reader {
         Ok((steps.len() == limit || ends_early).then(|| (last + 1).to_string()))
     }
 
-    async fn read(&self, from: u64, limit: usize) -> Result<Vec<(u64, HistoryRecord)>, DoorError> {
-        let steps = questions::History {
+    async fn read(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<(u64, HistoryRecord)>, GatewayError> {
+        let steps = queries::History {
             address: self.address.clone(),
             from,
             limit,
         };
-        let door = self.context.door()?;
-        door.ask(self.shard, steps, Consistency::Linearisable).await
+        let gateway = self.context.gateway()?;
+        gateway
+            .query_shard(self.shard, steps, Consistency::Linearisable)
+            .await
     }
 }
 
-impl live::Source for Reader {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, DoorError> {
-        let steps = self.read(from, live::EVENTS_MAX).await?;
+impl sse::Source for Reader {
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
+        let steps = self.read(from, sse::EVENTS_MAX).await?;
         let events = steps.iter().filter_map(|(step, record)| {
             let shown = views::event(*step, record).ok()?;
             let id = format!("{}-{step}", self.incarnation.0);

@@ -1,15 +1,17 @@
 //! `…/instances`: starts, reads, pauses, resumes, restarts and kills instances.
 
-use api::{Accepted, InstanceView, JsonText, LeftView, StartRequest};
+use api::{Accepted, InstanceView, JsonText, StartRequest, TerminationView};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use transport::{Address, NodeId, ShardId};
 
-use super::request::{Body, Parameters, Place, WaitName, WaitParameter, delivery, message};
+use super::request::{
+    Body, Parameters, PathParameters, WaitName, WaitParameter, delivery, message,
+};
 use super::{Context, messages, views};
-use crate::door::{Consistency, DoorError, KillCall, StartCall};
+use crate::gateway::{Consistency, GatewayError, KillCall, StartCall};
 
 /// `?consistency=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -42,10 +44,10 @@ impl From<ConsistencyName> for Consistency {
 /// `GET /v1/workers/{name}/instances/{key}`
 pub(super) async fn get(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<ReadParameters>,
-) -> Result<Json<InstanceView>, DoorError> {
-    let address = instance_address(&context, &place).await?;
+) -> Result<Json<InstanceView>, GatewayError> {
+    let address = instance_address(&context, &path).await?;
     show(&context, &address, parameters.consistency.into()).await
 }
 
@@ -53,74 +55,74 @@ pub(super) async fn show(
     context: &Context,
     address: &Address,
     consistency: Consistency,
-) -> Result<Json<InstanceView>, DoorError> {
-    let door = context.door()?;
-    let shard = door.shard_of(address)?;
-    let Some(shown) = door.instance(address, consistency).await? else {
-        return Err(door.unknown_instance(address).await);
+) -> Result<Json<InstanceView>, GatewayError> {
+    let gateway = context.gateway()?;
+    let shard = gateway.shard_of(address)?;
+    let Some(shown) = gateway.instance(address, consistency).await? else {
+        return Err(gateway.unknown_instance(address).await);
     };
     let node = leader_name(context, shard);
-    let about = door.about(&shown.view).await?;
-    let mut view = views::instance(&shown, about, shard, node)?;
-    view.deadlock = door.deadlock(&shown.view).await;
+    let details = gateway.instance_details(&shown.view).await?;
+    let mut view = views::instance(&shown, details, shard, node)?;
+    view.deadlock = gateway.deadlock(&shown.view).await;
     Ok(Json(view))
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/pause`
 pub(super) async fn pause(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
-) -> Result<Json<InstanceView>, DoorError> {
-    hold(&context, &place, &headers, true).await
+) -> Result<Json<InstanceView>, GatewayError> {
+    set_paused(&context, &path, &headers, true).await
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/resume`
 pub(super) async fn resume(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
-) -> Result<Json<InstanceView>, DoorError> {
-    hold(&context, &place, &headers, false).await
+) -> Result<Json<InstanceView>, GatewayError> {
+    set_paused(&context, &path, &headers, false).await
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/restart`
 pub(super) async fn restart(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     headers: HeaderMap,
-) -> Result<Json<InstanceView>, DoorError> {
-    let target = instance_address(&context, &place).await?;
+) -> Result<Json<InstanceView>, GatewayError> {
+    let target = instance_address(&context, &path).await?;
     let delivery = delivery(&headers, WaitParameter::default().wait)?;
-    let door = context.door()?;
-    let left = door.leaves(&target).await;
-    door.restart(&target, &delivery).await?;
+    let gateway = context.gateway()?;
+    let leftovers = gateway.leftovers(&target).await;
+    gateway.restart(&target, &delivery).await?;
     let Json(mut view) = show(&context, &target, Consistency::Linearisable).await?;
-    let dropped = left.iter().flat_map(|left| &left.unresolved);
+    let dropped = leftovers.iter().flat_map(|leftovers| &leftovers.unresolved);
     view.unresolved.extend(dropped.map(views::unresolved));
     Ok(Json(view))
 }
 
-async fn hold(
+async fn set_paused(
     context: &Context,
-    place: &Place,
+    path: &PathParameters,
     headers: &HeaderMap,
     paused: bool,
-) -> Result<Json<InstanceView>, DoorError> {
-    let target = instance_address(context, place).await?;
+) -> Result<Json<InstanceView>, GatewayError> {
+    let target = instance_address(context, path).await?;
     let delivery = delivery(headers, WaitParameter::default().wait)?;
-    context.door()?.pause(&target, paused, &delivery).await?;
+    context.gateway()?.pause(&target, paused, &delivery).await?;
     show(context, &target, Consistency::Linearisable).await
 }
 
 /// `POST /v1/workers/{name}/instances`
 pub(super) async fn start(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(wait): Parameters<WaitParameter>,
     headers: HeaderMap,
     body: Body,
-) -> Result<(StatusCode, Json<Accepted>), DoorError> {
+) -> Result<(StatusCode, Json<Accepted>), GatewayError> {
     let request: StartRequest = if body.is_empty() {
         StartRequest::default()
     } else {
@@ -128,8 +130,8 @@ pub(super) async fn start(
     };
     let to =
         context
-            .door()?
-            .address(place.namespace(), place.get("name"), request.key.as_deref())?;
+            .gateway()?
+            .address(path.namespace(), path.get("name"), request.key.as_deref())?;
     let data = |value: Option<&JsonText>| {
         let value = value.map(|value| message(value.as_str(), &context));
         value.transpose()
@@ -140,45 +142,51 @@ pub(super) async fn start(
         message: data(request.message.as_ref())?,
         delivery: delivery(&headers, wait.wait)?,
     };
-    let admitted = context.door()?.start(&call).await?;
-    messages::answer(&context, &call.delivery, admitted).await
+    let admitted = context.gateway()?.start(&call).await?;
+    messages::respond(&context, &call.delivery, admitted).await
 }
 
 /// `DELETE /v1/workers/{name}/instances/{key}`
 pub(super) async fn kill(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<KillParameters>,
     headers: HeaderMap,
-) -> Result<(StatusCode, Json<Accepted>), DoorError> {
-    let target = instance_address(&context, &place).await?;
+) -> Result<(StatusCode, Json<Accepted>), GatewayError> {
+    let target = instance_address(&context, &path).await?;
     let call = KillCall {
         target,
         undo: parameters.undo,
         delivery: delivery(&headers, parameters.wait)?,
     };
-    let door = context.door()?;
-    let left = door.leaves(&call.target).await;
-    let admitted = door.kill(&call).await?;
-    let (status, Json(accepted)) = messages::answer(&context, &call.delivery, admitted).await?;
-    let left = match left {
-        Some(left) => {
-            let running = door.go_on(&left).await;
-            Some(LeftView {
-                undos: left.undos,
+    let gateway = context.gateway()?;
+    let leftovers = gateway.leftovers(&call.target).await;
+    let admitted = gateway.kill(&call).await?;
+    let (status, Json(accepted)) = messages::respond(&context, &call.delivery, admitted).await?;
+    let leftovers = match leftovers {
+        Some(leftovers) => {
+            let running = gateway.running_children(&leftovers).await;
+            Some(TerminationView {
+                undos: leftovers.undos,
                 unresolved: match call.undo {
                     true => Vec::new(),
-                    false => left.unresolved.iter().map(views::unresolved).collect(),
+                    false => leftovers.unresolved.iter().map(views::unresolved).collect(),
                 },
-                children: left.children,
-                earlier: left.earlier,
-                cancelled: left.awaited.iter().map(ToString::to_string).collect(),
+                children: leftovers.children,
+                earlier: leftovers.earlier,
+                cancelled: leftovers.awaited.iter().map(ToString::to_string).collect(),
                 running: running.iter().map(ToString::to_string).collect(),
             })
         }
         None => None,
     };
-    Ok((status, Json(Accepted { left, ..accepted })))
+    Ok((
+        status,
+        Json(Accepted {
+            left: leftovers,
+            ..accepted
+        }),
+    ))
 }
 
 /// `?wait=&undo=`
@@ -197,18 +205,19 @@ pub(super) struct KillParameters {
 /// Returns the address of the instance that a path names.
 pub(super) async fn instance_address(
     context: &Context,
-    place: &Place,
-) -> Result<Address, DoorError> {
-    let door = context.door()?;
-    let typed = door.address(place.namespace(), place.get("name"), Some(place.get("key")))?;
-    door.meant(typed).await
+    path: &PathParameters,
+) -> Result<Address, GatewayError> {
+    let gateway = context.gateway()?;
+    let typed = gateway.address(path.namespace(), path.get("name"), Some(path.get("key")))?;
+    gateway.resolve_key(typed).await
 }
 
 /// Returns the name of a shard's leader, if it has one.
 pub(super) fn leader_name(context: &Context, shard: ShardId) -> Option<String> {
-    let door = context.door().ok()?;
-    let leader = NodeId(door.groups().leader_of(shard)?);
-    door.system()
+    let gateway = context.gateway().ok()?;
+    let leader = NodeId(gateway.groups().leader_of(shard)?);
+    gateway
+        .system()
         .members
         .get(&leader)
         .map(|member| member.name.clone())

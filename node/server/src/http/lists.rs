@@ -4,14 +4,14 @@ use api::{CountPage, CountView, InstancePage};
 use axum::Json;
 use axum::extract::State;
 use cluster::query::{InstanceView as Instance, Label};
-use cluster::record::Standing;
+use cluster::record::DisplayStatus;
 use serde::Deserialize;
 use transport::{Address, Namespace, ShardId};
 
-use super::request::{Parameters, Place};
+use super::request::{Parameters, PathParameters};
 use super::{Context, views};
-use crate::door::questions::Instances;
-use crate::door::{DoorError, Filter};
+use crate::gateway::queries::Instances;
+use crate::gateway::{GatewayError, InstanceFilter};
 
 /// The maximum page size.
 const PAGE_MAX: usize = 1000;
@@ -42,12 +42,12 @@ fn page_default() -> usize {
 /// `GET /v1/instances`
 pub(super) async fn list(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<ListParameters>,
-) -> Result<Json<InstancePage>, DoorError> {
+) -> Result<Json<InstancePage>, GatewayError> {
     page(
         &context,
-        Namespace::new(place.namespace())?,
+        Namespace::new(path.namespace())?,
         None,
         &parameters,
     )
@@ -57,17 +57,17 @@ pub(super) async fn list(
 /// `GET /v1/workers/{name}/instances`
 pub(super) async fn list_of_name(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<ListParameters>,
-) -> Result<Json<InstancePage>, DoorError> {
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
+) -> Result<Json<InstancePage>, GatewayError> {
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
     let namespace = name.namespace().clone();
     let found = page(&context, namespace, Some(name.clone()), &parameters).await?;
     // An undeployed worker may still have instances, so check the name only if there are none.
     let is_filtered = parameters.status.is_some() || parameters.labels.is_some();
     if found.instances.is_empty() && !is_filtered && parameters.cursor.is_none() {
-        door.require_worker(&name).await?;
+        gateway.require_worker(&name).await?;
     }
     Ok(found)
 }
@@ -78,10 +78,10 @@ async fn page(
     namespace: Namespace,
     name: Option<Address>,
     parameters: &ListParameters,
-) -> Result<Json<InstancePage>, DoorError> {
+) -> Result<Json<InstancePage>, GatewayError> {
     let status = parameters.status.as_deref();
-    let filter = Filter {
-        standing: status.map(standing).transpose()?,
+    let filter = InstanceFilter {
+        status: status.map(status_filter).transpose()?,
         labels: parameters
             .labels
             .as_deref()
@@ -93,8 +93,8 @@ async fn page(
     let limit = parameters.limit.clamp(1, PAGE_MAX);
     let (first, mut after) = cursor(&namespace, name.as_ref(), parameters.cursor.as_deref())?;
     let mut found: Vec<(ShardId, Instance)> = Vec::new();
-    let door = context.door()?;
-    let shards = door.shards().into_iter().filter(|shard| *shard >= first);
+    let gateway = context.gateway()?;
+    let shards = gateway.shards().into_iter().filter(|shard| *shard >= first);
     for shard in shards {
         loop {
             let wanted = Instances {
@@ -103,7 +103,7 @@ async fn page(
                 after: after.take(),
                 limit: PAGE_MAX,
             };
-            let (instances, next) = door.page_of(shard, wanted, &filter).await?;
+            let (instances, next) = gateway.page_of(shard, wanted, &filter).await?;
             let instances = instances.into_iter().filter(is_wanted);
             found.extend(instances.map(|instance| (shard, instance)));
             after = next;
@@ -133,50 +133,54 @@ async fn page(
 }
 
 /// Parses a label filter.
-fn labels(text: &str) -> Result<Vec<Label>, DoorError> {
+fn labels(text: &str) -> Result<Vec<Label>, GatewayError> {
     let labels: Vec<Label> = url::form_urlencoded::parse(text.as_bytes())
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
         .collect();
     if labels.is_empty() || !text.split('&').all(|label| label.contains('=')) {
         let why =
             format!("invalid label filter `{text}`; expected a form such as ?where=status=paid");
-        return Err(DoorError::BadRequest(why));
+        return Err(GatewayError::BadRequest(why));
     }
     Ok(labels)
 }
 
 /// Parses a status filter.
-fn standing(status: &str) -> Result<Standing, DoorError> {
+fn status_filter(status: &str) -> Result<DisplayStatus, GatewayError> {
     if status == CANCELLED {
-        return Ok(Standing::Killed);
+        return Ok(DisplayStatus::Killed);
     }
-    let all = Standing::ALL.into_iter();
-    if let Some(found) = all.clone().find(|standing| standing.as_str() == status) {
+    let all = DisplayStatus::ALL.into_iter();
+    if let Some(found) = all
+        .clone()
+        .find(|status_filter| status_filter.as_str() == status)
+    {
         return Ok(found);
     }
-    let guess = match vm::closest(status, all.map(Standing::as_str)) {
+    let guess = match vm::closest(status, all.map(DisplayStatus::as_str)) {
         Some(guess) => format!(" (did you mean `{guess}`?)"),
         None => String::new(),
     };
-    Err(DoorError::BadRequest(format!(
+    Err(GatewayError::BadRequest(format!(
         "unknown status `{status}`{guess}; expected one of {}",
-        Standing::ALL.map(Standing::as_str).join(", ")
+        DisplayStatus::ALL.map(DisplayStatus::as_str).join(", ")
     )))
 }
 
 /// `GET /v1/instances/counts`
 pub(super) async fn count(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<CountPage>, DoorError> {
-    let namespace = Namespace::new(place.namespace())?;
-    let workers = context.door()?.census(&namespace).await?;
-    let workers = workers.into_iter().map(|(name, census)| {
-        let there = census.all().filter(|(_, count)| *count > 0);
-        let statuses = there.map(|(standing, count)| (standing.as_str().to_owned(), count));
+    path: PathParameters,
+) -> Result<Json<CountPage>, GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    let workers = context.gateway()?.instance_counts(&namespace).await?;
+    let workers = workers.into_iter().map(|(name, counts)| {
+        let nonzero = counts.all().filter(|(_, count)| *count > 0);
+        let statuses =
+            nonzero.map(|(status_filter, count)| (status_filter.as_str().to_owned(), count));
         CountView {
             name: name.name().to_owned(),
-            instances: census.all().map(|(_, count)| count).sum(),
+            instances: counts.all().map(|(_, count)| count).sum(),
             statuses: statuses.collect(),
         }
     });
@@ -193,7 +197,7 @@ pub(super) fn cursor(
     namespace: &Namespace,
     worker: Option<&Address>,
     cursor: Option<&str>,
-) -> Result<(ShardId, Option<Address>), DoorError> {
+) -> Result<(ShardId, Option<Address>), GatewayError> {
     let Some(cursor) = cursor else {
         return Ok((ShardId(0), None));
     };
@@ -206,7 +210,7 @@ pub(super) fn cursor(
     let is_of_list = |after: &Address| worker.is_none_or(|worker| worker.name() == after.name());
     match parsed.filter(|(_, after)| is_of_list(after)) {
         Some((shard, address)) => Ok((ShardId(shard), Some(address))),
-        None => Err(DoorError::BadRequest(format!(
+        None => Err(GatewayError::BadRequest(format!(
             "invalid cursor `{cursor}` for this list"
         ))),
     }

@@ -10,8 +10,8 @@ use cluster::record::MessageFate;
 use serde::Deserialize;
 
 use super::Context;
-use super::request::{Body, Parameters, Place, WaitName, delivery};
-use crate::door::{Admitted, Delivery, DoorError, SendCall, Wait};
+use super::request::{Body, Parameters, PathParameters, WaitName, delivery};
+use crate::gateway::{Admitted, Delivery, GatewayError, SendCall, Wait};
 
 /// `?wait=&start=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -38,7 +38,7 @@ enum StartName {
     Never,
 }
 
-type Answer = Result<(StatusCode, Json<Accepted>), DoorError>;
+type AcceptedResult = Result<(StatusCode, Json<Accepted>), GatewayError>;
 
 /// The response header with the id of the message that a reply belongs to.
 const MESSAGE: HeaderName = HeaderName::from_static("troupe-message");
@@ -46,48 +46,48 @@ const MESSAGE: HeaderName = HeaderName::from_static("troupe-message");
 /// `POST /v1/workers/{name}/messages`: routes the message by the worker's `key`, or starts a new run for it.
 pub(super) async fn send_to_name(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<SendParameters>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Response, DoorError> {
-    send(&context, &place, None, &parameters, &headers, &body).await
+) -> Result<Response, GatewayError> {
+    send(&context, &path, None, &parameters, &headers, &body).await
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/messages`
 pub(super) async fn send_to_instance(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<SendParameters>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Response, DoorError> {
-    let key = Some(place.get("key"));
-    send(&context, &place, key, &parameters, &headers, &body).await
+) -> Result<Response, GatewayError> {
+    let key = Some(path.get("key"));
+    send(&context, &path, key, &parameters, &headers, &body).await
 }
 
 async fn send(
     context: &Context,
-    place: &Place,
+    path: &PathParameters,
     key: Option<&str>,
     parameters: &SendParameters,
     headers: &HeaderMap,
     body: &Body,
-) -> Result<Response, DoorError> {
-    let door = context.door()?;
-    let typed = door.address(place.namespace(), place.get("name"), key)?;
-    let to = door.meant(typed).await?;
+) -> Result<Response, GatewayError> {
+    let gateway = context.gateway()?;
+    let typed = gateway.address(path.namespace(), path.get("name"), key)?;
+    let to = gateway.resolve_key(typed).await?;
     let call = SendCall {
         to,
         body: body.message(context)?,
-        heard: false,
+        from_subscription: false,
         existing: parameters.start == StartName::Never,
         delivery: delivery(headers, parameters.wait)?,
     };
-    let mut admitted = door.send(&call).await?;
+    let mut admitted = gateway.send(&call).await?;
     let mut delivery = call.delivery;
     if delivery.wait == Wait::Reply {
-        if let Some(replied) = door.wait_for_reply(&mut admitted).await? {
+        if let Some(replied) = gateway.wait_for_reply(&mut admitted).await? {
             let id = admitted.receipt.message.to_string();
             let value = replied.value(&admitted)?;
             return Ok(([(MESSAGE, id)], Json(value)).into_response());
@@ -95,32 +95,32 @@ async fn send(
         // The wait timed out; report the message as accepted.
         delivery.wait = Wait::Commit;
     }
-    let answered = answer(context, &delivery, admitted).await?;
-    Ok(answered.into_response())
+    let response = respond(context, &delivery, admitted).await?;
+    Ok(response.into_response())
 }
 
 /// Waits for the event that the client requested, and builds the response.
-pub(super) async fn answer(
+pub(super) async fn respond(
     context: &Context,
     delivery: &Delivery,
     mut admitted: Admitted,
-) -> Answer {
-    let door = context.door()?;
+) -> AcceptedResult {
+    let gateway = context.gateway()?;
     // The message is committed, so a later error must not look like a rejection.
-    let given_up = |error: DoorError| {
+    let abandon = |error: GatewayError| {
         tracing::debug!(%error, "cannot wait for the outcome of a committed request");
         None
     };
-    let waited = door.wait(delivery.wait, &mut admitted).await;
-    let mut outcome = waited.unwrap_or_else(given_up);
+    let waited = gateway.wait(delivery.wait, &mut admitted).await;
+    let mut outcome = waited.unwrap_or_else(abandon);
     let receipt = &admitted.receipt;
     let mut trace = admitted.stamp.trace.trace_id;
-    if admitted.is_repeat()
-        && let Some(known) = door.message(receipt.message).await.unwrap_or_default()
+    if admitted.is_duplicate()
+        && let Some(known) = gateway.message(receipt.message).await.unwrap_or_default()
     {
         trace = known.record.stamp.trace.trace_id;
-        let found = door.outcome_of(&known.record.fate, known.shard).await;
-        outcome = outcome.or(found.unwrap_or_else(given_up));
+        let found = gateway.outcome_of(&known.record.fate, known.shard).await;
+        outcome = outcome.or(found.unwrap_or_else(abandon));
     }
     let mut run = None;
     match &receipt.progress {
@@ -128,8 +128,10 @@ pub(super) async fn answer(
         Progress::DeadLetter { number, code } if outcome.is_none() => {
             let (number, code) = (*number, code.clone());
             let fate = MessageFate::DeadLetter { number, code };
-            let found = door.outcome_of(&fate, door.shard_of(&admitted.to)?).await;
-            outcome = found.unwrap_or_else(given_up);
+            let found = gateway
+                .outcome_of(&fate, gateway.shard_of(&admitted.to)?)
+                .await;
+            outcome = found.unwrap_or_else(abandon);
         }
         Progress::Queued | Progress::Forwarded | Progress::DeadLetter { .. } => {}
     }
@@ -139,7 +141,7 @@ pub(super) async fn answer(
         instance: receipt.instance.as_ref().map(ToString::to_string),
         run,
         first: admitted.first.map(|first| first.to_string()),
-        duplicate: admitted.is_repeat(),
+        duplicate: admitted.is_duplicate(),
         outcome,
         left: None,
     };

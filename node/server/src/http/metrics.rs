@@ -22,7 +22,7 @@ use prometheus_client::registry::Registry;
 
 use super::Context;
 use super::health::readiness;
-use crate::door::Door;
+use crate::gateway::Gateway;
 pub use latencies::RequestLatencies;
 
 /// `GET /metrics`
@@ -55,22 +55,22 @@ impl Collector for Scrape {
         span_metrics(out, context)?;
         secret_metrics(out, context)?;
         context.request_latencies.encode(out)?;
-        let Ok(door) = context.door() else {
+        let Ok(gateway) = context.gateway() else {
             // A starting node reports what it has opened so far.
-            return context.beginning.counts().map_or(Ok(()), |counts| {
+            return context.startup.statistics().map_or(Ok(()), |counts| {
                 log_metrics(out, counts.log, counts.is_full)?;
                 memory_metrics(out, counts.memory)
             });
         };
-        let groups = door.groups();
+        let groups = gateway.groups();
         log_metrics(out, groups.log_statistics(), groups.shortage().is_some())?;
-        shard_metrics(out, door)?;
+        shard_metrics(out, gateway)?;
         repair_metrics(out, groups)?;
         memory_metrics(out, groups.memory_statistics())?;
         history_metrics(out, groups)?;
         payload_metrics(out, groups)?;
-        request_metrics(out, door)?;
-        subscription_metrics(out, door)?;
+        request_metrics(out, gateway)?;
+        subscription_metrics(out, gateway)?;
         latencies::encode(out, groups.latencies())?;
         workers::encode(out, groups)
     }
@@ -137,25 +137,25 @@ fn log_metrics(out: &mut Encoder<'_>, log: LogStatistics, is_full: bool) -> fmt:
     }
 }
 
-fn subscription_metrics(out: &mut Encoder<'_>, door: &Door) -> fmt::Result {
-    let subscriptions = door.subscriptions();
+fn subscription_metrics(out: &mut Encoder<'_>, gateway: &Gateway) -> fmt::Result {
+    let subscriptions = gateway.subscriptions();
     metrics! { out;
-        counter troupe_subscription_refused_total = door.heard_refused(),
+        counter troupe_subscription_refused_total = gateway.subscription_rejections(),
             "Subscription messages dropped because no worker can accept them";
         gauge troupe_subscriptions = subscriptions.served(),
             "Worker subscriptions served by this node";
-        gauge troupe_subscriptions_unheard = subscriptions.unheard().len() as u64,
+        gauge troupe_subscriptions_unheard = subscriptions.failing().len() as u64,
             "Worker subscriptions that are failing; /readyz lists the reasons";
         counter troupe_subscriptions_renewed_total = subscriptions.renewed(),
             "JetStream consumers that were lost and had to be recreated";
     }
 }
 
-fn request_metrics(out: &mut Encoder<'_>, door: &Door) -> fmt::Result {
-    let (under_way, waiting) = door.requests();
-    let snapshots = door.groups().snapshots();
+fn request_metrics(out: &mut Encoder<'_>, gateway: &Gateway) -> fmt::Result {
+    let (in_flight, waiting) = gateway.requests();
+    let snapshots = gateway.groups().snapshots();
     metrics! { out;
-        gauge troupe_requests = under_way,
+        gauge troupe_requests = in_flight,
             "Client requests in flight";
         gauge troupe_requests_waiting = waiting,
             "Client requests queued for admission";
@@ -210,7 +210,9 @@ fn payload_metrics(out: &mut Encoder<'_>, groups: &Groups) -> fmt::Result {
 }
 
 fn node_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
-    let serves = context.door().is_ok_and(|door| !door.groups().is_removed());
+    let serves = context
+        .gateway()
+        .is_ok_and(|gateway| !gateway.groups().is_removed());
     metrics! { out;
         gauge troupe_serving = u64::from(serves),
             "1 if the node is serving, 0 while it is starting or after it was removed";
@@ -219,8 +221,8 @@ fn node_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
     }
 }
 
-fn shard_metrics(out: &mut Encoder<'_>, door: &Door) -> fmt::Result {
-    let (groups, shards) = (door.groups(), door.shards());
+fn shard_metrics(out: &mut Encoder<'_>, gateway: &Gateway) -> fmt::Result {
+    let (groups, shards) = (gateway.groups(), gateway.shards());
     // Only a leader with a quorum counts, as in /readyz.
     let led_by = |node| {
         let led = shards

@@ -1,55 +1,55 @@
 //! The HTTP API: parses and authorizes requests, passes them to the gateway, and returns JSON or problem details.
 
-mod answers;
+mod authorization;
 mod backup;
-mod browsers;
+mod callbacks;
 mod calls;
 mod cluster;
 mod dead_letters;
-mod encryption;
 mod forks;
-mod gate;
 mod health;
 mod history;
+mod instance_query;
+mod instance_search;
 mod instances;
 mod lists;
-mod live;
 mod messages;
 mod metrics;
+mod non_finite;
 mod openapi;
+mod origin;
 mod outbox;
-mod past;
 mod problems;
 mod programs;
-mod queried;
-mod queries;
 mod quotas;
 mod reactive;
 mod recovery;
+mod replay;
 mod request;
 mod routes;
 mod schedules;
 mod server;
 mod services;
+mod sse;
 mod steps;
 mod stories;
-mod unsaid;
+mod tls;
 pub mod views;
 mod workers;
 
 use std::sync::{Arc, OnceLock};
 
-use cluster_raft::node::beginning::Beginning;
+use cluster_raft::node::startup::Startup;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 
 use crate::access::Access;
-use crate::door::{Door, DoorError};
+use crate::gateway::{Gateway, GatewayError};
 use crate::telemetry::SinkCounts;
-pub use browsers::Hosts;
-pub use encryption::Encryption;
 pub use metrics::RequestLatencies;
+pub use origin::Hosts;
 pub use server::Server;
+pub use tls::Encryption;
 
 /// The state shared by all handlers.
 #[derive(Clone)]
@@ -57,9 +57,9 @@ pub struct Context {
     /// The configured cluster name.
     pub cluster: String,
     /// The node's startup progress.
-    pub beginning: Beginning,
+    pub startup: Startup,
     /// The gateway, set once the node has joined its cluster.
-    pub door: Arc<OnceLock<Arc<Door>>>,
+    pub gateway: Arc<OnceLock<Arc<Gateway>>>,
     /// True once the node is shutting down, which makes it unready.
     pub leaving: watch::Receiver<bool>,
     /// The span export counters, if tracing is enabled.
@@ -87,11 +87,13 @@ impl Context {
     ///
     /// # Errors
     /// If the node has not joined its cluster yet.
-    pub fn door(&self) -> Result<&Arc<Door>, DoorError> {
-        self.door.get().ok_or_else(|| match self.beginning.waits() {
-            waits if waits.is_empty() => DoorError::NotReady,
-            waits => DoorError::Starting(waits),
-        })
+    pub fn gateway(&self) -> Result<&Arc<Gateway>, GatewayError> {
+        self.gateway
+            .get()
+            .ok_or_else(|| match self.startup.waiting_for() {
+                waits if waits.is_empty() => GatewayError::NotReady,
+                waits => GatewayError::Starting(waits),
+            })
     }
 }
 

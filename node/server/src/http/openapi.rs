@@ -5,7 +5,7 @@ pub(super) mod describe;
 use api::Problem;
 use serde_json::{Map, Value, json};
 
-use crate::access::Need;
+use crate::access::Permission;
 use describe::{Description, Detail};
 
 /// The description of one route.
@@ -13,7 +13,7 @@ pub(super) struct Operation {
     /// The HTTP method in lower case.
     pub(super) method: &'static str,
     pub(super) path: &'static str,
-    pub(super) need: Need,
+    pub(super) need: Permission,
     /// The `operationId`. Generated clients depend on it, so it must not change.
     pub(super) id: &'static str,
     pub(super) tag: &'static str,
@@ -83,24 +83,24 @@ impl Operation {
             "description": "An error",
             "content": { "application/problem+json": { "schema": problem } },
         });
-        if self.need == Need::Nothing {
+        if self.need == Permission::Nothing {
             object["security"] = json!([]);
         }
         object
     }
 }
 
-fn requirement(need: Need) -> &'static str {
+fn requirement(need: Permission) -> &'static str {
     match need {
-        Need::Nothing => "Requires no authentication.",
-        Need::Name => "Requires authentication, but no permission.",
-        Need::Status => "Requires the `status` permission.",
-        Need::Read => "Requires the `read` permission.",
-        Need::Send => "Requires the `send` permission.",
-        Need::Outcome => "Requires the `read` or `send` permission.",
-        Need::Operate => "Requires the `operate` permission.",
-        Need::Deploy => "Requires the `deploy` permission.",
-        Need::Admin => "Requires the `admin` permission.",
+        Permission::Nothing => "Requires no authentication.",
+        Permission::Authenticated => "Requires authentication, but no permission.",
+        Permission::Status => "Requires the `status` permission.",
+        Permission::Read => "Requires the `read` permission.",
+        Permission::Send => "Requires the `send` permission.",
+        Permission::Outcome => "Requires the `read` or `send` permission.",
+        Permission::Operate => "Requires the `operate` permission.",
+        Permission::Deploy => "Requires the `deploy` permission.",
+        Permission::Admin => "Requires the `admin` permission.",
     }
 }
 

@@ -10,15 +10,15 @@ use axum::http::HeaderMap;
 use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::query::OutputPage;
-use cluster_raft::state_machine::news::Topic;
+use cluster_raft::state_machine::events::Topic;
 use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
-use super::request::{Parameters, Place};
-use super::{Context, live, views};
-use crate::door::questions::Output;
-use crate::door::{Consistency, DoorError};
+use super::request::{Parameters, PathParameters};
+use super::{Context, sse, views};
+use crate::gateway::queries::Output;
+use crate::gateway::{Consistency, GatewayError};
 
 /// The maximum page size.
 const PAGE_MAX: usize = 1000;
@@ -41,20 +41,20 @@ fn page_default() -> usize {
 /// Returns a page of the outbox, or a stream if the client accepts one.
 pub(super) async fn page_or_stream(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<OutboxParameters>,
     headers: HeaderMap,
-) -> Result<Response, DoorError> {
-    let address = instance_address(&context, &place).await?;
-    let shard = context.door()?.shard_of(&address)?;
-    let incarnation = live::incarnation(&context, shard)?;
-    let (asked, had) = (parameters.after.as_deref(), live::last_id(&headers));
+) -> Result<Response, GatewayError> {
+    let address = instance_address(&context, &path).await?;
+    let shard = context.gateway()?.shard_of(&address)?;
+    let incarnation = sse::incarnation(&context, shard)?;
+    let (from_query, from_header) = (parameters.after.as_deref(), sse::last_id(&headers));
     // A reconnecting stream reuses its original URL, so the header takes precedence.
-    let after = match live::is_wanted(&headers) {
-        true => had.or(asked),
-        false => asked.or(had),
+    let after = match sse::is_requested(&headers) {
+        true => from_header.or(from_query),
+        false => from_query.or(from_header),
     };
-    let from = after.map_or(Ok(0), live::number_after)?;
+    let from = after.map_or(Ok(0), sse::number_after)?;
     let reader = Reader {
         context,
         address,
@@ -63,24 +63,19 @@ pub(super) async fn page_or_stream(
     };
     // Subscribe before the first read, so that no message is missed.
     let topic = Topic::Output(reader.address.clone());
-    let listener = reader.context.door()?.listen(shard, topic);
+    let listener = reader.context.gateway()?.listen(shard, topic);
     let limit = parameters.limit.clamp(1, PAGE_MAX);
     let mut page = reader.read(from, limit).await;
-    if matches!(page, Err(DoorError::UnknownInstance { .. })) {
-        let door = reader.context.door()?;
-        if door.await_arrivals(&reader.address).await? {
+    if matches!(page, Err(GatewayError::UnknownInstance { .. })) {
+        let gateway = reader.context.gateway()?;
+        if gateway.await_arrivals(&reader.address).await? {
             page = reader.read(from, limit).await;
         }
     }
     let page = page?;
-    live::check_kept(from, page.first, incarnation)?;
-    if live::is_wanted(&headers) {
-        return Ok(live::respond(
-            reader.context.clone(),
-            reader,
-            listener,
-            from,
-        ));
+    sse::check_retained(from, page.first, incarnation)?;
+    if sse::is_requested(&headers) {
+        return Ok(sse::respond(reader.context.clone(), reader, listener, from));
     }
     let messages = page
         .items
@@ -108,24 +103,24 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) async fn read(&self, from: u64, limit: usize) -> Result<OutputPage, DoorError> {
-        let wanted = Output {
+    pub(super) async fn read(&self, from: u64, limit: usize) -> Result<OutputPage, GatewayError> {
+        let query = Output {
             address: self.address.clone(),
             from,
             limit,
         };
-        let door = self.context.door()?;
-        let asked = door.ask(self.shard, wanted, Consistency::Linearisable);
-        match asked.await? {
+        let gateway = self.context.gateway()?;
+        let response = gateway.query_shard(self.shard, query, Consistency::Linearisable);
+        match response.await? {
             Some(page) => Ok(page),
-            None => Err(door.unknown_instance(&self.address).await),
+            None => Err(gateway.unknown_instance(&self.address).await),
         }
     }
 }
 
-impl live::Source for Reader {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, DoorError> {
-        let page = self.read(from, live::EVENTS_MAX).await?;
+impl sse::Source for Reader {
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
+        let page = self.read(from, sse::EVENTS_MAX).await?;
         let events = page.items.iter().filter_map(|item| {
             let message = views::output(item.number, &item.record, self.incarnation).ok()?;
             let event = Event::default().id(message.id.clone());

@@ -4,12 +4,12 @@ use api::Problem;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 
-use crate::door::DoorError;
+use crate::gateway::GatewayError;
 
 /// The media type of a problem.
 const CONTENT_TYPE: &str = "application/problem+json";
 
-impl IntoResponse for DoorError {
+impl IntoResponse for GatewayError {
     fn into_response(self) -> Response {
         let mut response = response(&self.problem());
         if let Some(after_ms) = self.retry_after_ms() {

@@ -1,8 +1,8 @@
 //! `/v1/programs`: deploys, lists, rolls back and undeploys workers.
 
 use api::{
-    DeployRequest, DeployResponse, LintView, MigrateRequest, OlderView, ProgramView, ReplacedView,
-    RollbackResponse, ServedPage, DeployedWorkerView, WorkerView,
+    DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, LintView,
+    MigrateRequest, OutdatedInstancesView, ProgramView, ReplacedView, RollbackResponse, WorkerView,
 };
 use axum::Json;
 use axum::extract::State;
@@ -10,36 +10,40 @@ use cluster::message::ProgramId;
 use transport::{Address, Namespace};
 
 use super::Context;
-use super::request::{Body, Place};
+use super::request::{Body, PathParameters};
 use super::views;
-use crate::door::{Deployed, Door, DoorError, Older, Replaced, Scripts, Wishes};
+use crate::gateway::{
+    Deployed, Gateway, GatewayError, MigrationOptions, OutdatedInstances, Replaced, Scripts,
+};
 
 /// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
 pub(super) async fn deploy(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     body: Body,
-) -> Result<Json<DeployResponse>, DoorError> {
+) -> Result<Json<DeployResponse>, GatewayError> {
     let mut request: DeployRequest = body.json()?;
-    let namespace = Namespace::new(place.namespace())?;
+    let namespace = Namespace::new(path.namespace())?;
     let migrate = request.migrate.take();
     let scripts = scripts(request)?;
-    let door = context.door()?;
+    let gateway = context.gateway()?;
     if let Some(migrate) = migrate.as_ref().filter(|migrate| migrate.dry_run) {
-        return dry_run(door, &namespace, &scripts, migrate).await;
+        return dry_run(gateway, &namespace, &scripts, migrate).await;
     }
-    let deployed = door.deploy(&namespace, &scripts).await?;
+    let deployed = gateway.deploy(&namespace, &scripts).await?;
     let migrated = match &migrate {
         Some(migrate) => {
-            let wishes = wishes(migrate)?;
-            let moves = door.migrate(&namespace, &deployed.programs, &wishes, false);
+            let wishes = migration_options(migrate)?;
+            let moves = gateway.migrate(&namespace, &deployed.programs, &wishes, false);
             moves.await?
         }
         None => Vec::new(),
     };
-    let older = door.older(&namespace, &deployed.replaced).await;
-    let named = door.unserved(&namespace, &deployed.programs);
-    let services = door.listening(&namespace, named).await;
+    let older = gateway
+        .outdated_instances(&namespace, &deployed.replaced)
+        .await;
+    let named = gateway.unserved(&namespace, &deployed.programs);
+    let services = gateway.listening(&namespace, named).await;
     let unknown = services
         .iter()
         .filter(|service| service.served != Some(true));
@@ -56,14 +60,14 @@ pub(super) async fn deploy(
 
 /// Compiles the scripts and previews the migration without deploying.
 async fn dry_run(
-    door: &Door,
+    gateway: &Gateway,
     namespace: &Namespace,
     scripts: &Scripts,
     migrate: &MigrateRequest,
-) -> Result<Json<DeployResponse>, DoorError> {
+) -> Result<Json<DeployResponse>, GatewayError> {
     let programs = Deployed::compiled(scripts)?;
-    let wishes = wishes(migrate)?;
-    let moves = door.migrate(namespace, &programs, &wishes, true);
+    let wishes = migration_options(migrate)?;
+    let moves = gateway.migrate(namespace, &programs, &wishes, true);
     let migrated = moves.await?;
     Ok(Json(DeployResponse {
         programs: programs.iter().map(program).collect(),
@@ -75,13 +79,13 @@ async fn dry_run(
     }))
 }
 
-fn wishes(request: &MigrateRequest) -> Result<Wishes, DoorError> {
+fn migration_options(request: &MigrateRequest) -> Result<MigrationOptions, GatewayError> {
     let placed = request.place.iter().map(|pair| pair.parse());
-    Ok(Wishes {
+    Ok(MigrationOptions {
         accepted: views::accepted(&request.accept),
         placed: placed
             .collect::<Result<_, _>>()
-            .map_err(DoorError::BadRequest)?,
+            .map_err(GatewayError::BadRequest)?,
         restart: request.restart,
     })
 }
@@ -89,19 +93,19 @@ fn wishes(request: &MigrateRequest) -> Result<Wishes, DoorError> {
 /// `POST /v1/programs/{name}/rollback`: reactivates the worker's previous program.
 pub(super) async fn rollback(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     body: Body,
-) -> Result<Json<RollbackResponse>, DoorError> {
+) -> Result<Json<RollbackResponse>, GatewayError> {
     let request = match body.is_empty() {
         true => MigrateRequest::default(),
         false => body.json()?,
     };
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
-    let wishes = wishes(&request)?;
-    let done = door.rollback(&name, &wishes, request.dry_run);
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    let wishes = migration_options(&request)?;
+    let done = gateway.rollback(&name, &wishes, request.dry_run);
     let (program, migrations) = done.await?;
-    let missing = || DoorError::NotFound(format!("the program has no worker {name}"));
+    let missing = || GatewayError::NotFound(format!("the program has no worker {name}"));
     let worker = program.worker(name.name()).ok_or_else(missing)?;
     Ok(Json(RollbackResponse {
         served: DeployedWorkerView {
@@ -116,49 +120,49 @@ pub(super) async fn rollback(
 /// `GET /v1/programs`: lists the deployed workers.
 pub(super) async fn list(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<ServedPage>, DoorError> {
-    let door = context.door()?;
-    let namespace = Namespace::new(place.namespace())?;
+    path: PathParameters,
+) -> Result<Json<DeployedWorkerPage>, GatewayError> {
+    let gateway = context.gateway()?;
+    let namespace = Namespace::new(path.namespace())?;
     let mut workers = Vec::new();
-    for (name, id) in door.names(&namespace) {
+    for (name, id) in gateway.names(&namespace) {
         let name = Address::bare(namespace.clone(), name.as_str())?;
-        workers.extend(served(door, &name, id).await?);
+        workers.extend(served(gateway, &name, id).await?);
     }
-    Ok(Json(ServedPage { workers }))
+    Ok(Json(DeployedWorkerPage { workers }))
 }
 
 /// `GET /v1/programs/{name}`: returns a deployed worker.
 pub(super) async fn show(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<DeployedWorkerView>, DoorError> {
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
-    let id = door.require_worker(&name).await?;
-    let found = served(door, &name, id).await?;
-    let missing = || DoorError::NotFound(format!("the program {id} has no worker {name}"));
+    path: PathParameters,
+) -> Result<Json<DeployedWorkerView>, GatewayError> {
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    let id = gateway.require_worker(&name).await?;
+    let found = served(gateway, &name, id).await?;
+    let missing = || GatewayError::NotFound(format!("the program {id} has no worker {name}"));
     found.map(Json).ok_or_else(missing)
 }
 
 /// `DELETE /v1/programs/{name}`: undeploys a worker and returns it.
 pub(super) async fn undeploy(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<DeployedWorkerView>, DoorError> {
-    let shown = show(State(context.clone()), place.clone()).await?;
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
-    door.undeploy(&name).await?;
+    path: PathParameters,
+) -> Result<Json<DeployedWorkerView>, GatewayError> {
+    let shown = show(State(context.clone()), path.clone()).await?;
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    gateway.undeploy(&name).await?;
     Ok(shown)
 }
 
 async fn served(
-    door: &Door,
+    gateway: &Gateway,
     name: &Address,
     id: ProgramId,
-) -> Result<Option<DeployedWorkerView>, DoorError> {
-    let program = door.program(id, name).await?;
+) -> Result<Option<DeployedWorkerView>, GatewayError> {
+    let program = gateway.program(id, name).await?;
     let worker = program.worker(name.name());
     Ok(worker.map(|found| DeployedWorkerView {
         worker: worker_view(found),
@@ -186,8 +190,8 @@ fn replaced_view(replaced: Replaced) -> ReplacedView {
     }
 }
 
-fn older_view(older: Older) -> OlderView {
-    OlderView {
+fn older_view(older: OutdatedInstances) -> OutdatedInstancesView {
+    OutdatedInstancesView {
         name: older.name,
         file: older.file,
         program: older.program.to_string(),
@@ -197,23 +201,25 @@ fn older_view(older: Older) -> OlderView {
 }
 
 /// Collects the files of a request by their normalized paths.
-pub(super) fn scripts(request: DeployRequest) -> Result<Scripts, DoorError> {
+pub(super) fn scripts(request: DeployRequest) -> Result<Scripts, GatewayError> {
     if request.files.is_empty() {
-        return Err(DoorError::BadRequest("the request has no files".to_owned()));
+        return Err(GatewayError::BadRequest(
+            "the request has no files".to_owned(),
+        ));
     }
     let mut scripts = Scripts::default();
     let entries = request.files.len();
     for (at, file) in request.files.into_iter().chain(request.modules).enumerate() {
-        let name = compiler::modules::normal(&file.name);
+        let name = compiler::modules::normalize(&file.name);
         if name.is_empty() {
-            return Err(DoorError::BadRequest("a file has no name".to_owned()));
+            return Err(GatewayError::BadRequest("a file has no name".to_owned()));
         }
         if at < entries {
             scripts.entries.push(name.clone());
         }
         if scripts.files.insert(name.clone(), file.source).is_some() {
             let detail = format!("duplicate file name `{name}`; give each file its full path");
-            return Err(DoorError::BadRequest(detail));
+            return Err(GatewayError::BadRequest(detail));
         }
     }
     Ok(scripts)

@@ -6,29 +6,33 @@ use axum::extract::State;
 use transport::Namespace;
 
 use super::Context;
-use super::request::{Body, Place};
-use crate::door::DoorError;
+use super::request::{Body, PathParameters};
+use crate::gateway::GatewayError;
 
-type Answer = Result<Json<QuotaView>, DoorError>;
+type QuotaResult = Result<Json<QuotaView>, GatewayError>;
 
 /// `GET /v1/quota`
-pub(super) async fn show(State(context): State<Context>, place: Place) -> Answer {
-    let namespace = Namespace::new(place.namespace())?;
-    Ok(Json(context.door()?.quota(&namespace).await?))
+pub(super) async fn show(State(context): State<Context>, path: PathParameters) -> QuotaResult {
+    let namespace = Namespace::new(path.namespace())?;
+    Ok(Json(context.gateway()?.quota(&namespace).await?))
 }
 
 /// `POST /v1/quota`: replaces all limits.
-pub(super) async fn set(State(context): State<Context>, place: Place, body: Body) -> Answer {
-    replace(&context, &place, body.json()?).await
+pub(super) async fn set(
+    State(context): State<Context>,
+    path: PathParameters,
+    body: Body,
+) -> QuotaResult {
+    replace(&context, &path, body.json()?).await
 }
 
 /// `DELETE /v1/quota`
-pub(super) async fn clear(State(context): State<Context>, place: Place) -> Answer {
-    replace(&context, &place, QuotaLimits::default()).await
+pub(super) async fn clear(State(context): State<Context>, path: PathParameters) -> QuotaResult {
+    replace(&context, &path, QuotaLimits::default()).await
 }
 
-async fn replace(context: &Context, place: &Place, limits: QuotaLimits) -> Answer {
-    let (door, namespace) = (context.door()?, Namespace::new(place.namespace())?);
-    door.set_quota(&namespace, limits).await?;
-    Ok(Json(door.quota(&namespace).await?))
+async fn replace(context: &Context, path: &PathParameters, limits: QuotaLimits) -> QuotaResult {
+    let (gateway, namespace) = (context.gateway()?, Namespace::new(path.namespace())?);
+    gateway.set_quota(&namespace, limits).await?;
+    Ok(Json(gateway.quota(&namespace).await?))
 }

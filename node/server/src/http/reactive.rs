@@ -12,7 +12,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
-use cluster_raft::state_machine::news::Topic;
+use cluster_raft::state_machine::events::Topic;
 use serde::Deserialize;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -20,9 +20,9 @@ use transport::Address;
 use vm::Data;
 
 use super::outbox::Reader;
-use super::request::{Parameters, Place, WaitName, delivery, message};
-use super::{Context, live, views};
-use crate::door::{Delivery, DoorError, Heard, Listener};
+use super::request::{Parameters, PathParameters, WaitName, delivery, message};
+use super::{Context, sse, views};
+use crate::gateway::{Delivery, GatewayError, Listener, Wakeup};
 
 /// The default time to wait for the first result.
 const WAIT_DEFAULT_MS: u64 = 10_000;
@@ -31,7 +31,7 @@ const WAIT_DEFAULT_MS: u64 = 10_000;
 const WAIT_MAX_MS: u64 = 60_000;
 
 /// How often a stream renews its read, which expires after a minute.
-const HOLD_EVERY: Duration = Duration::from_secs(20);
+const RENEW_EVERY: Duration = Duration::from_secs(20);
 
 /// The number of results that a stream reads per batch.
 const EVENTS_MAX: usize = 100;
@@ -59,33 +59,33 @@ struct Function {
 /// Returns the result, or a stream of results if the client accepts one.
 pub(super) async fn read(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<ReactiveParameters>,
     headers: HeaderMap,
-) -> Result<Response, DoorError> {
+) -> Result<Response, GatewayError> {
     let arguments = match &parameters.args {
         Some(text) => message(text, &context)?,
         None => vm::Data::array(Vec::new()).unwrap_or_default(),
     };
     if arguments.as_array().is_none() {
         let why = "`args` must be a JSON array, such as ?args=[\"ann\"]";
-        return Err(DoorError::BadRequest(why.to_owned()));
+        return Err(GatewayError::BadRequest(why.to_owned()));
     }
     let key = vm::reactive::instance_key(&arguments);
-    let door = context.door()?;
-    let source = door.address(place.namespace(), place.get("name"), Some(&key))?;
+    let gateway = context.gateway()?;
+    let source = gateway.address(path.namespace(), path.get("name"), Some(&key))?;
     let function = Function {
         context: context.clone(),
         source,
         arguments,
     };
     // Subscribe before the first read, so that no result is missed.
-    let shard = door.shard_of(&function.source)?;
-    let listener = door.listen(shard, Topic::Output(function.source.clone()));
+    let shard = gateway.shard_of(&function.source)?;
+    let listener = gateway.listen(shard, Topic::Output(function.source.clone()));
     let delivery = delivery(&headers, WaitName::Commit)?;
-    function.hold(&delivery).await?;
-    if live::is_wanted(&headers) {
-        return function.stream(listener, live::last_id(&headers)).await;
+    function.renew(&delivery).await?;
+    if sse::is_requested(&headers) {
+        return function.stream(listener, sse::last_id(&headers)).await;
     }
     let wait_ms = parameters.wait.unwrap_or(WAIT_DEFAULT_MS).min(WAIT_MAX_MS);
     let deadline = Instant::now() + Duration::from_millis(wait_ms);
@@ -94,9 +94,9 @@ pub(super) async fn read(
 
 impl Function {
     /// Keeps the function up to date for another minute.
-    async fn hold(&self, delivery: &Delivery) -> Result<(), DoorError> {
-        let door = self.context.door()?;
-        let held = door.read_reactive(&self.source, &self.arguments, delivery);
+    async fn renew(&self, delivery: &Delivery) -> Result<(), GatewayError> {
+        let gateway = self.context.gateway()?;
+        let held = gateway.read_reactive(&self.source, &self.arguments, delivery);
         held.await.map(drop)
     }
 
@@ -105,20 +105,20 @@ impl Function {
         &self,
         mut listener: Listener,
         deadline: Instant,
-    ) -> Result<ReactiveView, DoorError> {
+    ) -> Result<ReactiveView, GatewayError> {
         loop {
-            let (shown, _) = self.shown().await?;
-            if is_result(&shown) {
-                return Ok(views::reactive(&self.source, &shown));
+            let (current, _) = self.current().await?;
+            if is_result(&current) {
+                return Ok(views::reactive(&self.source, &current));
             }
-            if listener.next(deadline).await == Heard::Over {
-                let waits = views::reactive(&self.source, &shown);
+            if listener.next(deadline).await == Wakeup::TimedOut {
+                let waits = views::reactive(&self.source, &current);
                 let unknown = waits
                     .sources
                     .into_iter()
                     .filter(|known| known.version.is_none());
                 let unknown: Vec<String> = unknown.map(|known| known.source).collect();
-                return Err(DoorError::NoValue(format!(
+                return Err(GatewayError::NoValue(format!(
                     "{} has no value yet; it is waiting for {}",
                     self.source,
                     unknown.join(", ")
@@ -128,23 +128,31 @@ impl Function {
     }
 
     /// Returns the current result and the number of results emitted so far.
-    async fn shown(&self) -> Result<(Data, u64), DoorError> {
-        let found = self.context.door()?.reactive_result(&self.source).await?;
+    async fn current(&self) -> Result<(Data, u64), GatewayError> {
+        let found = self
+            .context
+            .gateway()?
+            .reactive_result(&self.source)
+            .await?;
         Ok(match found {
-            Some((instance, shown)) => (views::data(&shown)?, instance.emitted),
+            Some((instance, current)) => (views::data(&current)?, instance.emitted),
             None => (Data::Null, 0),
         })
     }
 
     /// Streams results, starting with the current one or after the client's last event.
-    async fn stream(self, listener: Listener, last: Option<&str>) -> Result<Response, DoorError> {
-        let shard = self.context.door()?.shard_of(&self.source)?;
-        let incarnation = live::incarnation(&self.context, shard)?;
-        let (shown, emitted) = self.shown().await?;
+    async fn stream(
+        self,
+        listener: Listener,
+        last: Option<&str>,
+    ) -> Result<Response, GatewayError> {
+        let shard = self.context.gateway()?.shard_of(&self.source)?;
+        let incarnation = sse::incarnation(&self.context, shard)?;
+        let (current, emitted) = self.current().await?;
         let from = match last {
             // Pruned results are obsolete, so skipping them is not an error.
-            Some(last) => live::number_after(last)?,
-            None if is_result(&shown) => emitted.max(1),
+            Some(last) => sse::number_after(last)?,
+            None if is_result(&current) => emitted.max(1),
             None => emitted + 1,
         };
         let context = self.context.clone();
@@ -154,20 +162,20 @@ impl Function {
             shard,
             incarnation,
         };
-        let held = Held(tokio::spawn(hold_on(self)).abort_handle());
+        let held = RenewalGuard(tokio::spawn(renew_periodically(self)).abort_handle());
         let results = Results {
             reader,
             _held: held,
         };
-        Ok(live::respond(context, results, listener, from))
+        Ok(sse::respond(context, results, listener, from))
     }
 }
 
 /// Renews the read periodically.
-async fn hold_on(function: Function) {
+async fn renew_periodically(function: Function) {
     loop {
-        tokio::time::sleep(HOLD_EVERY).await;
-        if let Err(error) = function.hold(&Delivery::default()).await {
+        tokio::time::sleep(RENEW_EVERY).await;
+        if let Err(error) = function.renew(&Delivery::default()).await {
             // The leader may be changing; the next attempt is still in time.
             tracing::debug!(%error, function = %function.source, "cannot renew a reactive stream");
         }
@@ -175,9 +183,9 @@ async fn hold_on(function: Function) {
 }
 
 /// Aborts the renewal task when the stream ends.
-struct Held(AbortHandle);
+struct RenewalGuard(AbortHandle);
 
-impl Drop for Held {
+impl Drop for RenewalGuard {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -186,19 +194,19 @@ impl Drop for Held {
 /// The results of a function as an event source.
 struct Results {
     reader: Reader,
-    _held: Held,
+    _held: RenewalGuard,
 }
 
-impl live::Source for Results {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, DoorError> {
+impl sse::Source for Results {
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
         let page = self.reader.read(from, EVENTS_MAX).await?;
         let events = page.items.iter().filter_map(|item| {
-            let shown = views::data(&item.record.body).ok()?;
+            let current = views::data(&item.record.body).ok()?;
             let id = format!("{}-{}", self.reader.incarnation.0, item.number);
             let event = ReactiveEvent {
                 id: id.clone(),
                 at_ms: item.record.time_ms,
-                result: views::reactive(&self.reader.address, &shown),
+                result: views::reactive(&self.reader.address, &current),
             };
             let sent = Event::default().id(id);
             Some((item.number, sent.json_data(&event).ok()?))
@@ -209,11 +217,12 @@ impl live::Source for Results {
 
 /// Returns whether the function has a result. An `undefined` result has neither value nor error, but all its sources
 /// are known.
-fn is_result(shown: &Data) -> bool {
-    let sources = shown.property("sources").and_then(Data::as_array);
-    let is_known =
-        |source: &Data| views::said(source, "version").is_some_and(|it| !it.is_nullish());
+fn is_result(current: &Data) -> bool {
+    let sources = current.property("sources").and_then(Data::as_array);
+    let is_known = |source: &Data| {
+        views::defined_property(source, "version").is_some_and(|it| !it.is_nullish())
+    };
     let are_known = |sources: &[Data]| sources.iter().all(is_known);
-    let has = |name| views::said(shown, name).is_some();
+    let has = |name| views::defined_property(current, name).is_some();
     has("value") || has("error") || sources.is_some_and(are_known)
 }

@@ -9,37 +9,37 @@ use cluster_raft::status::ReplicaStatus;
 use super::Context;
 use super::cluster::{shard, view};
 use super::request::Body;
-use crate::door::{DoorError, Recovery};
+use crate::gateway::{GatewayError, Recovery};
 
 /// `POST /v1/cluster/shards/{shard}/recover`
 pub(super) async fn recover_shard(
     State(context): State<Context>,
     Path(number): Path<String>,
     body: Body,
-) -> Result<Json<RecoveryView>, DoorError> {
-    let door = context.door()?;
+) -> Result<Json<RecoveryView>, GatewayError> {
+    let gateway = context.gateway()?;
     let request: RecoverRequest = body.json()?;
-    let from = door.member(&request.from)?;
-    let recovery = door.recovery(shard(&number)?, from).await?;
+    let from = gateway.member(&request.from)?;
+    let recovery = gateway.recovery(shard(&number)?, from).await?;
     if request.confirmed {
-        door.recover(&recovery).await?;
+        gateway.recover(&recovery).await?;
     }
-    Ok(Json(shown(&recovery, request.confirmed)))
+    Ok(Json(recovery_view(&recovery, request.confirmed)))
 }
 
 /// `POST /v1/cluster/system/recover`
 pub(super) async fn recover_system(
     State(context): State<Context>,
     body: Body,
-) -> Result<Json<ClusterView>, DoorError> {
-    let door = context.door()?;
+) -> Result<Json<ClusterView>, GatewayError> {
+    let gateway = context.gateway()?;
     let request: RecoverRequest = body.json()?;
-    let from = door.member(&request.from)?;
-    door.recover_system(from, !request.confirmed).await?;
-    Ok(Json(view(door).await?))
+    let from = gateway.member(&request.from)?;
+    gateway.recover_system(from, !request.confirmed).await?;
+    Ok(Json(view(gateway).await?))
 }
 
-fn shown(recovery: &Recovery, done: bool) -> RecoveryView {
+fn recovery_view(recovery: &Recovery, done: bool) -> RecoveryView {
     let from = recovery.from.held.unwrap_or(0);
     RecoveryView {
         shard: recovery.shard.0,

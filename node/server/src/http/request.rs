@@ -1,6 +1,6 @@
 //! Extractors for path parameters, query strings, bodies, trace context and idempotency keys.
 //!
-//! Invalid input becomes a `DoorError` with a code, and body sizes are bounded.
+//! Invalid input becomes a `GatewayError` with a code, and body sizes are bounded.
 
 mod form;
 
@@ -14,7 +14,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName};
 use bytes::{Bytes, BytesMut};
 use cluster::codes;
-use cluster::outcome::Refusal;
+use cluster::outcome::Rejection;
 use cluster_raft::ports::http::charset;
 use futures::StreamExt;
 use serde::Deserialize;
@@ -23,7 +23,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use transport::TraceContext;
 
 use super::Context;
-use crate::door::{Delivery, DoorError, Wait};
+use crate::gateway::{Delivery, GatewayError, Wait};
 
 /// The maximum body size, enough for a start with the largest configuration and message.
 const BODY_BYTES_MAX: usize = 18 * 1024 * 1024;
@@ -32,17 +32,17 @@ const LARGE_BYTES: usize = 256 * 1024;
 /// The number of large bodies processed concurrently. Others wait.
 pub(super) const LARGE_BODIES: usize = 16;
 /// The timeout for each chunk of a body, because a stalled client holds a permit that others need.
-const PART_PATIENCE: Duration = Duration::from_secs(10);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a large body waits for a permit.
-const LARGE_PATIENCE: Duration = Duration::from_secs(10);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of an oversized body is drained before responding. A client that is still writing would miss the response.
 const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The path parameters by name.
 #[derive(Clone)]
-pub(super) struct Place(BTreeMap<String, String>);
+pub(super) struct PathParameters(BTreeMap<String, String>);
 
-impl Place {
+impl PathParameters {
     /// Returns a parameter of the route.
     pub(super) fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", String::as_str)
@@ -54,13 +54,16 @@ impl Place {
     }
 }
 
-impl FromRequestParts<Context> for Place {
-    type Rejection = DoorError;
+impl FromRequestParts<Context> for PathParameters {
+    type Rejection = GatewayError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &Context) -> Result<Place, DoorError> {
+    async fn from_request_parts(
+        parts: &mut Parts,
+        state: &Context,
+    ) -> Result<PathParameters, GatewayError> {
         let parameters = RawPathParams::from_request_parts(parts, state).await;
-        let parameters = parameters.map_err(|error| DoorError::BadRequest(error.to_string()))?;
-        Ok(Place(
+        let parameters = parameters.map_err(|error| GatewayError::BadRequest(error.to_string()))?;
+        Ok(PathParameters(
             parameters
                 .iter()
                 .map(|(name, value)| (name.into(), value.into()))
@@ -73,15 +76,15 @@ impl FromRequestParts<Context> for Place {
 pub(super) struct Parameters<T>(pub T);
 
 impl<T: DeserializeOwned + Send> FromRequestParts<Context> for Parameters<T> {
-    type Rejection = DoorError;
+    type Rejection = GatewayError;
 
     async fn from_request_parts(
         parts: &mut Parts,
         state: &Context,
-    ) -> Result<Parameters<T>, DoorError> {
+    ) -> Result<Parameters<T>, GatewayError> {
         match Query::<T>::from_request_parts(parts, state).await {
             Ok(Query(parameters)) => Ok(Parameters(parameters)),
-            Err(error) => Err(DoorError::BadRequest(error.body_text())),
+            Err(error) => Err(GatewayError::BadRequest(error.body_text())),
         }
     }
 }
@@ -94,22 +97,22 @@ pub(super) struct Body {
     /// The `charset` of its content type.
     charset: Option<String>,
     /// Held until the handler drops the body.
-    _turn: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl FromRequest<Context> for Body {
-    type Rejection = DoorError;
+    type Rejection = GatewayError;
 
-    async fn from_request(request: Request, context: &Context) -> Result<Body, DoorError> {
-        let says_form = says_form(request.headers());
+    async fn from_request(request: Request, context: &Context) -> Result<Body, GatewayError> {
+        let says_form = declares_form(request.headers());
         let content_type = request.headers().get("content-type");
         let content_type = content_type.and_then(|value| value.to_str().ok());
         let charset = content_type.and_then(charset::of).map(str::to_owned);
         let mut body = request.into_body().into_data_stream();
-        let (mut kept, mut read, mut turn) = (BytesMut::new(), 0, None);
+        let (mut kept, mut read, mut permit) = (BytesMut::new(), 0, None);
         while let Some(part) = next_part(&mut body).await? {
-            if read > LARGE_BYTES && turn.is_none() {
-                turn = Some(take_turn(context).await?);
+            if read > LARGE_BYTES && permit.is_none() {
+                permit = Some(acquire_permit(context).await?);
             }
             read += part.len();
             if read > READ_BYTES_MAX {
@@ -121,22 +124,24 @@ impl FromRequest<Context> for Body {
         }
         if read > BODY_BYTES_MAX {
             let max = BODY_BYTES_MAX;
-            return Err(DoorError::TooLarge { max });
+            return Err(GatewayError::TooLarge { max });
         }
         Ok(Body {
             is_form: says_form && is_form(&kept),
             charset,
             bytes: kept.freeze(),
-            _turn: turn,
+            _permit: permit,
         })
     }
 }
 
 /// Returns whether the content type is a form. `curl -d` sends that type for any body.
-fn says_form(headers: &HeaderMap) -> bool {
-    let said = headers.get("content-type");
-    let said = said.and_then(|said| said.to_str().ok()).unwrap_or("");
-    let media_type = said.split(';').next().unwrap_or("").trim();
+fn declares_form(headers: &HeaderMap) -> bool {
+    let content_type = headers.get("content-type");
+    let content_type = content_type
+        .and_then(|content_type| content_type.to_str().ok())
+        .unwrap_or("");
+    let media_type = content_type.split(';').next().unwrap_or("").trim();
     media_type.eq_ignore_ascii_case("application/x-www-form-urlencoded")
 }
 
@@ -148,23 +153,23 @@ fn is_form(bytes: &[u8]) -> bool {
 }
 
 /// Returns the next chunk of a body; `None` at its end.
-async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, DoorError> {
-    let broken = |why: String| DoorError::BadBody(format!("incomplete request body: {why}"));
-    match tokio::time::timeout(PART_PATIENCE, body.next()).await {
+async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, GatewayError> {
+    let broken = |why: String| GatewayError::BadBody(format!("incomplete request body: {why}"));
+    match tokio::time::timeout(CHUNK_TIMEOUT, body.next()).await {
         Ok(part) => part.transpose().map_err(|error| broken(error.to_string())),
         Err(_) => Err(broken(format!(
             "no data received for {} s",
-            PART_PATIENCE.as_secs()
+            CHUNK_TIMEOUT.as_secs()
         ))),
     }
 }
 
 /// Waits for a permit to read a large body.
-async fn take_turn(context: &Context) -> Result<OwnedSemaphorePermit, DoorError> {
-    let turns = Arc::clone(&context.large_bodies);
-    match tokio::time::timeout(LARGE_PATIENCE, turns.acquire_owned()).await {
-        Ok(turn) => Ok(turn.expect("the large-body semaphore is never closed")),
-        Err(_) => Err(DoorError::Refused(Refusal {
+async fn acquire_permit(context: &Context) -> Result<OwnedSemaphorePermit, GatewayError> {
+    let permits = Arc::clone(&context.large_bodies);
+    match tokio::time::timeout(PERMIT_TIMEOUT, permits.acquire_owned()).await {
+        Ok(permit) => Ok(permit.expect("the large-body semaphore is never closed")),
+        Err(_) => Err(GatewayError::Refused(Rejection {
             code: codes::BUSY.to_owned(),
             message: format!("the limit of {LARGE_BODIES} concurrent large requests is reached"),
             retry_after_ms: Some(1_000),
@@ -179,52 +184,52 @@ impl Body {
     }
 
     /// Parses the body as a message.
-    pub(super) fn message(&self, context: &Context) -> Result<vm::Data, DoorError> {
+    pub(super) fn message(&self, context: &Context) -> Result<vm::Data, GatewayError> {
         match self.is_form {
             true => self.form(),
-            false => context.door()?.read_message(self.text()?.as_bytes()),
+            false => context.gateway()?.read_message(self.text()?.as_bytes()),
         }
     }
 
     /// Parses a third-party server's body leniently: as a form, as JSON in the way that `Http` reads responses, or else
     /// as a string.
-    pub(super) fn said(&self, context: &Context) -> Result<vm::Data, DoorError> {
+    pub(super) fn parse_lenient(&self, context: &Context) -> Result<vm::Data, GatewayError> {
         if self.is_form {
             return self.form();
         }
-        let limits = context.door()?.limits();
+        let limits = context.gateway()?.limits();
         let text = match self.text() {
             Ok(text) => text,
             // Latin-1 maps each byte to one character, so nothing is lost.
             Err(_) => self.bytes.iter().map(|byte| char::from(*byte)).collect(),
         };
         match vm::data::parse_foreign_json(&text, limits, false) {
-            Err(error) if error.too_large => Err(DoorError::of_json(&error, limits)),
+            Err(error) if error.too_large => Err(GatewayError::of_json(&error, limits)),
             Err(_) => Ok(vm::Data::text(&*text)),
-            Ok(said) => Ok(said),
+            Ok(parse_lenient) => Ok(parse_lenient),
         }
     }
 
     /// Decodes the body with its declared charset.
-    fn text(&self) -> Result<std::borrow::Cow<'_, str>, DoorError> {
-        charset::decode(&self.bytes, self.charset.as_deref()).map_err(DoorError::BadBody)
+    fn text(&self) -> Result<std::borrow::Cow<'_, str>, GatewayError> {
+        charset::decode(&self.bytes, self.charset.as_deref()).map_err(GatewayError::BadBody)
     }
 
-    fn form(&self) -> Result<vm::Data, DoorError> {
-        form::parse(&self.bytes, self.charset.as_deref()).map_err(DoorError::BadBody)
+    fn form(&self) -> Result<vm::Data, GatewayError> {
+        form::parse(&self.bytes, self.charset.as_deref()).map_err(GatewayError::BadBody)
     }
 
     /// Deserializes the body as JSON.
-    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, DoorError> {
-        let refused = |error: &dyn std::fmt::Display| DoorError::BadBody(error.to_string());
+    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, GatewayError> {
+        let refused = |error: &dyn std::fmt::Display| GatewayError::BadBody(error.to_string());
         let text = vm::data::decode_text(&self.bytes).map_err(|error| refused(&error))?;
         serde_json::from_str(&text).map_err(|error| refused(&error))
     }
 }
 
 /// Parses a JSON string as a message.
-pub(super) fn message(text: &str, context: &Context) -> Result<vm::Data, DoorError> {
-    context.door()?.read_message(text.as_bytes())
+pub(super) fn message(text: &str, context: &Context) -> Result<vm::Data, GatewayError> {
+    context.gateway()?.read_message(text.as_bytes())
 }
 
 /// `?wait=`
@@ -268,7 +273,7 @@ static TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// Reads the trace context and idempotency key of a write request.
-pub(super) fn delivery(headers: &HeaderMap, wait: WaitName) -> Result<Delivery, DoorError> {
+pub(super) fn delivery(headers: &HeaderMap, wait: WaitName) -> Result<Delivery, GatewayError> {
     let text = |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
     // W3C Trace Context requires a new trace if `traceparent` is invalid.
     let trace =
@@ -284,11 +289,11 @@ pub(super) fn delivery(headers: &HeaderMap, wait: WaitName) -> Result<Delivery, 
     })
 }
 
-fn checked_key(key: Option<&str>) -> Result<String, DoorError> {
+fn checked_key(key: Option<&str>) -> Result<String, GatewayError> {
     let max = cluster::limits::IDEMPOTENCY_KEY_BYTES_MAX;
     match key {
         Some(key) if !key.is_empty() && key.len() <= max => Ok(key.to_owned()),
-        _ => Err(DoorError::BadRequest(format!(
+        _ => Err(GatewayError::BadRequest(format!(
             "invalid Idempotency-Key; expected 1 to {max} ASCII characters"
         ))),
     }

@@ -25,11 +25,12 @@ use super::openapi::describe::{
 };
 use super::openapi::{self, Operation};
 use super::{
-    Context, answers, backup, browsers, calls, cluster, dead_letters, forks, gate, health, history,
-    instances, lists, messages, metrics, outbox, past, problems, programs, queried, queries,
-    quotas, reactive, recovery, schedules, services, steps, stories, workers,
+    Context, authorization, backup, callbacks, calls, cluster, dead_letters, forks, health,
+    history, instance_query, instance_search, instances, lists, messages, metrics, origin, outbox,
+    problems, programs, quotas, reactive, recovery, replay, schedules, services, steps, stories,
+    workers,
 };
-use crate::access::Need;
+use crate::access::Permission;
 
 type Route = (Operation, MethodRouter<Context>);
 
@@ -41,7 +42,7 @@ macro_rules! routes {
             Operation {
                 method: stringify!($method),
                 path: $path,
-                need: Need::$need,
+                need: Permission::$need,
                 id: stringify!($id),
                 tag: $tag,
                 summary: $summary,
@@ -106,9 +107,9 @@ fn instance_routes() -> Vec<Route> {
 fn inspection_routes() -> Vec<Route> {
     routes! {
         "Queries" {
-            get "/workers/{name}/{key}/query/{query}" Read => queried::ask,
+            get "/workers/{name}/{key}/query/{query}" Read => instance_query::run,
                 queryInstance "Runs one of the worker's queries on the state of an instance.";
-            post "/workers/{name}/query" Read => queries::find,
+            post "/workers/{name}/query" Read => instance_search::find,
                 searchInstances "Filters, counts or ranks instances by an expression on their state."
                 [body::<QueryRequest>];
             get "/reactive/{name}" Read => reactive::read,
@@ -119,11 +120,11 @@ fn inspection_routes() -> Vec<Route> {
             get "/workers/{name}/instances/{key}/history" Read => history::page_or_stream,
                 getHistory "Returns the history of an instance, as a page or a stream."
                 [returns::<HistoryPage>, streams];
-            get "/workers/{name}/instances/{key}/states" Read => past::show,
+            get "/workers/{name}/instances/{key}/states" Read => replay::show,
                 getPastStates "Returns past states of an instance.";
-            post "/workers/{name}/instances/{key}/states" Read => past::show_with,
+            post "/workers/{name}/instances/{key}/states" Read => replay::show_with,
                 replayWithScripts "Replays the history of an instance with the given scripts." [body::<DeployRequest>];
-            get "/workers/{name}/instances/{key}/verification" Read => past::verify,
+            get "/workers/{name}/instances/{key}/verification" Read => replay::verify,
                 verifyHistory "Replays the history of an instance and compares the results.";
             get "/workers/{name}/instances/{key}/steps/{when}" Read => steps::show,
                 getStep "Returns the commands, state changes and messages of one step.";
@@ -132,13 +133,13 @@ fn inspection_routes() -> Vec<Route> {
             post "/workers/{name}/instances/{key}/fork" Read => forks::make,
                 forkInstance "Simulates an instance from a past step with other inputs. Changes nothing."
                 [body::<ForkRequest>];
-            post "/workers/{name}/instances/{key}/recording" Read => past::record_instance,
+            post "/workers/{name}/instances/{key}/recording" Read => replay::record_instance,
                 recordInstance "Records the inputs of an instance and its children, for a test."
                 [body::<RecordRequest>, returns::<Recording>];
-            post "/recordings" Read => past::record,
+            post "/recordings" Read => replay::record,
                 createRecording "Records the inputs of several instances or of a story, for a test."
                 [body::<RecordRequest>, returns::<Recording>];
-            post "/moments" Read => past::moment,
+            post "/moments" Read => replay::moment,
                 getStatesAt "Returns the states of several instances at one point in time." [body::<MomentRequest>];
         }
     }
@@ -240,9 +241,9 @@ fn cluster_routes() -> Vec<Route> {
                 getMetrics "Returns the node's metrics in the Prometheus text format." [text];
             get "/openapi.json" Nothing => document,
                 getOpenApi "Returns the OpenAPI document." [returns::<serde_json::Value>];
-            get "/v1/whoami" Name => gate::who,
+            get "/v1/whoami" Authenticated => authorization::who,
                 whoAmI "Returns the client's name and permissions.";
-            post "/v1/answers/{answer}" Nothing => answers::post,
+            post "/v1/answers/{answer}" Nothing => callbacks::post,
                 completeWebhook "Completes a call that waits for a webhook. The address itself authorizes it."
                 [body::<JsonText>];
         }
@@ -251,7 +252,7 @@ fn cluster_routes() -> Vec<Route> {
 
 /// Builds the router of the HTTP API.
 pub(super) fn router(context: Context) -> Router {
-    let keep_out = from_fn_with_state(context.hosts.clone(), browsers::keep_out);
+    let keep_out = from_fn_with_state(context.hosts.clone(), origin::reject_foreign);
     let access = context.access.clone();
     let namespace = mount(&context, "/v1", namespace_routes());
     let routes = mount(&context, "", cluster_routes())
@@ -283,7 +284,7 @@ fn mount(
         let latency = context.request_latencies.route(method, prefix, path);
         let handler = match context.access {
             Some(_) => handler.layer(from_fn(move |request, next| {
-                gate::check(need, request, next)
+                authorization::check(need, request, next)
             })),
             None => handler,
         };

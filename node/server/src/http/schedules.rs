@@ -6,17 +6,17 @@ use axum::extract::State;
 use transport::{Address, Namespace};
 use vm::schedule::tick_name;
 
-use super::request::{Body, Place};
+use super::request::{Body, PathParameters};
 use super::{Context, views};
-use crate::door::{self, DoorError, Scheduled};
+use crate::gateway::{self, GatewayError, ScheduleStatus};
 
 /// `GET /v1/schedules`
 pub(super) async fn list(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<SchedulePage>, DoorError> {
-    let namespace = Namespace::new(place.namespace())?;
-    let schedules = context.door()?.schedules(&namespace).await?;
+    path: PathParameters,
+) -> Result<Json<SchedulePage>, GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    let schedules = context.gateway()?.schedules(&namespace).await?;
     Ok(Json(SchedulePage {
         schedules: schedules.iter().map(view).collect(),
     }))
@@ -25,61 +25,61 @@ pub(super) async fn list(
 /// `POST /v1/schedules/{name}/pause`
 pub(super) async fn pause(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<ScheduleView>, DoorError> {
-    pause_or_resume(&context, &place, true).await
+    path: PathParameters,
+) -> Result<Json<ScheduleView>, GatewayError> {
+    pause_or_resume(&context, &path, true).await
 }
 
 /// `POST /v1/schedules/{name}/resume`
 pub(super) async fn resume(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<ScheduleView>, DoorError> {
-    pause_or_resume(&context, &place, false).await
+    path: PathParameters,
+) -> Result<Json<ScheduleView>, GatewayError> {
+    pause_or_resume(&context, &path, false).await
 }
 
 async fn pause_or_resume(
     context: &Context,
-    place: &Place,
+    path: &PathParameters,
     paused: bool,
-) -> Result<Json<ScheduleView>, DoorError> {
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
-    door.pause_schedule(&name, paused).await?;
-    Ok(Json(view(&door.schedule(&name).await?)))
+) -> Result<Json<ScheduleView>, GatewayError> {
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    gateway.pause_schedule(&name, paused).await?;
+    Ok(Json(view(&gateway.schedule(&name).await?)))
 }
 
 /// `POST /v1/schedules/{name}/trigger`: starts a run now.
 pub(super) async fn trigger(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<ScheduledRuns>, DoorError> {
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
-    Ok(runs(&door.trigger_schedule(&name).await?))
+    path: PathParameters,
+) -> Result<Json<ScheduledRuns>, GatewayError> {
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    Ok(runs(&gateway.trigger_schedule(&name).await?))
 }
 
 /// `POST /v1/schedules/{name}/backfill`: starts runs for past scheduled times.
 pub(super) async fn backfill(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     body: Body,
-) -> Result<Json<ScheduledRuns>, DoorError> {
+) -> Result<Json<ScheduledRuns>, GatewayError> {
     let request: BackfillRequest = body.json()?;
-    let door = context.door()?;
-    let name = door.address(place.namespace(), place.get("name"), None)?;
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
     let times = (request.from_ms, request.to_ms);
-    Ok(runs(&door.backfill_schedule(&name, times).await?))
+    Ok(runs(&gateway.backfill_schedule(&name, times).await?))
 }
 
-fn runs(started: &door::ScheduledRuns) -> Json<ScheduledRuns> {
+fn runs(started: &gateway::ScheduledRuns) -> Json<ScheduledRuns> {
     Json(ScheduledRuns {
         runs: started.runs.iter().map(Address::to_string).collect(),
         earlier: started.earlier,
     })
 }
 
-fn view(scheduled: &Scheduled) -> ScheduleView {
+fn view(scheduled: &ScheduleStatus) -> ScheduleView {
     let last = scheduled.last.as_ref();
     let run = last.and_then(|(_, run)| run.as_ref());
     let missed = scheduled.missed.iter().map(|times| MissedView {
@@ -96,6 +96,6 @@ fn view(scheduled: &Scheduled) -> ScheduleView {
         next: scheduled.next_ms.map(tick_name),
         last: last.map(|(last_ms, _)| tick_name(*last_ms)),
         last_status: run.map(|run| views::status(&run.view)),
-        left_out_for: scheduled.left_out_for.as_ref().map(Address::to_string),
+        left_out_for: scheduled.skipped_for.as_ref().map(Address::to_string),
     }
 }

@@ -18,7 +18,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::encryption::{self, Encryption};
+use super::tls::{self, Encryption};
 
 /// The timeout for receiving a complete request header.
 const IDLE: Duration = Duration::from_secs(60);
@@ -76,16 +76,16 @@ impl Server {
 type Service = (Router, Option<Arc<Encryption>>);
 
 async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Receiver<bool>) {
-    let places = Arc::new(Semaphore::new(connections_max()));
+    let permits = Arc::new(Semaphore::new(connections_max()));
     let mut connections = JoinSet::new();
     loop {
         let next = async {
-            let place = Arc::clone(&places).acquire_owned().await;
-            (place, listener.accept().await)
+            let permit = Arc::clone(&permits).acquire_owned().await;
+            (permit, listener.accept().await)
         };
-        let (place, accepted) = tokio::select! {
+        let (permit, accepted) = tokio::select! {
             next = next => next,
-            () = told(&mut stopped) => break,
+            () = stop_signal(&mut stopped) => break,
         };
         while connections.try_join_next().is_some() {}
         match accepted {
@@ -93,7 +93,7 @@ async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Rec
                 let served = serve(stream, service.clone(), stopped.clone());
                 connections.spawn(async move {
                     served.await;
-                    drop(place);
+                    drop(permit);
                 });
             }
             Err(error) => {
@@ -107,7 +107,7 @@ async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Rec
 }
 
 /// Waits for the stop signal.
-async fn told(stopped: &mut watch::Receiver<bool>) {
+async fn stop_signal(stopped: &mut watch::Receiver<bool>) {
     // An error means that the server was dropped, which stops it as well.
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
@@ -128,22 +128,22 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
         .as_ref()
         .and_then(|encryption| encryption.acceptor());
     let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
-        return answer(stream, router, stopped).await;
+        return serve_requests(stream, router, stopped).await;
     };
-    match encryption::encrypt(&acceptor, stream).await {
+    match tls::encrypt(&acceptor, stream).await {
         Ok(stream) => {
-            let router = match encryption::certified(encryption, &stream) {
+            let router = match tls::client_certificate(encryption, &stream) {
                 Some(certified) => router.layer(Extension(certified)),
                 None => router,
             };
-            answer(stream, router, stopped).await;
+            serve_requests(stream, router, stopped).await;
         }
         Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
 }
 
 /// Serves the requests of a connection.
-async fn answer<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     router: Router,
     mut stopped: watch::Receiver<bool>,
@@ -155,7 +155,7 @@ async fn answer<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let mut connection = pin!(connection);
     let served = tokio::select! {
         served = connection.as_mut() => served,
-        () = told(&mut stopped) => {
+        () = stop_signal(&mut stopped) => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }

@@ -6,15 +6,15 @@ use axum::extract::State;
 use transport::Namespace;
 
 use super::Context;
-use super::request::Place;
-use crate::door::DoorError;
+use super::request::PathParameters;
+use crate::gateway::GatewayError;
 
 /// `GET /v1/services`.
 pub(super) async fn list(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<ServicePage>, DoorError> {
-    let namespace = Namespace::new(place.namespace())?;
-    let services = context.door()?.services(&namespace).await?;
+    path: PathParameters,
+) -> Result<Json<ServicePage>, GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    let services = context.gateway()?.services(&namespace).await?;
     Ok(Json(ServicePage { services }))
 }

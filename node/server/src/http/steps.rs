@@ -1,37 +1,37 @@
 //! The routes behind `troupe debug`: `…/steps/{when}` traces one step, and `…/search` finds a step by an expression.
 
-use api::{CommandView, FoundView, JsonText, SentView, StepView, TurnView};
+use api::{CommandView, JsonText, SentView, StepSearchView, StepView, TurnView};
 use axum::Json;
 use axum::extract::State;
-use sandbox::recording::Inside;
+use sandbox::recording::StepTrace;
 use serde::Deserialize;
 use vm::Data;
 
 use super::instances::instance_address;
-use super::request::{Parameters, Place};
+use super::request::{Parameters, PathParameters};
 use super::views::line;
 use super::{Context, views};
-use crate::door::{DoorError, Find, Found, Lens, Moment};
+use crate::gateway::{GatewayError, HistoryPoint, SearchMode, SearchResult, StateExpression};
 
 /// The maximum total size of the intermediate states in a turn trace.
-const INSIDE_BYTES: usize = 1 << 20;
+const TRACE_BYTES_MAX: usize = 1 << 20;
 
 /// `GET …/steps/{when}`
 pub(super) async fn show(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<StepView>, DoorError> {
-    let address = instance_address(&context, &place).await?;
-    let door = context.door()?;
-    let when: Moment = place.get("when").parse().map_err(DoorError::BadRequest)?;
-    let step = door.step_at(&address, when).await?;
-    let last = door.step_at(&address, Moment::Back(0)).await?;
-    let (record, inside) = door.inside(&address, step).await?;
+    path: PathParameters,
+) -> Result<Json<StepView>, GatewayError> {
+    let address = instance_address(&context, &path).await?;
+    let gateway = context.gateway()?;
+    let when: HistoryPoint = path.get("when").parse().map_err(GatewayError::BadRequest)?;
+    let step = gateway.step_at(&address, when).await?;
+    let last = gateway.step_at(&address, HistoryPoint::Back(0)).await?;
+    let (record, trace) = gateway.trace_step(&address, step).await?;
     Ok(Json(StepView {
         instance: address.to_string(),
         event: views::event(step, &record)?,
         last,
-        turn: inside.as_ref().map(turn),
+        turn: trace.as_ref().map(turn),
     }))
 }
 
@@ -41,7 +41,7 @@ pub(super) async fn show(
 pub(super) struct SearchParameters {
     /// The step to search for.
     #[param(inline)]
-    find: Find,
+    find: SearchMode,
     /// The expression to evaluate on each state.
     show: String,
     /// The first point in history to search.
@@ -53,53 +53,54 @@ pub(super) struct SearchParameters {
 /// `GET …/search`
 pub(super) async fn search(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(parameters): Parameters<SearchParameters>,
-) -> Result<Json<FoundView>, DoorError> {
-    let address = instance_address(&context, &place).await?;
-    let door = context.door()?;
-    let lens = Lens::new(&parameters.show)?;
-    let step = async |text: &Option<String>, other: Moment| {
+) -> Result<Json<StepSearchView>, GatewayError> {
+    let address = instance_address(&context, &path).await?;
+    let gateway = context.gateway()?;
+    let expression = StateExpression::new(&parameters.show)?;
+    let step = async |text: &Option<String>, other: HistoryPoint| {
         let moment = text.as_deref().map_or(Ok(other), str::parse);
-        door.step_at(&address, moment.map_err(DoorError::BadRequest)?)
+        gateway
+            .step_at(&address, moment.map_err(GatewayError::BadRequest)?)
             .await
     };
-    let first = step(&parameters.from, Moment::Step(1)).await?;
-    let last = step(&parameters.to, Moment::Back(0)).await?;
-    let found = door
-        .find(&address, &lens, parameters.find, (first, last))
+    let first = step(&parameters.from, HistoryPoint::Step(1)).await?;
+    let last = step(&parameters.to, HistoryPoint::Back(0)).await?;
+    let found = gateway
+        .find(&address, &expression, parameters.find, (first, last))
         .await?;
     let (step, next) = match found {
-        Found::Step(step) => (Some(step), None),
-        Found::Nothing => (None, None),
-        Found::GoOn(next) => (None, Some(next)),
+        SearchResult::Step(step) => (Some(step), None),
+        SearchResult::NotFound => (None, None),
+        SearchResult::ResumeAt(next) => (None, Some(next)),
     };
-    Ok(Json(FoundView { step, next }))
+    Ok(Json(StepSearchView { step, next }))
 }
 
-fn turn(inside: &Inside) -> TurnView {
-    let commands = commands(inside);
-    let sent = inside.sent.iter().map(|sent| SentView {
+fn turn(trace: &StepTrace) -> TurnView {
+    let commands = commands(trace);
+    let sent = trace.sent.iter().map(|sent| SentView {
         kind: sent.kind.clone(),
         to: sent.to.clone(),
         message: JsonText::of(sent.message.data().unwrap_or_default().to_json()),
         line: sent.line.clone(),
     });
     TurnView {
-        began_at: inside.began_at.as_ref().map(line),
-        before: texts(&inside.before),
-        after: texts(&inside.after),
+        began_at: trace.started_at.as_ref().map(line),
+        before: texts(&trace.before),
+        after: texts(&trace.after),
         commands,
         sent: sent.collect(),
-        waits_at: inside.waits_at.as_ref().map(line),
+        waits_at: trace.waits_at.as_ref().map(line),
     }
 }
 
 /// Returns the executed commands, merged by line, with their resulting states up to the size limit.
-fn commands(inside: &Inside) -> Vec<CommandView> {
-    let (mut left, mut before) = (INSIDE_BYTES, &inside.before);
+fn commands(trace: &StepTrace) -> Vec<CommandView> {
+    let (mut left, mut before) = (TRACE_BYTES_MAX, &trace.before);
     let mut commands: Vec<CommandView> = Vec::new();
-    for (at, states) in &inside.commands {
+    for (at, states) in &trace.commands {
         let state = (states != before).then(|| texts(states));
         let bytes = state.iter().flatten().map(|text| text.as_str().len());
         let bytes: usize = bytes.sum();

@@ -7,22 +7,22 @@ use axum::response::{IntoResponse, Response};
 use cluster::record::MessageFate;
 use transport::MessageId;
 
-use super::gate::Caller;
+use super::authorization::Caller;
 use super::instances::leader_name;
-use super::request::{Parameters, Place, WaitName, WaitParameter};
+use super::request::{Parameters, PathParameters, WaitName, WaitParameter};
 use super::{Context, problems, views};
-use crate::door::{DoorError, Known, Replied, Story};
+use crate::gateway::{GatewayError, MessageInfo, Replied, Story};
 
 /// `GET /v1/messages/{id}`: returns the status of a message, optionally after waiting (`?wait=`).
 pub(super) async fn message(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     caller: Caller,
     Parameters(wait): Parameters<WaitParameter>,
-) -> Result<Response, DoorError> {
-    let id = message_id(&place)?;
-    let known = context.door()?.message(id).await?;
-    let known = known.filter(|known| is_in(&place, known));
+) -> Result<Response, GatewayError> {
+    let id = message_id(&path)?;
+    let known = context.gateway()?.message(id).await?;
+    let known = known.filter(|known| is_in(&path, known));
     // Ids are not secret: histories show the ids of other workers' messages as causes.
     if let Some(known) = &known
         && let Err(problem) = caller.require_outcome(&known.record.to)
@@ -35,27 +35,27 @@ pub(super) async fn message(
 async fn outcome(
     context: &Context,
     id: MessageId,
-    known: Option<Known>,
+    known: Option<MessageInfo>,
     wait: &WaitParameter,
-) -> Result<Json<MessageView>, DoorError> {
-    let door = context.door()?;
+) -> Result<Json<MessageView>, GatewayError> {
+    let gateway = context.gateway()?;
     let mut reply = None;
     if wait.wait == WaitName::Reply
         && let Some(known) = &known
     {
         let to = known.record.to.clone();
-        match door.reply_to(id, to, None).await? {
+        match gateway.reply_to(id, to, None).await? {
             Some(Replied::Value(body)) => reply = Some(views::value(&body)?),
             // The outcome explains why there is no reply.
-            Some(Replied::Never(outcome)) => return Ok(Json(never(id, outcome))),
+            Some(Replied::Never(outcome)) => return Ok(Json(without_reply(id, outcome))),
             None => {}
         }
     }
     let (known, outcome) = match known {
         // The reply was already awaited above.
         Some(known) if wait.wait == WaitName::Reply => (Some(known), None),
-        Some(known) => match door.wait_for(wait.wait.into(), &known).await? {
-            Some(outcome) => (door.message(id).await?.or(Some(known)), Some(outcome)),
+        Some(known) => match gateway.wait_for(wait.wait.into(), &known).await? {
+            Some(outcome) => (gateway.message(id).await?.or(Some(known)), Some(outcome)),
             None => (Some(known), None),
         },
         None => (None, None),
@@ -68,7 +68,7 @@ async fn outcome(
         }
         Some(_) => "applied",
     };
-    let applied = known.as_ref().map(|known| shown(context, known));
+    let applied = known.as_ref().map(|known| story_message(context, known));
     Ok(Json(MessageView {
         id: id.to_string(),
         status: status.to_owned(),
@@ -79,7 +79,7 @@ async fn outcome(
 }
 
 /// Returns the view of a message that will never get a reply.
-fn never(id: MessageId, outcome: Outcome) -> MessageView {
+fn without_reply(id: MessageId, outcome: Outcome) -> MessageView {
     MessageView {
         id: id.to_string(),
         status: "applied".to_owned(),
@@ -92,22 +92,22 @@ fn never(id: MessageId, outcome: Outcome) -> MessageView {
 /// `GET /v1/messages/{id}/trace`
 pub(super) async fn trace(
     State(context): State<Context>,
-    place: Place,
-) -> Result<Json<StoryView>, DoorError> {
-    let id = message_id(&place)?;
-    let story = context.door()?.story(id).await?;
-    let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&place, known));
+    index: PathParameters,
+) -> Result<Json<StoryView>, GatewayError> {
+    let id = message_id(&index)?;
+    let story = context.gateway()?.story(id).await?;
+    let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&index, known));
     let story = story.filter(is_here).ok_or_else(|| {
-        DoorError::NotFound(format!(
+        GatewayError::NotFound(format!(
             "message {id} is unknown or its history is no longer retained"
         ))
     })?;
     let mut messages: Vec<StoryMessage> = Vec::new();
     let mut ranks: Vec<u8> = Vec::new();
-    for known in story.messages.iter().filter(|known| is_in(&place, known)) {
-        let (message, rank) = (shown(&context, known), known.rank());
+    for known in story.messages.iter().filter(|known| is_in(&index, known)) {
+        let (message, rank) = (story_message(&context, known), known.rank());
         match messages.iter().position(|known| known.id == message.id) {
-            Some(place) if ranks[place] < rank => (messages[place], ranks[place]) = (message, rank),
+            Some(index) if ranks[index] < rank => (messages[index], ranks[index]) = (message, rank),
             Some(_) => {}
             None => {
                 messages.push(message);
@@ -125,16 +125,16 @@ pub(super) async fn trace(
 }
 
 /// Returns whether a message belongs to the path's namespace. Knowing an id grants no access to other namespaces.
-fn is_in(place: &Place, known: &Known) -> bool {
-    known.record.to.namespace().as_str() == place.namespace()
+fn is_in(path: &PathParameters, known: &MessageInfo) -> bool {
+    known.record.to.namespace().as_str() == path.namespace()
 }
 
-fn shown(context: &Context, known: &Known) -> StoryMessage {
+fn story_message(context: &Context, known: &MessageInfo) -> StoryMessage {
     views::story_message(known, leader_name(context, known.shard))
 }
 
-fn message_id(place: &Place) -> Result<MessageId, DoorError> {
-    let text = place.get("id");
+fn message_id(path: &PathParameters) -> Result<MessageId, GatewayError> {
+    let text = path.get("id");
     text.parse()
-        .map_err(|error| DoorError::BadRequest(format!("invalid message id `{text}`: {error}")))
+        .map_err(|error| GatewayError::BadRequest(format!("invalid message id `{text}`: {error}")))
 }

@@ -8,24 +8,24 @@ use api::{
 use cluster::message::Body;
 use cluster::query::InstanceView as Instance;
 use cluster::record::{
-    Failure, HistoryRecord, MessageFate, OutputRecord, TurnInput, TurnOutcome, seen_status,
+    Failure, HistoryRecord, MessageFate, OutputRecord, TurnInput, TurnOutcome, shown_status,
 };
-use sandbox::recording::Place;
+use sandbox::recording::SourceLine;
 use transport::{Incarnation, ShardId};
 use vm::Data;
-use vm::migration::{Accepted, Stays};
+use vm::migration::{AcceptedRisks, Blocker};
 use vm::text::Text;
 
-use crate::door::{About, DoorError, Known, Migration, Shown};
+use crate::gateway::{DecodedInstance, GatewayError, InstanceDetails, MessageInfo, Migration};
 
 /// Converts a stored value to JSON.
-pub fn value(body: &Body) -> Result<JsonText, DoorError> {
+pub fn value(body: &Body) -> Result<JsonText, GatewayError> {
     data(body).map(|data| JsonText::of(data.to_json()))
 }
 
 /// Decodes a stored value.
-pub(super) fn data(body: &Body) -> Result<Data, DoorError> {
-    body.data().map_err(|error| DoorError::Unavailable {
+pub(super) fn data(body: &Body) -> Result<Data, GatewayError> {
+    body.data().map_err(|error| GatewayError::Unavailable {
         detail: format!("cannot decode a stored value: {error}"),
         unknown: false,
     })
@@ -38,16 +38,16 @@ fn key(address: &transport::Address) -> String {
 
 /// Returns the public status of an instance.
 pub(super) fn status(instance: &Instance) -> String {
-    seen_status(instance.standing().as_str(), instance.error.as_ref()).to_owned()
+    shown_status(instance.display_status().as_str(), instance.error.as_ref()).to_owned()
 }
 
 /// Builds the detailed view of an instance.
 pub fn instance(
-    shown: &Shown,
-    about: About,
+    shown: &DecodedInstance,
+    details: InstanceDetails,
     shard: ShardId,
     node: Option<String>,
-) -> Result<InstanceView, DoorError> {
+) -> Result<InstanceView, GatewayError> {
     let (instance, state) = (&shown.view, &shown.state);
     let computed = shown.computed.as_ref().map(data).transpose()?;
     let computed = computed.map(|shown| reactive(&instance.address, &shown));
@@ -65,18 +65,18 @@ pub fn instance(
         node,
         result: instance.result.as_ref().map(value).transpose()?,
         error: instance.error.as_ref().map(failure),
-        state_names: match about.state_names.iter().any(Option::is_some) {
-            true => about.state_names,
+        state_names: match details.state_names.iter().any(Option::is_some) {
+            true => details.state_names,
             false => Vec::new(),
         },
-        undoes: about.undoes,
-        unresolved: about.unresolved.iter().map(unresolved).collect(),
-        labels: about.labels.labels,
-        labels_error: about.labels.error,
-        waits_at: about.waits_at.as_ref().map(line),
-        waits_until_ms: about.waits_until_ms,
-        waits_for: about.waits_for,
-        calls: about.calls,
+        undoes: details.undoes,
+        unresolved: details.unresolved.iter().map(unresolved).collect(),
+        labels: details.labels.labels,
+        labels_error: details.labels.error,
+        waits_at: details.waits_at.as_ref().map(line),
+        waits_until_ms: details.waits_until_ms,
+        waits_for: details.waits_for,
+        calls: details.calls,
         computed,
         remarks: remarks(shown)?,
     })
@@ -93,7 +93,7 @@ pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {
 }
 
 /// Converts a script location.
-pub(super) fn line(at: &Place) -> LineView {
+pub(super) fn line(at: &SourceLine) -> LineView {
     LineView {
         file: at.file.clone(),
         line: at.line,
@@ -104,7 +104,7 @@ pub(super) fn line(at: &Place) -> LineView {
 
 /// Converts the result of a reactive function.
 pub fn reactive(source: &transport::Address, shown: &Data) -> ReactiveView {
-    let said = |name| said(shown, name).map(|data| JsonText::of(data.to_json()));
+    let said = |name| defined_property(shown, name).map(|data| JsonText::of(data.to_json()));
     let sources = shown.property("sources").and_then(Data::as_array);
     ReactiveView {
         name: source.name().to_owned(),
@@ -116,7 +116,7 @@ pub fn reactive(source: &transport::Address, shown: &Data) -> ReactiveView {
 }
 
 /// Returns a property unless it is missing or `undefined`.
-pub(super) fn said<'a>(shown: &'a Data, name: &str) -> Option<&'a Data> {
+pub(super) fn defined_property<'a>(shown: &'a Data, name: &str) -> Option<&'a Data> {
     let found = shown.property(name);
     found.filter(|value| !matches!(value, Data::Undefined))
 }
@@ -133,12 +133,12 @@ fn source_view(source: &Data) -> SourceView {
 }
 
 /// Lists the values in the state and result that JSON cannot represent.
-fn remarks(shown: &Shown) -> Result<Vec<String>, DoorError> {
+fn remarks(shown: &DecodedInstance) -> Result<Vec<String>, GatewayError> {
     let mut remarks = Vec::new();
     let states = shown.state.iter().map(|body| ("state", body));
     let result = shown.view.result.iter().map(|body| ("result", body));
     for (name, body) in states.chain(result) {
-        super::unsaid::collect(&data(body)?, name, &mut remarks);
+        super::non_finite::collect(&data(body)?, name, &mut remarks);
     }
     Ok(remarks)
 }
@@ -157,21 +157,24 @@ pub fn summary(instance: &Instance, shard: ShardId) -> InstanceSummary {
 /// Converts the migration result of a worker.
 pub fn migrated(migration: Migration) -> MigratedView {
     let waits = migration.waits.into_iter().map(|wait| {
-        let judged = wait.judged;
-        let (to, stays) = match judged.to {
+        let preview = wait.preview;
+        let (to, stays) = match preview.to {
             Ok(to) => (Some(to), None),
             Err(stays) => (None, Some(stays)),
         };
         WaitView {
-            at: judged.at,
+            at: preview.at,
             text: wait.text,
             to,
-            accept: stays.as_ref().and_then(Stays::word).map(str::to_owned),
+            accept: stays
+                .as_ref()
+                .and_then(Blocker::accept_value)
+                .map(str::to_owned),
             why: stays.map(|stays| stays.to_string()),
             remedy: wait.remedy,
-            instances: judged.instances,
-            examples: judged.examples,
-            states: judged
+            instances: preview.instances,
+            examples: preview.examples,
+            states: preview
                 .states
                 .map(|(before, after)| ChangedStates { before, after }),
         }
@@ -186,13 +189,13 @@ pub fn migrated(migration: Migration) -> MigratedView {
 
 /// Converts the overridden migration checks.
 #[must_use]
-pub fn accepted(words: &[Accept]) -> Accepted {
-    Accepted {
-        order: words.contains(&Accept::Order),
-        lost: words.contains(&Accept::Lost),
-        shape: words.contains(&Accept::Shape),
-        keys: words.contains(&Accept::Keys),
-        undo: words.contains(&Accept::Undo),
+pub fn accepted(checks: &[Accept]) -> AcceptedRisks {
+    AcceptedRisks {
+        order: checks.contains(&Accept::Order),
+        lost: checks.contains(&Accept::Lost),
+        shape: checks.contains(&Accept::Shape),
+        keys: checks.contains(&Accept::Keys),
+        undo: checks.contains(&Accept::Undo),
         back: false,
     }
 }
@@ -215,7 +218,7 @@ pub fn failure(failure: &Failure) -> ErrorView {
 }
 
 /// Converts a history step.
-pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, DoorError> {
+pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayError> {
     let (input, from, message) = match &record.input {
         TurnInput::Start { config, .. } => ("start", None, Some(value(config)?)),
         TurnInput::Restart { states, .. } => {
@@ -232,24 +235,28 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, DoorErro
         TurnInput::Idle => ("idle", None, None),
         TurnInput::Kill { from } => ("kill", from.as_ref(), None),
         TurnInput::Cancel { from } => ("cancel", from.as_ref(), None),
-        TurnInput::Told { from, body, .. } => ("value", from.as_ref(), Some(value(body)?)),
+        TurnInput::SourceUpdate { from, body, .. } => ("value", from.as_ref(), Some(value(body)?)),
         TurnInput::Progress { from, body, .. } => ("progress", from.as_ref(), Some(value(body)?)),
         TurnInput::Attempt { from, .. } => ("attempt", from.as_ref(), None),
-        TurnInput::Moved { program, .. } => {
+        TurnInput::Migrated { program, .. } => {
             let program = Data::text(program.to_string());
             ("moved", None, Some(JsonText::of(program.to_json())))
         }
     };
     let (mut outcome, error): (&str, _) = turn_outcome(&record.outcome);
-    if let TurnInput::Attempt { said, .. } = &record.input {
-        outcome = said;
+    if let TurnInput::Attempt {
+        note: defined_property,
+        ..
+    } = &record.input
+    {
+        outcome = defined_property;
     }
     let mut notes = record.console.clone();
     notes.extend(error.map(|error| {
-        let place = error.stack.first();
-        let place = place.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
-        let place = place.unwrap_or_default();
-        format!("[{}] {}{place}", error.code, error.message)
+        let location = error.stack.first();
+        let location = location.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
+        let location = location.unwrap_or_default();
+        format!("[{}] {}{location}", error.code, error.message)
     }));
     Ok(HistoryEvent {
         step,
@@ -284,7 +291,7 @@ pub fn output(
     number: u64,
     record: &OutputRecord,
     incarnation: Incarnation,
-) -> Result<OutboxMessage, DoorError> {
+) -> Result<OutboxMessage, GatewayError> {
     Ok(OutboxMessage {
         id: format!("{}-{number}", incarnation.0),
         at_ms: record.time_ms,
@@ -294,7 +301,7 @@ pub fn output(
 }
 
 /// Converts a message of a story.
-pub fn story_message(known: &Known, node: Option<String>) -> StoryMessage {
+pub fn story_message(known: &MessageInfo, node: Option<String>) -> StoryMessage {
     let record = &known.record;
     let (step, outcome) = fate(&record.fate);
     StoryMessage {

@@ -8,10 +8,10 @@ use axum::extract::State;
 use serde::Deserialize;
 
 use super::Context;
-use super::request::{Parameters, Place};
-use crate::door::{DoorError, WorkerAction};
+use super::request::{Parameters, PathParameters};
+use crate::gateway::{GatewayError, WorkerAction};
 
-type Answer = Result<Json<WorkerActionView>, DoorError>;
+type ActionResult = Result<Json<WorkerActionView>, GatewayError>;
 
 /// The query string of a cancel.
 #[derive(Deserialize, utoipa::IntoParams)]
@@ -21,35 +21,35 @@ pub(super) struct CancelParameters {
 }
 
 /// `POST /v1/workers/{name}/pause`
-pub(super) async fn pause(State(context): State<Context>, place: Place) -> Answer {
-    act(&context, &place, WorkerAction::Pause).await
+pub(super) async fn pause(State(context): State<Context>, path: PathParameters) -> ActionResult {
+    act(&context, &path, WorkerAction::Pause).await
 }
 
 /// `POST /v1/workers/{name}/resume`
-pub(super) async fn resume(State(context): State<Context>, place: Place) -> Answer {
-    act(&context, &place, WorkerAction::Resume).await
+pub(super) async fn resume(State(context): State<Context>, path: PathParameters) -> ActionResult {
+    act(&context, &path, WorkerAction::Resume).await
 }
 
 /// `POST /v1/workers/{name}/cancel`
 pub(super) async fn cancel(
     State(context): State<Context>,
-    place: Place,
+    path: PathParameters,
     Parameters(CancelParameters { within_ms }): Parameters<CancelParameters>,
-) -> Answer {
-    act(&context, &place, WorkerAction::Cancel { within_ms }).await
+) -> ActionResult {
+    act(&context, &path, WorkerAction::Cancel { within_ms }).await
 }
 
 /// `POST /v1/workers/{name}/kill`
-pub(super) async fn kill(State(context): State<Context>, place: Place) -> Answer {
-    act(&context, &place, WorkerAction::Kill).await
+pub(super) async fn kill(State(context): State<Context>, path: PathParameters) -> ActionResult {
+    act(&context, &path, WorkerAction::Kill).await
 }
 
-async fn act(context: &Context, place: &Place, action: WorkerAction) -> Answer {
-    let door = Arc::clone(context.door()?);
-    let name = door.address(place.namespace(), place.get("name"), None)?;
+async fn act(context: &Context, path: &PathParameters, action: WorkerAction) -> ActionResult {
+    let gateway = Arc::clone(context.gateway()?);
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
     // Run in a separate task, so that a client disconnect does not interrupt the operation.
-    let task = tokio::spawn(async move { door.act_on_worker(&name, action).await });
-    let finished = task.await.map_err(|error| DoorError::Unavailable {
+    let task = tokio::spawn(async move { gateway.act_on_worker(&name, action).await });
+    let finished = task.await.map_err(|error| GatewayError::Unavailable {
         detail: format!("the operation was interrupted: {error}"),
         unknown: true,
     })?;
@@ -59,7 +59,7 @@ async fn act(context: &Context, place: &Place, action: WorkerAction) -> Answer {
 /// `GET /v1/cluster/backlog`
 pub(super) async fn backlog(
     State(context): State<Context>,
-) -> Result<Json<BacklogPage>, DoorError> {
-    let backlogs = context.door()?.backlogs().await?;
+) -> Result<Json<BacklogPage>, GatewayError> {
+    let backlogs = context.gateway()?.backlogs().await?;
     Ok(Json(BacklogPage { backlogs }))
 }

@@ -17,7 +17,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use transport::TraceContext;
 use url::Url;
 
-use crate::access::Addresses;
+use crate::access::AddressScope;
 use crate::telemetry::{child_of, operation, traced};
 
 /// An open connection.
@@ -33,13 +33,13 @@ pub(super) struct Tls(OnceLock<Result<TlsConnector, String>>);
 
 impl Tls {
     /// Trusts the system's root certificates.
-    pub(super) fn of_machine() -> Tls {
+    pub(super) fn with_system_roots() -> Tls {
         Tls(OnceLock::new())
     }
 
     /// Trusts only `roots`.
     #[cfg(test)]
-    pub(super) fn of_roots(roots: RootCertStore) -> Tls {
+    pub(super) fn with_roots(roots: RootCertStore) -> Tls {
         Tls(OnceLock::from(connector(roots)))
     }
 
@@ -70,7 +70,7 @@ fn connector(roots: RootCertStore) -> Result<TlsConnector, String> {
 /// Connects to the host of a URL.
 pub(super) async fn open(
     url: &Url,
-    addresses: Addresses,
+    addresses: AddressScope,
     tls: &Tls,
     parent: Option<&TraceContext>,
 ) -> Result<Connection, HttpError> {
@@ -89,7 +89,7 @@ pub(super) async fn open(
         let found = tokio::net::lookup_host((name.as_str(), port)).await;
         let found: Vec<SocketAddr> = found.map_err(|error| failed(&error))?.collect();
         let allowed = found.iter().copied();
-        let allowed: Vec<SocketAddr> = allowed.filter(|at| addresses.have(at.ip())).collect();
+        let allowed: Vec<SocketAddr> = allowed.filter(|at| addresses.allows(at.ip())).collect();
         if allowed.is_empty() && !found.is_empty() {
             return Err(HttpError::PrivateAddress {
                 host: host.to_owned(),

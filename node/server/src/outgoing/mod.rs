@@ -4,7 +4,7 @@
 //! response size is bounded. Scripts can see its error messages.
 
 mod connect;
-mod outside;
+mod policy;
 mod redirect;
 mod secrets;
 
@@ -20,17 +20,17 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request, Response};
 use url::Url;
 
-use crate::access::Addresses;
+use crate::access::AddressScope;
 use crate::access::hosts::host_and_port;
 use connect::{Connection, Tls};
-pub use outside::Outside;
+pub use policy::EgressPolicy;
 
 /// The default `User-Agent` header.
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
 /// An HTTP client that opens a new connection for each request.
 pub struct OutgoingClient {
-    outside: Arc<Outside>,
+    egress: Arc<EgressPolicy>,
     tls: Tls,
     public_url: String,
 }
@@ -39,10 +39,10 @@ impl OutgoingClient {
     /// Creates a client that trusts the system's root certificates. `public_url` is the address at which external
     /// servers reach the cluster.
     #[must_use]
-    pub fn new(outside: Arc<Outside>, public_url: String) -> OutgoingClient {
+    pub fn new(egress: Arc<EgressPolicy>, public_url: String) -> OutgoingClient {
         OutgoingClient {
-            outside,
-            tls: Tls::of_machine(),
+            egress,
+            tls: Tls::with_system_roots(),
             public_url,
         }
     }
@@ -54,11 +54,11 @@ impl OutgoingClient {
         let secrets = self.secrets(request, &url, &mut hop)?;
         let mut redirects = 0;
         loop {
-            let addresses = self.outside.check(&request.namespace, &url)?;
-            let response = self.one(&url, addresses, &hop).await?;
+            let addresses = self.egress.check(&request.namespace, &url)?;
+            let response = self.send_once(&url, addresses, &hop).await?;
             let Some(next) = redirect::next(&url, &response)? else {
                 let response = read(&url, response, request.response_bytes_max).await?;
-                return Ok(secrets::hidden(response, &secrets));
+                return Ok(secrets::redact(response, &secrets));
             };
             redirects += 1;
             if redirects > request.redirects_max {
@@ -82,7 +82,7 @@ impl OutgoingClient {
         let mut texts = Vec::new();
         for header in &request.secrets {
             let name = header_name(&header.name)?;
-            let secret = self.outside.secret(&request.namespace, url, header)?;
+            let secret = self.egress.secret(&request.namespace, url, header)?;
             hop.headers.push((name, secret.value));
             texts.push(secret.text);
         }
@@ -90,10 +90,10 @@ impl OutgoingClient {
     }
 
     /// Sends one request and waits for the response headers.
-    async fn one(
+    async fn send_once(
         &self,
         url: &Url,
-        addresses: Addresses,
+        addresses: AddressScope,
         hop: &redirect::Hop,
     ) -> Result<Response<Incoming>, HttpError> {
         let parent = hop.headers.iter().find(|(name, _)| name == "traceparent");

@@ -72,9 +72,9 @@ fn request(url: String) -> HttpRequest {
     }
 }
 
-fn settings(patterns: &[&str]) -> Arc<Outside> {
+fn settings(patterns: &[&str]) -> Arc<EgressPolicy> {
     let allowed = AllowList::new(patterns).unwrap();
-    Arc::new(Outside::new(allowed, None))
+    Arc::new(EgressPolicy::new(allowed, None))
 }
 
 fn client(patterns: &[&str]) -> OutgoingClient {
@@ -205,7 +205,7 @@ async fn time_and_size_are_bounded() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_asked_is_said() {
+async fn invalid_requests_are_rejected() {
     let client = client(&["*"]);
     for url in ["", "/path", "ftp://a/", "http://me:secret@a/", "http://"] {
         let error = client.send(request(url.to_owned())).await.unwrap_err();
@@ -255,8 +255,8 @@ async fn secure_server(key: &CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
             };
             let mut asked = [0; 1024];
             let _ = stream.read(&mut asked).await;
-            let said = "HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nsecure";
-            let _ = stream.write_all(said.as_bytes()).await;
+            let response = "HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nsecure";
+            let _ = stream.write_all(response.as_bytes()).await;
             let _ = stream.shutdown().await;
         }
     });
@@ -264,15 +264,15 @@ async fn secure_server(key: &CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn https_is_spoken_with_servers_that_prove_their_name() {
+async fn https_verifies_the_server_certificate() {
     let key = generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let server = secure_server(&key).await;
     let mut roots = RootCertStore::empty();
     roots.add(key.cert.der().clone()).unwrap();
     let trusting = OutgoingClient {
         public_url: String::new(),
-        outside: settings(&["*"]),
-        tls: Tls::of_roots(roots),
+        egress: settings(&["*"]),
+        tls: Tls::with_roots(roots),
     };
     let port = server.port();
     let response = trusting
@@ -288,8 +288,8 @@ async fn https_is_spoken_with_servers_that_prove_their_name() {
     roots.add(other.cert.der().clone()).unwrap();
     let distrusting = OutgoingClient {
         public_url: String::new(),
-        outside: settings(&["*"]),
-        tls: Tls::of_roots(roots),
+        egress: settings(&["*"]),
+        tls: Tls::with_roots(roots),
     };
     let unknown = distrusting
         .send(request(format!("https://localhost:{port}/")))
@@ -300,26 +300,26 @@ async fn https_is_spoken_with_servers_that_prove_their_name() {
 }
 
 /// Returns a client with these access rules and a secret named `bank`.
-fn ruled(folder: &tempfile::TempDir, rules: &str) -> OutgoingClient {
-    std::fs::write(folder.path().join("access.toml"), rules).unwrap();
-    std::fs::write(folder.path().join("bank"), "s3cret-text\n").unwrap();
-    let access = Access::open(folder.path()).unwrap();
+fn client_with_rules(directory: &tempfile::TempDir, rules: &str) -> OutgoingClient {
+    std::fs::write(directory.path().join("access.toml"), rules).unwrap();
+    std::fs::write(directory.path().join("bank"), "s3cret-text\n").unwrap();
+    let access = Access::open(directory.path()).unwrap();
     let everywhere = AllowList::new(&["*"]).unwrap();
     OutgoingClient::new(
-        Arc::new(Outside::new(everywhere, Some(access))),
+        Arc::new(EgressPolicy::new(everywhere, Some(access))),
         String::new(),
     )
 }
 
 #[tokio::test]
-async fn a_secret_goes_to_its_host_alone_and_comes_back_hidden() {
+async fn a_secret_is_sent_only_to_its_host_and_redacted() {
     let (server, other) = (server().await, server().await);
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let rules = format!(
         "[namespace.default]\nhttp = [\"{server}\", \"{other}\"]\nsecrets = {{ bank = \"{server}\", gone = \"{server}\" }}\n"
     );
-    let client = ruled(&folder, &rules);
-    let ask = |to: SocketAddr, secret: &str| {
+    let client = client_with_rules(&directory, &rules);
+    let send = |to: SocketAddr, secret: &str| {
         let mut request = request(format!("http://{to}/echo"));
         request.secrets.push(SecretHeader {
             name: "authorization".to_owned(),
@@ -328,16 +328,16 @@ async fn a_secret_goes_to_its_host_alone_and_comes_back_hidden() {
         });
         client.send(request)
     };
-    let answer = ask(server, "bank").await.unwrap();
+    let response = send(server, "bank").await.unwrap();
     assert!(
-        text(&answer).contains("Bearer [secret]"),
+        text(&response).contains("Bearer [secret]"),
         "{}",
-        text(&answer)
+        text(&response)
     );
-    let refused = ask(other, "bank").await.unwrap_err();
+    let refused = send(other, "bank").await.unwrap_err();
     assert_eq!(refused.code(), "E-secret-host");
     for unknown in ["gone", "none", "access"] {
-        let refused = ask(server, unknown).await.unwrap_err();
+        let refused = send(server, unknown).await.unwrap_err();
         assert_eq!(refused.code(), "E-secret-unknown", "{unknown}");
     }
 }
@@ -345,18 +345,18 @@ async fn a_secret_goes_to_its_host_alone_and_comes_back_hidden() {
 #[tokio::test]
 async fn a_namespace_reaches_what_its_table_names() {
     let server = server().await;
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let rules =
         format!("[namespace.shop]\nhttp = [\"*\"]\n\n[namespace.bank]\nhttp = [\"{server}\"]\n");
-    let client = ruled(&folder, &rules);
-    let ask = |namespace: &str| {
+    let client = client_with_rules(&directory, &rules);
+    let send = |namespace: &str| {
         let mut request = request(format!("http://{server}/echo"));
         request.namespace = Namespace::new(namespace).unwrap();
         client.send(request)
     };
-    assert_eq!(ask("bank").await.unwrap().status, 200);
-    let private = ask("shop").await.unwrap_err().to_string();
+    assert_eq!(send("bank").await.unwrap().status, 200);
+    let private = send("shop").await.unwrap_err().to_string();
     assert!(private.contains("private address"), "{private}");
-    let without = ask("default").await.unwrap_err().to_string();
+    let without = send("default").await.unwrap_err().to_string();
     assert!(without.contains("[namespace.default]"), "{without}");
 }

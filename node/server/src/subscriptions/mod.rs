@@ -5,7 +5,7 @@
 
 mod feed;
 mod jetstream;
-mod standing;
+mod status;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,33 +16,33 @@ use tokio::task::JoinHandle;
 use transport::Address;
 use vm::options::Subscription;
 
-use crate::door::Door;
-use crate::outgoing::Outside;
-pub use standing::{Subscriptions, Unheard};
+use crate::gateway::Gateway;
+use crate::outgoing::EgressPolicy;
+pub use status::{FailingSubscription, Subscriptions};
 
 /// How often the set of subscriptions is reconciled. Bounds the gap after an election.
-const LOOK: Duration = Duration::from_millis(500);
+const RECONCILE_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs the subscriptions of the workers whose home shards this node leads, until the task is aborted.
 #[must_use]
-pub fn serve_subscriptions(door: &Arc<Door>, outside: &Arc<Outside>) -> JoinHandle<()> {
-    let (door, outside) = (Arc::clone(door), Arc::clone(outside));
+pub fn serve_subscriptions(gateway: &Arc<Gateway>, egress: &Arc<EgressPolicy>) -> JoinHandle<()> {
+    let (gateway, egress) = (Arc::clone(gateway), Arc::clone(egress));
     tokio::spawn(async move {
-        let mut system = door.groups().system();
+        let mut system = gateway.groups().system();
         let mut running: BTreeMap<Address, Running> = BTreeMap::new();
         loop {
             let state = Arc::clone(&system.borrow_and_update());
-            adjust(&door, &outside, &state, &mut running);
-            note_refusals(&door, &running);
+            reconcile(&gateway, &egress, &state, &mut running);
+            note_refusals(&gateway, &running);
             // Deploys wake the loop immediately; leadership changes are polled.
-            let _ = tokio::time::timeout(LOOK, system.changed()).await;
+            let _ = tokio::time::timeout(RECONCILE_EVERY, system.changed()).await;
         }
     })
 }
 
 /// A running subscription, which stops on drop.
 struct Running {
-    door: Arc<Door>,
+    gateway: Arc<Gateway>,
     name: Address,
     subscription: Subscription,
     /// Whether the namespace's policy allows the subscription.
@@ -52,31 +52,31 @@ struct Running {
 
 impl Running {
     fn start(
-        door: &Arc<Door>,
+        gateway: &Arc<Gateway>,
         name: Address,
         subscription: Subscription,
         is_allowed: bool,
     ) -> Running {
-        let standing = door.subscriptions().begin(&name, &subscription);
-        let (to, heard_by) = (Arc::clone(door), name.clone());
+        let status = gateway.subscriptions().register(&name, &subscription);
+        let (to, worker) = (Arc::clone(gateway), name.clone());
         let task = match subscription.clone() {
             _ if !is_allowed => tokio::spawn(async move {
-                let namespace = heard_by.namespace();
-                standing.hears_nothing(&format!(
+                let namespace = worker.namespace();
+                status.set_failing(&format!(
                     "workers in namespace `{namespace}` may not subscribe to it; ask an administrator to add it \
                      to `bus` in [namespace.{namespace}] of access.toml"
                 ));
                 std::future::pending::<()>().await;
             }),
             Subscription::Subject(subject) => {
-                tokio::spawn(feed::hear(to, heard_by, subject, standing))
+                tokio::spawn(feed::consume(to, worker, subject, status))
             }
             Subscription::Stream(stream) => {
-                tokio::spawn(jetstream::hear(to, heard_by, stream, standing))
+                tokio::spawn(jetstream::consume(to, worker, stream, status))
             }
         };
         Running {
-            door: Arc::clone(door),
+            gateway: Arc::clone(gateway),
             name,
             subscription,
             is_allowed,
@@ -88,23 +88,23 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.task.abort();
-        self.door.subscriptions().end(&self.name);
+        self.gateway.subscriptions().unregister(&self.name);
     }
 }
 
 /// Starts and stops subscriptions to match the system state.
-fn adjust(
-    door: &Arc<Door>,
-    outside: &Outside,
+fn reconcile(
+    gateway: &Arc<Gateway>,
+    egress: &EgressPolicy,
     state: &SystemState,
     running: &mut BTreeMap<Address, Running>,
 ) {
     let all = subscriptions(state);
     let is_allowed =
-        |name: &Address, wanted: &Subscription| outside.hears(name.namespace(), wanted);
+        |name: &Address, wanted: &Subscription| egress.may_subscribe(name.namespace(), wanted);
     let leads = |name: &Address| {
-        let home = door.shard_of(name);
-        home.is_ok_and(|home| door.groups().leads(home))
+        let home = gateway.shard_of(name);
+        home.is_ok_and(|home| gateway.groups().leads(home))
     };
     running.retain(|name, served| {
         let wanted = all.get(name);
@@ -112,8 +112,8 @@ fn adjust(
             && let Subscription::Stream(stream) = &served.subscription
         {
             // The worker was undeployed or no longer subscribes to this stream.
-            tokio::spawn(jetstream::forget(
-                Arc::clone(door),
+            tokio::spawn(jetstream::delete_consumer(
+                Arc::clone(gateway),
                 name.clone(),
                 stream.clone(),
             ));
@@ -124,20 +124,20 @@ fn adjust(
     for (name, subscription) in all {
         if !running.contains_key(&name) && leads(&name) {
             let allowed = is_allowed(&name, &subscription);
-            let started = Running::start(door, name.clone(), subscription, allowed);
+            let started = Running::start(gateway, name.clone(), subscription, allowed);
             running.insert(name, started);
         }
     }
 }
 
-fn note_refusals(door: &Door, running: &BTreeMap<Address, Running>) {
-    let refused = door.bus().refused_patterns();
+fn note_refusals(gateway: &Gateway, running: &BTreeMap<Address, Running>) {
+    let refused = gateway.bus().rejected_patterns();
     for (name, served) in running {
         let is_refused = refused.iter().any(|pattern| match &served.subscription {
             Subscription::Subject(subject) => pattern == subject,
-            Subscription::Stream(_) => pattern == door.groups().subjects().stream(name).as_str(),
+            Subscription::Stream(_) => pattern == gateway.groups().subjects().stream(name).as_str(),
         });
-        door.subscriptions().set_refused(name, is_refused);
+        gateway.subscriptions().set_refused(name, is_refused);
     }
 }
 
@@ -146,12 +146,12 @@ fn subscriptions(state: &SystemState) -> BTreeMap<Address, Subscription> {
     let mut found = BTreeMap::new();
     for ((namespace, name), active) in &state.names {
         let program = state.programs.get(&active.program);
-        let said = program.and_then(|program| {
+        let declared = program.and_then(|program| {
             let mut all = program.subscriptions.iter();
             all.find(|(worker, _)| worker == name)
         });
         let address = Address::bare(namespace.clone(), name.as_str());
-        if let (Some((_, subscription)), Ok(address)) = (said, address) {
+        if let (Some((_, subscription)), Ok(address)) = (declared, address) {
             found.insert(address, subscription.clone());
         }
     }

@@ -33,11 +33,11 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
     let wanted = std::env::var("TROUPE_LOG").ok();
     let filter: Targets = wanted
         .and_then(|wanted| wanted.parse().ok())
-        .unwrap_or_else(|| usual_filter(default));
+        .unwrap_or_else(|| default_filter(default));
     let colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && std::io::stderr().is_terminal();
     let records = tracing_subscriber::fmt::layer()
-        .with_writer(move || WholeRecords(std::io::stderr(), format))
+        .with_writer(move || EscapingWriter(std::io::stderr(), format))
         .with_ansi(colours);
     let records = match format {
         LogFormat::Text => records.with_target(false).boxed(),
@@ -52,7 +52,7 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
     let _ = layers.try_init();
 }
 
-fn usual_filter(default: Option<&str>) -> Targets {
+fn default_filter(default: Option<&str>) -> Targets {
     let usual = default.unwrap_or(DEFAULT_FILTER);
     usual.parse().expect("the default filter is valid")
 }
@@ -62,9 +62,9 @@ const CONTINUED: &str = "    | ";
 
 /// Escapes line breaks within records, which may contain data from workers and clients, and adds the trace id
 /// of the current operation.
-struct WholeRecords<W>(W, LogFormat);
+struct EscapingWriter<W>(W, LogFormat);
 
-impl<W: Write> Write for WholeRecords<W> {
+impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(record);
         let ends = text.ends_with('\n');
@@ -94,10 +94,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_in_a_record_looks_like_another_one() {
+    fn a_record_cannot_forge_another() {
         let mut written = Vec::new();
         let record = "10:00 INFO hello\r\n10:01 ERROR the disk is gone\n";
-        WholeRecords(&mut written, LogFormat::Text)
+        EscapingWriter(&mut written, LogFormat::Text)
             .write_all(record.as_bytes())
             .unwrap();
         let lines = String::from_utf8(written).unwrap();

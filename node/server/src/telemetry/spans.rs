@@ -27,7 +27,7 @@ pub(super) fn span_data(span: Span, scope: &InstrumentationScope) -> SpanData {
     SpanData {
         span_context: span_context(&span.context),
         parent_span_id: span.parent.map_or(SpanId::INVALID, SpanId::from_bytes),
-        parent_span_is_remote: matches!(span.hop, HopKind::Deliver | HopKind::Door),
+        parent_span_is_remote: matches!(span.hop, HopKind::Deliver | HopKind::Gateway),
         span_kind: kind(span.hop),
         name: span.hop.name().into(),
         start_time: time(span.start_unix_nanos),
@@ -54,7 +54,7 @@ pub(super) fn span_context(context: &TraceContext) -> SpanContext {
 
 fn kind(hop: HopKind) -> SpanKind {
     match hop {
-        HopKind::Door => SpanKind::Server,
+        HopKind::Gateway => SpanKind::Server,
         HopKind::Send => SpanKind::Producer,
         HopKind::Deliver => SpanKind::Consumer,
         HopKind::Effect => SpanKind::Client,

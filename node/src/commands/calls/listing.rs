@@ -2,7 +2,7 @@
 
 use api::CallView;
 
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// Prints the pending calls, those with the most failed attempts first.
 pub(in crate::commands) fn print(calls: &[CallView]) {
@@ -17,7 +17,7 @@ pub(in crate::commands) fn print(calls: &[CallView]) {
             attempts => line.push_str(&format!(", {attempts} failed attempts")),
         }
         if let Some(next_ms) = call.next_retry_ms {
-            line.push_str(&format!(", next retry {}", calendar::iso(next_ms)));
+            line.push_str(&format!(", next retry {}", timestamps::iso(next_ms)));
         }
         output::line(&line);
         if let Some(error) = &call.last_error {

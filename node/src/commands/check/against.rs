@@ -6,35 +6,35 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use vm::migration::{Accepted, Plan, Stays, text_of};
+use vm::migration::{AcceptedRisks, Blocker, Plan, text_of};
 use vm::{BuildLimits, Program};
 
 use super::super::remedies::remedies;
 use crate::output;
-use crate::sources::Folder;
+use crate::sources::ScriptRoot;
 
 /// The migration outcome for instances that wait at one line.
-pub(super) struct Wait {
+pub(super) struct WaitOutcome {
     worker: String,
     at: String,
     /// The source text of that line.
     text: String,
-    to: Result<String, Why>,
+    to: Result<String, Obstacle>,
 }
 
 /// The reason why instances cannot migrate, and how to fix it.
-struct Why {
+struct Obstacle {
     text: String,
     accept: Option<&'static str>,
     remedy: Option<String>,
 }
 
 /// Compares each worker of the script `old` with the worker of the same name in `programs`.
-pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<Wait>> {
-    let (folder, entries) = Folder::of(&[PathBuf::from(old)])?;
+pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<WaitOutcome>> {
+    let (directory, entries) = ScriptRoot::of(&[PathBuf::from(old)])?;
     let mut waits = Vec::new();
     for entry in &entries {
-        let compiled = compiler::compile_files(entry, &folder, &BuildLimits::default());
+        let compiled = compiler::compile_files(entry, &directory, &BuildLimits::default());
         let old = compiled.map_err(|rejected| {
             super::print(&rejected);
             anyhow::anyhow!("cannot compare against `{entry}` because it does not compile")
@@ -46,7 +46,7 @@ pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<Wait
     Ok(waits)
 }
 
-fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<Wait> {
+fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<WaitOutcome> {
     let same = programs
         .iter()
         .find(|program| program.worker(worker).is_some());
@@ -54,19 +54,19 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<Wait> {
     let Some(new) = new else {
         return Vec::new();
     };
-    let wait = |at: String, to: Result<String, Why>| Wait {
+    let wait = |at: String, to: Result<String, Obstacle>| WaitOutcome {
         worker: worker.to_owned(),
         text: text_of(old, &at).to_owned(),
         at,
         to,
     };
-    match Plan::new(old, new, worker, Accepted::default()) {
+    match Plan::new(old, new, worker, AcceptedRisks::default()) {
         Ok(plan) => {
             let waits = plan.waits(old, new).into_iter();
             let waits = waits.map(|(at, to)| {
-                let why = |stays: Stays| Why {
+                let why = |stays: Blocker| Obstacle {
                     text: stays.to_string(),
-                    accept: stays.word(),
+                    accept: stays.accept_value(),
                     remedy: plan.remedy(old, new, &at, &stays),
                 };
                 let to = to.map_err(why);
@@ -76,7 +76,7 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<Wait> {
         }
         Err(none) => {
             let text = none.to_string();
-            let why = Why {
+            let why = Obstacle {
                 text,
                 accept: None,
                 remedy: None,
@@ -87,7 +87,7 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<Wait> {
 }
 
 /// Prints the outcomes as a table, followed by remedies.
-pub(super) fn print(waits: &[Wait]) {
+pub(super) fn print(waits: &[WaitOutcome]) {
     let rows = waits.iter().map(|wait| {
         let then = match &wait.to {
             Ok(to) => format!("continue at {to}"),
@@ -102,7 +102,7 @@ pub(super) fn print(waits: &[Wait]) {
     }));
 }
 
-pub(super) fn to_json(waits: &[Wait]) -> Value {
+pub(super) fn to_json(waits: &[WaitOutcome]) -> Value {
     let waits = waits.iter().map(|wait| {
         let why = wait.to.as_ref().err();
         json!({

@@ -7,14 +7,14 @@ use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::Context;
-use compiler::{Applied, Changed, FileError, Files, apply_fixes};
+use compiler::{AppliedFix, FileError, Files, FixedFile, apply_fixes};
 use vm::Program;
 
-use super::report::Found;
-use super::{difference, look};
+use super::report::DiagnosticReport;
+use super::{compile_all, diff};
 use crate::arguments::{CheckArguments, Output};
 use crate::output;
-use crate::sources::Folder;
+use crate::sources::ScriptRoot;
 
 /// An upper bound that no real script reaches, since each pass applies at least one fix.
 const PASSES_MAX: usize = 1000;
@@ -23,7 +23,7 @@ const SYNTAX: &str = "E0101";
 
 /// The files on disk, overlaid with the fixes applied so far.
 struct Overlay<'f> {
-    folder: &'f Folder,
+    directory: &'f ScriptRoot,
     changed: BTreeMap<String, String>,
 }
 
@@ -31,27 +31,27 @@ impl Files for Overlay<'_> {
     fn read(&self, path: &str) -> Result<String, FileError> {
         match self.changed.get(path) {
             Some(text) => Ok(text.clone()),
-            None => self.folder.read(path),
+            None => self.directory.read(path),
         }
     }
 
-    fn list(&self, folder: &str) -> Vec<String> {
-        self.folder.list(folder)
+    fn list(&self, directory: &str) -> Vec<String> {
+        self.directory.list(directory)
     }
 }
 
 /// Fixes the scripts and their imports. Returns the remaining diagnostics and the compiled programs.
 pub(super) fn run(
-    folder: &Folder,
+    directory: &ScriptRoot,
     entries: &[String],
     arguments: &CheckArguments,
-) -> anyhow::Result<(Found, Vec<Program>)> {
+) -> anyhow::Result<(DiagnosticReport, Vec<Program>)> {
     let mut overlay = Overlay {
-        folder,
+        directory,
         changed: BTreeMap::new(),
     };
-    let mut applied: BTreeMap<String, Vec<Applied>> = BTreeMap::new();
-    let (mut found, mut programs) = look(&overlay, entries);
+    let mut applied: BTreeMap<String, Vec<AppliedFix>> = BTreeMap::new();
+    let (mut found, mut programs) = compile_all(&overlay, entries);
     for _ in 0..PASSES_MAX {
         let pass = fixes(&found);
         if pass.is_empty() {
@@ -62,7 +62,7 @@ pub(super) fn run(
             let text = changed.text.clone();
             overlay.changed.insert(changed.path.clone(), text);
         }
-        let (next, made) = look(&overlay, entries);
+        let (next, made) = compile_all(&overlay, entries);
         if syntax_errors(&next) > syntax_errors(&found) {
             overlay.changed = before;
             let files: Vec<&str> = pass.iter().map(|changed| changed.path.as_str()).collect();
@@ -83,18 +83,20 @@ pub(super) fn run(
     if overlay.changed.is_empty() {
         let is_clean = found.errors() + found.lints() == 0;
         let by_hand = "no automatic fixes are available; edit the files manually";
-        say(arguments, if is_clean { "nothing to fix" } else { by_hand });
+        print_status(arguments, if is_clean { "nothing to fix" } else { by_hand });
     }
     for (path, text) in &overlay.changed {
-        let done = applied.get(path).map_or(&[] as &[Applied], Vec::as_slice);
-        finish(folder, path, text, done, arguments)?;
+        let done = applied
+            .get(path)
+            .map_or(&[] as &[AppliedFix], Vec::as_slice);
+        finish(directory, path, text, done, arguments)?;
     }
     Ok((found, programs))
 }
 
 /// Computes one pass of fixes. A file that several scripts import is fixed for the first of them only.
-fn fixes(found: &Found) -> Vec<Changed> {
-    let mut pass: Vec<Changed> = Vec::new();
+fn fixes(found: &DiagnosticReport) -> Vec<FixedFile> {
+    let mut pass: Vec<FixedFile> = Vec::new();
     for (sources, diagnostics) in found.groups() {
         for changed in apply_fixes(sources, diagnostics) {
             if !pass.iter().any(|other| other.path == changed.path) {
@@ -105,27 +107,27 @@ fn fixes(found: &Found) -> Vec<Changed> {
     pass
 }
 
-fn syntax_errors(found: &Found) -> usize {
+fn syntax_errors(found: &DiagnosticReport) -> usize {
     let all = found.groups().flat_map(|(_, all)| all);
     all.filter(|one| one.code.code == SYNTAX).count()
 }
 
 /// Writes a fixed file, or prints its diff for `--dry-run`.
 fn finish(
-    folder: &Folder,
+    directory: &ScriptRoot,
     path: &str,
     text: &str,
-    applied: &[Applied],
+    applied: &[AppliedFix],
     arguments: &CheckArguments,
 ) -> anyhow::Result<()> {
-    let print = |line: &str| say(arguments, line);
+    let print = |line: &str| print_status(arguments, line);
     if arguments.dry_run {
-        let before = folder.read(path).map_err(anyhow::Error::new);
+        let before = directory.read(path).map_err(anyhow::Error::new);
         let before = before.with_context(|| format!("cannot read `{path}`"))?;
-        print(difference::unified(path, &before, text).trim_end());
+        print(diff::unified(path, &before, text).trim_end());
         return Ok(());
     }
-    replace(&folder.path(path), text).with_context(|| format!("cannot write `{path}`"))?;
+    replace(&directory.path(path), text).with_context(|| format!("cannot write `{path}`"))?;
     let number = match applied.len() {
         1 => "1 fix".to_owned(),
         many => format!("{many} fixes"),
@@ -141,7 +143,7 @@ fn finish(
     Ok(())
 }
 
-fn say(arguments: &CheckArguments, line: &str) {
+fn print_status(arguments: &CheckArguments, line: &str) {
     match arguments.output {
         // Standard output is reserved for the JSON.
         Output::Json => eprintln!("{line}"),
@@ -152,8 +154,8 @@ fn say(arguments: &CheckArguments, line: &str) {
 /// Replaces a file atomically, keeping its permissions.
 fn replace(path: &Path, text: &str) -> std::io::Result<()> {
     let path = std::fs::canonicalize(path)?;
-    let folder = path.parent().unwrap_or(Path::new("."));
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    let directory = path.parent().unwrap_or(Path::new("."));
+    let mut file = tempfile::NamedTempFile::new_in(directory)?;
     file.write_all(text.as_bytes())?;
     file.as_file()
         .set_permissions(std::fs::metadata(&path)?.permissions())?;

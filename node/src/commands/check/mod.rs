@@ -1,7 +1,7 @@
 //! `troupe check`: compiles scripts without deploying them, and prints errors and lints.
 
 mod against;
-mod difference;
+mod diff;
 mod fixing;
 mod report;
 
@@ -13,18 +13,18 @@ use vm::{BuildLimits, Program};
 
 use crate::arguments::{CheckArguments, Emit, Output};
 use crate::output;
-use crate::sources::Folder;
-use report::Found;
+use crate::sources::ScriptRoot;
+use report::DiagnosticReport;
 
 /// The exit code if a script does not compile.
-const REFUSED: u8 = 2;
+const COMPILE_ERROR: u8 = 2;
 
 pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
-    let (folder, entries) = Folder::of(&arguments.files)?;
+    let (directory, entries) = ScriptRoot::of(&arguments.files)?;
     let (found, programs) = if arguments.fix {
-        fixing::run(&folder, &entries, arguments)?
+        fixing::run(&directory, &entries, arguments)?
     } else {
-        look(&folder, &entries)
+        compile_all(&directory, &entries)
     };
     let waits = match &arguments.against {
         Some(old) => Some(against::waits(old, &programs)?),
@@ -45,7 +45,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
             let (errors, lints) = (found.errors(), found.lints());
             eprintln!("{} and {}", count(errors, "error"), count(lints, "lint"));
         }
-        return Ok(ExitCode::from(REFUSED));
+        return Ok(ExitCode::from(COMPILE_ERROR));
     }
     if arguments.emit == Some(Emit::Ops) && arguments.output == Output::Table {
         for program in &programs {
@@ -74,8 +74,9 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Compiles each script and collects its diagnostics.
-fn look(files: &dyn Files, entries: &[String]) -> (Found, Vec<Program>) {
-    let (mut found, mut programs, mut modules) = (Found::default(), Vec::new(), Vec::new());
+fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<Program>) {
+    let (mut found, mut programs, mut modules) =
+        (DiagnosticReport::default(), Vec::new(), Vec::new());
     for entry in entries {
         match compiler::compile_files(entry, files, &BuildLimits::default()) {
             Ok(compiled) => {
@@ -102,10 +103,10 @@ pub(super) fn print(rejected: &Rejected) {
     }
 }
 
-fn count(number: usize, what: &str) -> String {
+fn count(number: usize, noun: &str) -> String {
     if number == 1 {
-        format!("1 {what}")
+        format!("1 {noun}")
     } else {
-        format!("{number} {what}s")
+        format!("{number} {noun}s")
     }
 }

@@ -13,22 +13,22 @@ use crate::output;
 
 /// Errors and lints, grouped by script.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct DiagnosticReport {
     groups: Vec<(Sources, Vec<Diagnostic>)>,
     known: BTreeSet<(String, u32, String)>,
 }
 
-impl Found {
+impl DiagnosticReport {
     /// Adds the diagnostics of one script, skipping duplicates.
     pub(super) fn add(&mut self, sources: &Sources, diagnostics: Vec<Diagnostic>) {
         let mut new = Vec::with_capacity(diagnostics.len());
         for diagnostic in diagnostics {
-            let Some((source, base)) = sources.around(diagnostic.span.start) else {
+            let Some((source, base)) = sources.file_at(diagnostic.span.start) else {
                 continue;
             };
-            let place = diagnostic.span.start - base;
+            let location = diagnostic.span.start - base;
             let message = diagnostic.message.clone();
-            if self.known.insert((source.name.clone(), place, message)) {
+            if self.known.insert((source.name.clone(), location, message)) {
                 new.push(diagnostic);
             }
         }
@@ -65,7 +65,7 @@ impl Found {
     pub(super) fn to_json(&self, programs: &[Program]) -> Value {
         let diagnostics: Vec<Value> = self
             .all()
-            .map(|(sources, diagnostic)| one(sources, diagnostic))
+            .map(|(sources, diagnostic)| diagnostic_json(sources, diagnostic))
             .collect();
         let workers = programs.iter().flat_map(Program::workers);
         let workers: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
@@ -78,7 +78,7 @@ impl Found {
     }
 }
 
-fn one(sources: &Sources, diagnostic: &Diagnostic) -> Value {
+fn diagnostic_json(sources: &Sources, diagnostic: &Diagnostic) -> Value {
     let severity = match diagnostic.severity {
         Severity::Error => "error",
         Severity::Warning => "warning",
@@ -86,16 +86,16 @@ fn one(sources: &Sources, diagnostic: &Diagnostic) -> Value {
     let related: Vec<Value> = diagnostic
         .related
         .iter()
-        .map(|(span, label)| place(sources, *span, "label", label))
+        .map(|(span, label)| location(sources, *span, "label", label))
         .collect();
     let fix = diagnostic.fix.as_ref().map(|fix| {
         let edits = fix.edits.iter();
         let edits: Vec<Value> = edits
-            .map(|(span, text)| place(sources, *span, "text", text))
+            .map(|(span, text)| location(sources, *span, "text", text))
             .collect();
         json!({ "title": fix.title, "edits": edits })
     });
-    let mut value = place(sources, diagnostic.span, "message", &diagnostic.message);
+    let mut value = location(sources, diagnostic.span, "message", &diagnostic.message);
     if let Some(fields) = value.as_object_mut() {
         fields.insert("severity".to_owned(), json!(severity));
         fields.insert("code".to_owned(), json!(diagnostic.code.code));
@@ -109,8 +109,8 @@ fn one(sources: &Sources, diagnostic: &Diagnostic) -> Value {
 }
 
 /// Returns the location of `span` as a JSON object, with `text` in the field `name`.
-fn place(sources: &Sources, span: Span, name: &str, text: &str) -> Value {
-    let found = sources.around(span.start);
+fn location(sources: &Sources, span: Span, name: &str, text: &str) -> Value {
+    let found = sources.file_at(span.start);
     let Some((source, base)) = found else {
         return json!({ name: text });
     };

@@ -13,7 +13,7 @@ use crate::arguments::{DrainArguments, NodeNameArguments, Output};
 use crate::client::{Client, segment};
 use crate::output;
 
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Starts draining a node and, unless `--no-wait` is set, waits until it is empty.
 pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
@@ -30,7 +30,7 @@ pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
                 "{} leaders, {} replicas",
                 node.leads, node.replicas
             ));
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
             view = client.get("/cluster")?;
         }
         bar.finish_and_clear();
@@ -42,7 +42,7 @@ pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn undo(arguments: &NodeNameArguments) -> anyhow::Result<()> {
+pub(super) fn undrain(arguments: &NodeNameArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = format!("/cluster/nodes/{}/undrain", segment(&arguments.node));
     let view: ClusterView = client.post(&path, &(), None)?;
@@ -81,11 +81,11 @@ fn others(view: &ClusterView, node: &NodeView) -> usize {
     live.count()
 }
 
-fn outcome(view: &ClusterView, name: &str, asked_only: bool) -> String {
+fn outcome(view: &ClusterView, name: &str, no_wait: bool) -> String {
     let Some(node) = find(view, name) else {
         return format!("{name} is no longer a member");
     };
-    if !is_drained(view, node) && asked_only {
+    if !is_drained(view, node) && no_wait {
         return format!(
             "{name} is draining: {} leaders and {} replicas remain; `troupe cluster status` shows the progress",
             node.leads, node.replicas
@@ -95,15 +95,16 @@ fn outcome(view: &ClusterView, name: &str, asked_only: bool) -> String {
     if left == 0 {
         return format!("{name} cannot be drained: no other node is live");
     }
-    let mut said = format!("{name} is drained; stop it, then run `troupe cluster remove {name}`");
+    let mut summary =
+        format!("{name} is drained; stop it, then run `troupe cluster remove {name}`");
     if left < view.replicas as usize {
         let _ = write!(
-            said,
+            summary,
             "\nshards have {left} of {} replicas until another node joins or you run `troupe cluster undrain {name}`",
             view.replicas
         );
     }
-    said
+    summary
 }
 
 #[cfg(test)]
@@ -141,12 +142,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_handed_over_and_what_is_missing_then_is_told() {
-        let said = |view: &ClusterView| outcome(view, "node-1", true);
-        assert!(!said(&view(3, 0, 0)).contains("until another node joins"));
-        assert!(said(&view(3, 0, 5)).contains("is draining"));
-        assert!(said(&view(2, 1, 5)).contains("is draining"));
-        assert!(said(&view(2, 0, 0)).contains("2 of 3 replicas"));
-        assert!(said(&view(0, 4, 4)).contains("no other node"));
+    fn outcome_reports_progress_and_missing_replicas() {
+        let summary = |view: &ClusterView| outcome(view, "node-1", true);
+        assert!(!summary(&view(3, 0, 0)).contains("until another node joins"));
+        assert!(summary(&view(3, 0, 5)).contains("is draining"));
+        assert!(summary(&view(2, 1, 5)).contains("is draining"));
+        assert!(summary(&view(2, 0, 0)).contains("2 of 3 replicas"));
+        assert!(summary(&view(0, 4, 4)).contains("no other node"));
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Transfer(arguments) => transfer::run(arguments),
         ClusterCommand::Rebalance(arguments) => rebalance::run(arguments),
         ClusterCommand::Drain(arguments) => drain::run(arguments),
-        ClusterCommand::Undrain(arguments) => drain::undo(arguments),
+        ClusterCommand::Undrain(arguments) => drain::undrain(arguments),
         ClusterCommand::Semantics(arguments) => semantics::run(arguments),
         ClusterCommand::Remove(arguments) => remove::run(arguments),
         ClusterCommand::Recover(arguments) => recover::run(arguments),

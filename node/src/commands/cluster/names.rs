@@ -17,11 +17,11 @@ pub(super) fn of(view: &ClusterView, id: u64) -> String {
 /// Finds a node by name, decimal id or hexadecimal id.
 pub(super) fn find<'a>(view: &'a ClusterView, name: &str) -> Option<&'a NodeView> {
     let mut nodes = view.nodes.iter();
-    nodes.find(|node| node.name == name || node.id.to_string() == name || logged(node) == name)
+    nodes.find(|node| node.name == name || node.id.to_string() == name || hex_id(node) == name)
 }
 
 /// Formats a node's id in hexadecimal, as in logs and errors.
-pub(super) fn logged(node: &NodeView) -> String {
+pub(super) fn hex_id(node: &NodeView) -> String {
     format!("{:016x}", node.id)
 }
 

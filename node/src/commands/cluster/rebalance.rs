@@ -4,77 +4,77 @@
 
 use std::time::Duration;
 
-use api::{ClusterView, PlaceView, RebalanceRequest, RebalanceView};
+use api::{ClusterView, PlacementView, RebalanceRequest, RebalanceView};
 
 use super::{drain, names};
 use crate::arguments::{Output, RebalanceArguments};
 use crate::client::Client;
 use crate::output;
 
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) fn run(arguments: &RebalanceArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let request = RebalanceRequest {
         dry_run: arguments.dry_run,
     };
-    let mut asked: RebalanceView = client.post("/cluster/rebalance", &request, None)?;
+    let mut rebalance: RebalanceView = client.post("/cluster/rebalance", &request, None)?;
     let as_table = arguments.client.output == Output::Table;
     if as_table {
-        show(&asked);
+        show(&rebalance);
     }
     if !arguments.dry_run && !arguments.no_wait {
-        await_done(&client, &mut asked)?;
-        if as_table && !asked.changes.is_empty() {
+        await_done(&client, &mut rebalance)?;
+        if as_table && !rebalance.changes.is_empty() {
             output::line("done");
         }
     }
     match as_table {
         true => Ok(()),
-        false => output::json(&asked),
+        false => output::json(&rebalance),
     }
 }
 
-fn await_done(client: &Client, asked: &mut RebalanceView) -> anyhow::Result<()> {
-    let bar = drain::progress(asked.changes.len() as u64);
+fn await_done(client: &Client, rebalance: &mut RebalanceView) -> anyhow::Result<()> {
+    let bar = drain::progress(rebalance.changes.len() as u64);
     loop {
-        asked.cluster = client.get("/cluster")?;
-        let left = left(&asked.cluster);
+        rebalance.cluster = client.get("/cluster")?;
+        let left = remaining(&rebalance.cluster);
         if left == 0 {
             bar.finish_and_clear();
             return Ok(());
         }
-        bar.set_position((asked.changes.len() as u64).saturating_sub(left));
+        bar.set_position((rebalance.changes.len() as u64).saturating_sub(left));
         bar.set_message(format!("{left} shards"));
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
 /// Counts the shards that the rebalance has yet to move.
-fn left(view: &ClusterView) -> u64 {
+fn remaining(view: &ClusterView) -> u64 {
     let asked = view.shards.iter().filter_map(|shard| shard.asked.as_ref());
     asked.filter(|place| place.by == "rebalance").count() as u64
 }
 
-fn show(asked: &RebalanceView) {
-    if asked.changes.is_empty() {
+fn show(rebalance: &RebalanceView) {
+    if rebalance.changes.is_empty() {
         output::line("leaders and replicas are already balanced by count and by load");
         return;
     }
-    let view = &asked.cluster;
-    let rows = asked.changes.iter().map(|change| {
+    let view = &rebalance.cluster;
+    let rows = rebalance.changes.iter().map(|change| {
         let shard = view.shards.iter().find(|shard| shard.id == change.shard);
         vec![
             change.shard.to_string(),
             shard.map_or(0, |shard| shard.load).to_string(),
-            lead(view, change),
+            leader_change(view, change),
             replicas(view, change),
         ]
     });
     output::table(&["shard", "load", "leader", "replicas"], rows);
 }
 
-fn lead(view: &ClusterView, change: &PlaceView) -> String {
+fn leader_change(view: &ClusterView, change: &PlacementView) -> String {
     let shard = view.shards.iter().find(|shard| shard.id == change.shard);
     let now = shard.and_then(|shard| shard.leader);
     let now = now.map_or_else(|| "none".to_owned(), |id| names::of(view, id));
@@ -84,7 +84,7 @@ fn lead(view: &ClusterView, change: &PlaceView) -> String {
     }
 }
 
-fn replicas(view: &ClusterView, change: &PlaceView) -> String {
+fn replicas(view: &ClusterView, change: &PlacementView) -> String {
     let shard = view.shards.iter().find(|shard| shard.id == change.shard);
     let now = shard.map_or(&[][..], |shard| &shard.replicas);
     match change.replicas.is_empty() {

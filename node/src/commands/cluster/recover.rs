@@ -11,9 +11,9 @@ use crate::arguments::{Output, RecoverArguments};
 use crate::client::Client;
 use crate::output;
 
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a recovered shard to elect a leader.
-const PATIENCE: Duration = Duration::from_secs(60);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 const NOTHING_DONE: &str = "nothing was changed\nhint: add --yes to recover; data that only the other nodes have \
                          will be lost";
 
@@ -76,7 +76,7 @@ fn shards(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
         bail!(NOTHING_DONE);
     }
     for one in &all {
-        await_led(client, one)?;
+        await_leader(client, one)?;
     }
     if arguments.client.output == Output::Table && !all.is_empty() {
         output::line(&format!(
@@ -91,13 +91,13 @@ fn shards(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
 /// Returns the shards with a replica on the `--from` node that have stopped or lost their quorum.
 fn lost(view: &ClusterView, arguments: &RecoverArguments) -> Vec<u32> {
     let from = names::find(view, &arguments.from).map_or(0, |node| node.id);
-    let is_heard = |id: &&u64| {
+    let is_reachable = |id: &&u64| {
         let mut nodes = view.nodes.iter();
         nodes.any(|node| node.id == **id && node.state != "silent")
     };
     let has_quorum = |shard: &ShardView| {
-        let heard = shard.replicas.iter().filter(is_heard).count();
-        heard * 2 > shard.replicas.len()
+        let reachable = shard.replicas.iter().filter(is_reachable).count();
+        reachable * 2 > shard.replicas.len()
     };
     let lost = view
         .shards
@@ -112,7 +112,11 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
         return;
     }
     let rows = all.iter().map(|one| {
-        let others: Vec<String> = one.others.iter().map(|other| told(view, other)).collect();
+        let others: Vec<String> = one
+            .others
+            .iter()
+            .map(|other| describe_replica(view, other))
+            .collect();
         vec![
             one.shard.to_string(),
             one.from.held.unwrap_or(0).to_string(),
@@ -128,7 +132,7 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
 }
 
 /// Describes the last known progress of a replica that recovery abandons.
-fn told(view: &ClusterView, other: &ReplicaView) -> String {
+fn describe_replica(view: &ClusterView, other: &ReplicaView) -> String {
     let name = names::of(view, other.node);
     match (other.applied, other.lost) {
         (Some(applied), Some(0)) => {
@@ -141,8 +145,8 @@ fn told(view: &ClusterView, other: &ReplicaView) -> String {
     }
 }
 
-fn await_led(client: &Client, one: &RecoveryView) -> anyhow::Result<()> {
-    let began = Instant::now();
+fn await_leader(client: &Client, one: &RecoveryView) -> anyhow::Result<()> {
+    let started = Instant::now();
     loop {
         let view: ClusterView = client.get("/cluster")?;
         let shard = view.shards.iter().find(|shard| shard.id == one.shard);
@@ -151,13 +155,13 @@ fn await_led(client: &Client, one: &RecoveryView) -> anyhow::Result<()> {
         }) {
             return Ok(());
         }
-        if began.elapsed() > PATIENCE {
+        if started.elapsed() > ELECTION_TIMEOUT {
             bail!(
                 "shard {} has no leader after {} s; see `troupe cluster status`",
                 one.shard,
-                PATIENCE.as_secs()
+                ELECTION_TIMEOUT.as_secs()
             );
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

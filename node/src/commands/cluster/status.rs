@@ -1,6 +1,6 @@
 //! `troupe cluster status`: prints nodes, shard leaders, replicas and moves in progress.
 
-use api::{BehindView, ClusterView, NodeView, ShardView};
+use api::{ClusterView, LaggingReplicaView, NodeView, ShardView};
 
 use super::names;
 use crate::arguments::{ClientArguments, Output};
@@ -23,19 +23,19 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         );
     }
     if let Some(waits) = &view.waits {
-        let what = match view.removed {
+        let reason = match view.removed {
             true => waits.clone(),
             false => format!("this node is not ready: {waits}"),
         };
         output::line(&format!(
-            "{what}\nthe tables below are based on its local data and may be out of date\n"
+            "{reason}\nthe tables below are based on its local data and may be out of date\n"
         ));
     }
     let nodes = view.nodes.iter().map(|node| {
         vec![
             node.name.clone(),
             node.id.to_string(),
-            names::logged(node),
+            names::hex_id(node),
             node.state.clone(),
             clock(node),
             node.leads.to_string(),
@@ -99,9 +99,9 @@ fn problems(view: &ClusterView) {
 /// Describes a shard's current move, or else its lagging replicas and requested placement.
 fn moves(view: &ClusterView, shard: &ShardView) -> String {
     let Some(moving) = &shard.moving else {
-        let behind = shard.behind.iter().map(|one| catches_up(view, one));
+        let behind = shard.behind.iter().map(|one| describe_lag(view, one));
         return behind
-            .chain(asked(view, shard))
+            .chain(requested_placement(view, shard))
             .collect::<Vec<_>>()
             .join("; ");
     };
@@ -116,7 +116,7 @@ fn moves(view: &ClusterView, shard: &ShardView) -> String {
 }
 
 /// Describes how far a replica lags.
-fn catches_up(view: &ClusterView, one: &BehindView) -> String {
+fn describe_lag(view: &ClusterView, one: &LaggingReplicaView) -> String {
     let name = names::of(view, one.node);
     match one.snapshot_bytes {
         Some(bytes) => format!("{name} is receiving a snapshot: {} KiB so far", bytes >> 10),
@@ -124,18 +124,18 @@ fn catches_up(view: &ClusterView, one: &BehindView) -> String {
     }
 }
 
-fn asked(view: &ClusterView, shard: &ShardView) -> Option<String> {
-    let place = shard.asked.as_ref()?;
-    let leader = place
+fn requested_placement(view: &ClusterView, shard: &ShardView) -> Option<String> {
+    let placement = shard.asked.as_ref()?;
+    let leader = placement
         .leader
         .map(|id| format!("leader {}", names::of(view, id)));
-    let held = (!place.replicas.is_empty())
-        .then(|| format!("replicas {}", names::list(view, &place.replicas)));
-    let wishes: Vec<String> = leader.into_iter().chain(held).collect();
+    let held = (!placement.replicas.is_empty())
+        .then(|| format!("replicas {}", names::list(view, &placement.replicas)));
+    let parts: Vec<String> = leader.into_iter().chain(held).collect();
     Some(format!(
         "requested: {} ({})",
-        wishes.join(" and "),
-        place.by
+        parts.join(" and "),
+        placement.by
     ))
 }
 
@@ -150,7 +150,7 @@ fn clock(node: &NodeView) -> String {
 
 /// Lists a shard's replicas, marking those that have diverged or are damaged.
 fn replicas(shard: &ShardView, name: impl Fn(u64) -> String) -> String {
-    let said = |id: &u64| match shard.fenced.contains(id) {
+    let label = |id: &u64| match shard.fenced.contains(id) {
         true => format!("{} (diverged)", name(*id)),
         false if shard.damaged.contains(id) => format!("{} (damaged)", name(*id)),
         false => name(*id),
@@ -159,7 +159,7 @@ fn replicas(shard: &ShardView, name: impl Fn(u64) -> String) -> String {
         .fenced
         .iter()
         .filter(|id| !shard.replicas.contains(id));
-    let all: Vec<String> = shard.replicas.iter().chain(left).map(said).collect();
+    let all: Vec<String> = shard.replicas.iter().chain(left).map(label).collect();
     all.join(", ")
 }
 

@@ -10,9 +10,9 @@ use crate::arguments::{Output, TransferArguments};
 use crate::client::Client;
 use crate::output;
 
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long to wait for the transfer. A node that takes longer is probably unreachable or out of disk space.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
@@ -21,19 +21,19 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
         to: arguments.to.clone(),
     };
     let mut view: ClusterView = client.post(&path, &request, None)?;
-    let began = Instant::now();
+    let started = Instant::now();
     while !arguments.no_wait && !leads(&view, arguments) {
-        if began.elapsed() > PATIENCE {
+        if started.elapsed() > TRANSFER_TIMEOUT {
             bail!(
                 "{} is not the leader of shard {} after {} s; the transfer is still pending\nhint: `troupe \
                  cluster status` shows whether the node is silent or lagging; `troupe cluster rebalance` cancels \
                  the transfer",
                 arguments.to,
                 arguments.shard,
-                PATIENCE.as_secs()
+                TRANSFER_TIMEOUT.as_secs()
             );
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
         view = client.get("/cluster")?;
     }
     if arguments.client.output == Output::Json {

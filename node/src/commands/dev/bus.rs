@@ -24,9 +24,9 @@ pub(super) async fn connect(config: &Config) -> anyhow::Result<Buses> {
     let hello = Subjects::new(&ClusterName::new(&config.cluster)?).hello();
     let options = SubscribeOptions::default();
     let mut others = buses.control.subscribe(hello.pattern(), options).await?;
-    let heard = tokio::time::timeout(LISTEN, others.receive()).await;
+    let received = tokio::time::timeout(LISTEN, others.receive()).await;
     ensure!(
-        !matches!(heard, Ok(Some(_))),
+        !matches!(received, Ok(Some(_))),
         "nodes of the cluster `{}` are running on that bus, and this node would join them; stop them, or choose \
          another --cluster and start the services you need for it",
         config.cluster

@@ -7,7 +7,7 @@ use server::config::Config;
 use server::secrets::{CERTIFICATE, find};
 
 use super::Check;
-use super::secrets::certificate_left;
+use super::secrets::certificate_expiry;
 use crate::arguments::{ClientArguments, Output};
 use crate::authority::Authority;
 use crate::client::Client;
@@ -15,7 +15,7 @@ use crate::client::Client;
 /// Returns the URL of the node that runs with these settings.
 pub(super) fn url(config: &Config) -> String {
     let secrets = config.secrets.as_deref();
-    let scheme = match secrets.and_then(|folder| find(folder, CERTIFICATE)) {
+    let scheme = match secrets.and_then(|directory| find(directory, CERTIFICATE)) {
         Some(_) => "https",
         None => "http",
     };
@@ -75,7 +75,7 @@ pub(super) fn client(url: &str) -> anyhow::Result<Client> {
         url: url.to_owned(),
         output: Output::Table,
         namespace: "default".to_owned(),
-        authority: Authority::of_environment()?,
+        authority: Authority::from_environment()?,
     }))
 }
 
@@ -97,7 +97,7 @@ fn secrets(url: &str) -> Vec<Check> {
         let line = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         line.and_then(|value| value.parse::<i64>().ok())
     };
-    let left = value("troupe_certificate_seconds_left").map(certificate_left);
+    let left = value("troupe_certificate_seconds_left").map(certificate_expiry);
     let refused = value("troupe_secrets_refused").filter(|refused| *refused > 0);
     let refused = refused.map(|_| {
         Check::bad(
@@ -213,7 +213,7 @@ fn obstacle(view: &ClusterView) -> Option<Check> {
 }
 
 /// Returns `hint`, unless the bus is down: healthy nodes also appear silent then.
-fn unheard<'a>(view: &ClusterView, hint: &'a str) -> &'a str {
+fn silence_hint<'a>(view: &ClusterView, hint: &'a str) -> &'a str {
     match view.off_bus {
         true => "check again when the bus is reachable",
         false => hint,
@@ -267,7 +267,7 @@ fn nodes(view: &ClusterView) -> Check {
                 silent.len(),
                 silent.join(", ")
             ),
-            unheard(
+            silence_hint(
                 view,
                 "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`",
             ),
@@ -302,29 +302,29 @@ fn shards(view: &ClusterView) -> Check {
     let leaderless = leaderless.count();
     let stopped = view.shards.iter().filter(|shard| shard.stopped).count();
     let wanted = (view.replicas as usize).min(view.nodes.len());
-    let thin = view
+    let under_replicated = view
         .shards
         .iter()
         .filter(|shard| working_replicas(view, shard) < wanted);
-    let thin = thin.count();
+    let under_replicated = under_replicated.count();
     if leaderless + stopped > 0 {
         return Check::bad(
             WHAT,
             format!("{leaderless} of {all} have no leader, {stopped} have stopped"),
-            unheard(
+            silence_hint(
                 view,
                 "start the nodes that have their replicas; `troupe cluster status` lists them",
             ),
         );
     }
-    match thin {
+    match under_replicated {
         0 => Check::good(
             WHAT,
             format!("all {all} have a leader and {wanted} replicas"),
         ),
         _ => Check::doubtful(
             WHAT,
-            format!("{thin} of {all} have fewer than {wanted} working replicas"),
+            format!("{under_replicated} of {all} have fewer than {wanted} working replicas"),
             "the cluster adds replicas on nodes with free capacity; `troupe cluster status` shows the progress",
         ),
     }
@@ -337,7 +337,7 @@ mod tests {
     use super::*;
 
     /// Returns a two-node cluster with one silent node, overriding the fields in `more`.
-    fn seen(more: &serde_json::Value) -> ClusterView {
+    fn cluster_view(more: &serde_json::Value) -> ClusterView {
         let node = |id: u64, state: &str| json!({ "id": id, "name": format!("node-{id}"), "http": "", "state": state, "leads": 0, "replicas": 0 });
         let mut view = json!({
             "name": "main", "id": "1", "answered_by": 1, "shards": [],
@@ -356,8 +356,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_was_removed_is_not_told_to_recover_the_cluster() {
-        let view = seen(&json!({ "removed": true, "waits": "this node was removed" }));
+    fn removed_node_gets_no_recovery_hint() {
+        let view = cluster_view(&json!({ "removed": true, "waits": "this node was removed" }));
         let hints = hints(&view);
         assert!(
             hints.contains("--data") && !hints.contains("recover"),
@@ -367,7 +367,7 @@ mod tests {
 
     #[test]
     fn problems_of_other_nodes_and_damaged_replicas_are_not_good() {
-        let mut view = seen(&json!({ "replicas": 2, "shards": [
+        let mut view = cluster_view(&json!({ "replicas": 2, "shards": [
             { "id": 0, "leader": 1, "replicas": [1, 2], "applied": 9, "state_hash": "" },
         ] }));
         view.nodes[1].state = "live".to_owned();
@@ -394,10 +394,10 @@ mod tests {
     }
 
     #[test]
-    fn silent_nodes_are_not_to_be_removed_while_the_bus_is_away() {
-        let away = seen(&json!({ "off_bus": true }));
+    fn no_removal_hint_while_the_bus_is_down() {
+        let away = cluster_view(&json!({ "off_bus": true }));
         assert_eq!(obstacle(&away).unwrap().what, "bus");
-        let waits = seen(&json!({ "off_bus": true, "waits": "no quorum" }));
+        let waits = cluster_view(&json!({ "off_bus": true, "waits": "no quorum" }));
         for view in [away, waits] {
             let hints = hints(&view);
             assert!(hints.contains("NATS"), "{hints}");
@@ -406,7 +406,7 @@ mod tests {
                 "{hints}"
             );
         }
-        let heard = hints(&seen(&json!({})));
-        assert!(heard.contains("remove"), "{heard}");
+        let connected = hints(&cluster_view(&json!({})));
+        assert!(connected.contains("remove"), "{connected}");
     }
 }

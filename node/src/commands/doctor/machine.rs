@@ -21,17 +21,17 @@ const FLUSH_SLOW: Duration = Duration::from_millis(10);
 /// The number of open files that a node may need for connections, log segments and tables.
 const OPEN_FILES: u64 = 4_096;
 /// The timeout for connecting to the bus.
-const PATIENCE: Duration = Duration::from_secs(2);
+const BUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The start of 2024. An earlier time means that the clock was never set.
 const CLOCK_LEAST_S: u64 = 1_704_067_200;
 
 pub(super) fn all(config: &Config) -> Vec<Check> {
     let mut checks = vec![
         Check::good("version", concat!("troupe ", env!("CARGO_PKG_VERSION"))),
-        folder(&config.data),
+        directory(&config.data),
     ];
     if let Some(there) = existing(&config.data) {
-        checks.push(room(there, config.disk_reserve_mib));
+        checks.push(free_space(there, config.disk_reserve_mib));
         checks.push(flush(there));
     }
     checks.extend([clock(), open_files(), address(&config.http), bus(config)]);
@@ -49,7 +49,7 @@ fn existing(data: &Path) -> Option<&Path> {
     above.find(|path| path.is_dir())
 }
 
-fn folder(data: &Path) -> Check {
+fn directory(data: &Path) -> Check {
     const WHAT: &str = "data folder";
     let shown = data.display();
     if !data.exists() {
@@ -81,9 +81,9 @@ fn folder(data: &Path) -> Check {
     }
 }
 
-fn room(folder: &Path, reserve_mib: u64) -> Check {
+fn free_space(directory: &Path, reserve_mib: u64) -> Check {
     const WHAT: &str = "free disk";
-    let free = FileDisk::open(folder).and_then(|disk| disk.free_bytes());
+    let free = FileDisk::open(directory).and_then(|disk| disk.free_bytes());
     let free_mib = match free {
         Ok(bytes) => bytes >> 20,
         Err(error) => {
@@ -100,11 +100,11 @@ fn room(folder: &Path, reserve_mib: u64) -> Check {
 }
 
 /// Times commit-sized writes to a temporary file.
-fn flush(folder: &Path) -> Check {
+fn flush(directory: &Path) -> Check {
     const WHAT: &str = "disk flush";
     let hint = "every commit waits for a flush; use a local disk with a power-safe write cache, not a network \
                 file system";
-    match median_flush(folder) {
+    match median_flush(directory) {
         Ok(median) => {
             let found = format!("{:.2} ms (median of {FLUSHES})", median.as_secs_f64() * 1e3);
             match median > FLUSH_SLOW {
@@ -114,14 +114,14 @@ fn flush(folder: &Path) -> Check {
         }
         Err(error) => Check::bad(
             WHAT,
-            format!("{} cannot be written: {error}", folder.display()),
+            format!("{} cannot be written: {error}", directory.display()),
             "run this command as the node's user, or choose another directory",
         ),
     }
 }
 
-fn median_flush(folder: &Path) -> io::Result<Duration> {
-    let path = folder.join(format!(".doctor-{}", std::process::id()));
+fn median_flush(directory: &Path) -> io::Result<Duration> {
+    let path = directory.join(format!(".doctor-{}", std::process::id()));
     let timed = time_flushes(&path);
     let removed = std::fs::remove_file(&path);
     let mut times = timed?;
@@ -137,10 +137,10 @@ fn time_flushes(path: &Path) -> io::Result<Vec<Duration>> {
     io::Seek::rewind(&mut file)?;
     let mut times = Vec::with_capacity(FLUSHES);
     for number in 0..FLUSHES {
-        let began = Instant::now();
+        let started = Instant::now();
         file.write_all(&[number as u8 + 1; 4_096])?;
         file.sync_data()?;
-        times.push(began.elapsed());
+        times.push(started.elapsed());
     }
     Ok(times)
 }
@@ -196,43 +196,45 @@ fn bus(config: &Config) -> Check {
     if bus == EMBEDDED {
         return Check::good(WHAT, "embedded (single node)");
     }
-    let place = bus.split_once("://").map_or(bus, |(_, place)| place);
-    let place = place.rsplit_once('@').map_or(place, |(_, place)| place);
-    match greeting(place) {
-        Ok(info) => match let_in(config) {
-            Ok(()) => judge_bus(place, &info),
+    let endpoint = bus.split_once("://").map_or(bus, |(_, endpoint)| endpoint);
+    let endpoint = endpoint
+        .rsplit_once('@')
+        .map_or(endpoint, |(_, endpoint)| endpoint);
+    match greeting(endpoint) {
+        Ok(info) => match authenticate(config) {
+            Ok(()) => check_max_payload(endpoint, &info),
             Err(error) => Check::bad(
                 WHAT,
-                format!("{place}: {error:#}"),
+                format!("{endpoint}: {error:#}"),
                 "put a key that the server accepts in `bus.key` in the secrets directory; `troupe secrets nats` \
                  prints the server's configuration",
             ),
         },
         Err(error) => Check::bad(
             WHAT,
-            format!("{place}: {error}"),
+            format!("{endpoint}: {error}"),
             "start `nats-server` at that address, or pass another with --bus nats://HOST:PORT",
         ),
     }
 }
 
 /// Connects to the bus with the node's credentials.
-fn let_in(config: &Config) -> anyhow::Result<()> {
+fn authenticate(config: &Config) -> anyhow::Result<()> {
     let options = crate::commands::node::buses::options(config)?;
     crate::commands::runtime()?.block_on(async {
         let bus = NatsBus::connect(&options).await?;
-        Ok(bus.wait_connected(PATIENCE).await?)
+        Ok(bus.wait_connected(BUS_TIMEOUT).await?)
     })
 }
 
 /// Reads the `INFO` line that a NATS server sends first.
-fn greeting(place: &str) -> io::Result<serde_json::Value> {
-    let mut places = place.to_socket_addrs()?;
-    let place = places
+fn greeting(endpoint: &str) -> io::Result<serde_json::Value> {
+    let mut endpoints = endpoint.to_socket_addrs()?;
+    let endpoint = endpoints
         .next()
         .ok_or_else(|| io::Error::other("the host name does not resolve"))?;
-    let mut stream = TcpStream::connect_timeout(&place, PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    let mut stream = TcpStream::connect_timeout(&endpoint, BUS_TIMEOUT)?;
+    stream.set_read_timeout(Some(BUS_TIMEOUT))?;
     let mut bytes = Vec::new();
     let mut buffer = [0; 4_096];
     while !bytes.contains(&b'\n') && bytes.len() < 1 << 16 {
@@ -250,15 +252,15 @@ fn greeting(place: &str) -> io::Result<serde_json::Value> {
     Ok(serde_json::from_str(info)?)
 }
 
-fn judge_bus(place: &str, info: &serde_json::Value) -> Check {
+fn check_max_payload(endpoint: &str, info: &serde_json::Value) -> Check {
     const WHAT: &str = "bus";
     let version = info["version"].as_str().unwrap_or("of unknown version");
-    let most = info["max_payload"].as_u64().unwrap_or(0);
+    let limit = info["max_payload"].as_u64().unwrap_or(0);
     let found = format!(
-        "NATS {version} at {place}, maximum payload {} KiB",
-        most >> 10
+        "NATS {version} at {endpoint}, maximum payload {} KiB",
+        limit >> 10
     );
-    match most < BUS_BYTES_MIN as u64 {
+    match limit < BUS_BYTES_MIN as u64 {
         true => Check::bad(
             WHAT,
             found,
@@ -275,15 +277,21 @@ mod tests {
 
     #[test]
     fn a_server_that_takes_small_messages_only_is_bad() {
-        let info = |most: u64| serde_json::json!({ "version": "2.15.1", "max_payload": most });
-        assert_eq!(judge_bus("a:1", &info(1 << 20)).verdict, Verdict::Good);
-        assert_eq!(judge_bus("a:1", &info(65_536)).verdict, Verdict::Bad);
+        let info = |limit: u64| serde_json::json!({ "version": "2.15.1", "max_payload": limit });
+        assert_eq!(
+            check_max_payload("a:1", &info(1 << 20)).verdict,
+            Verdict::Good
+        );
+        assert_eq!(
+            check_max_payload("a:1", &info(65_536)).verdict,
+            Verdict::Bad
+        );
     }
 
     #[test]
-    fn what_is_no_server_is_told_from_one_that_is_not_there() {
+    fn distinguishes_a_non_nats_server_from_a_closed_port() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let place = listener.local_addr().unwrap().to_string();
+        let endpoint = listener.local_addr().unwrap().to_string();
         let answers = std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
             stream
@@ -291,7 +299,7 @@ mod tests {
                 .unwrap();
         });
         let config = Config {
-            bus: format!("nats://{place}"),
+            bus: format!("nats://{endpoint}"),
             ..Config::default()
         };
         let found = bus(&config);
@@ -303,13 +311,13 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_is_not_there_yet_is_measured_above_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("a/b");
-        assert_eq!(existing(&data), Some(folder.path()));
-        assert_eq!(flush(folder.path()).what, "disk flush");
-        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
-        let room = room(folder.path(), 1 << 40);
+    fn missing_directory_is_measured_at_its_ancestor() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("a/b");
+        assert_eq!(existing(&data), Some(directory.path()));
+        assert_eq!(flush(directory.path()).what, "disk flush");
+        assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
+        let room = free_space(directory.path(), 1 << 40);
         assert_eq!(room.verdict, Verdict::Bad, "{room:?}");
     }
 }

@@ -15,15 +15,15 @@ const CERTIFICATES: &str = "certificate";
 const RENEW: &str =
     "put a renewed certificate in the secrets directory; the node loads it without a restart";
 
-pub(super) fn all(folder: &Path) -> Vec<Check> {
-    let mut checks = vec![rules(folder)];
-    checks.extend(find(folder, CERTIFICATE).map(|path| certificate(&path)));
+pub(super) fn all(directory: &Path) -> Vec<Check> {
+    let mut checks = vec![rules(directory)];
+    checks.extend(find(directory, CERTIFICATE).map(|path| certificate(&path)));
     checks
 }
 
-fn rules(folder: &Path) -> Check {
+fn rules(directory: &Path) -> Check {
     const WHAT: &str = "access";
-    let path = folder.join(FILE);
+    let path = directory.join(FILE);
     let text = text_file::read(&path).map_err(anyhow::Error::from);
     match text.and_then(|text| Rules::read(&text)) {
         Ok(rules) => Check::good(
@@ -46,12 +46,12 @@ fn certificate(path: &Path) -> Check {
             format!("{} is not a valid certificate", path.display()),
             RENEW,
         ),
-        Some(left) => certificate_left(left),
+        Some(left) => certificate_expiry(left),
     }
 }
 
 /// Checks a certificate that expires in `left` seconds.
-pub(super) fn certificate_left(left: i64) -> Check {
+pub(super) fn certificate_expiry(left: i64) -> Check {
     let days = left / DAY;
     match left {
         ..=0 => Check::bad(CERTIFICATES, "expired", RENEW),

@@ -71,7 +71,7 @@ fn post(
     }
     let path = format!("/workers/{}/{route}", segment(name));
     // Visiting millions of instances takes as long as migrating them.
-    let view: WorkerActionView = Client::moving(&arguments.client).post(&path, &(), None)?;
+    let view: WorkerActionView = Client::for_migration(&arguments.client).post(&path, &(), None)?;
     if arguments.client.output == Output::Json {
         return output::json(&view);
     }

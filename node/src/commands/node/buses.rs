@@ -18,9 +18,9 @@ use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 pub(in crate::commands) async fn connect(
     config: &Config,
 ) -> anyhow::Result<(Buses, Option<Direct>)> {
-    let below = buses(config).await?;
+    let inner = buses(config).await?;
     let Some(options) = config.direct_options() else {
-        return Ok((below, None));
+        return Ok((inner, None));
     };
     ensure!(
         config.open || options.tls.is_some() || is_local(&options.listen),
@@ -29,12 +29,12 @@ pub(in crate::commands) async fn connect(
         options.listen
     );
     let subjects = Subjects::new(&ClusterName::new(&config.cluster)?);
-    let direct = Direct::start(&options, subjects, Arc::clone(&below.control)).await?;
-    let over = |kind, below| Arc::new(direct.bus(kind, below)) as Arc<dyn Bus>;
+    let direct = Direct::start(&options, subjects, Arc::clone(&inner.control)).await?;
+    let over = |kind, inner| Arc::new(direct.bus(kind, inner)) as Arc<dyn Bus>;
     let buses = Buses {
-        control: over(LaneKind::Control, below.control),
-        log: over(LaneKind::Log, below.log),
-        traffic: over(LaneKind::Traffic, below.traffic),
+        control: over(LaneKind::Control, inner.control),
+        log: over(LaneKind::Log, inner.log),
+        traffic: over(LaneKind::Traffic, inner.traffic),
     };
     Ok((buses, Some(direct)))
 }
@@ -76,20 +76,22 @@ pub(in crate::commands) fn options(config: &Config) -> anyhow::Result<NatsOption
         ..NatsOptions::new(&config.bus)
     };
     let server = options.server()?;
-    if let Some(folder) = &config.secrets {
-        if let Some(key) = secrets::find(folder, secrets::BUS_KEY).filter(|_| server.is_anonymous) {
+    if let Some(directory) = &config.secrets {
+        if let Some(key) =
+            secrets::find(directory, secrets::BUS_KEY).filter(|_| server.is_anonymous)
+        {
             options.auth = NatsAuth::File(key);
         }
-        options.tls_authority_file = secrets::find(folder, secrets::AUTHORITY);
-        let files = secrets::certificates(folder);
+        options.tls_authority_file = secrets::find(directory, secrets::AUTHORITY);
+        let files = secrets::certificates(directory);
         options.tls_client_files = files.map(|files| (files.certificate, files.key));
     }
-    let is_named = !server.is_anonymous || options.auth != NatsAuth::None;
+    let has_credentials = !server.is_anonymous || options.auth != NatsAuth::None;
     ensure!(
-        config.open || server.is_local || is_named || options.tls_client_files.is_some(),
+        config.open || server.is_local || has_credentials || options.tls_client_files.is_some(),
         "E-open: the bus `{}` is on another machine, and this node has no credentials for it; pass --secrets with \
          a directory from `troupe secrets new`, put credentials in the URL, or pass --open to connect anonymously",
-        transport_nats::shown(&config.bus)
+        transport_nats::redact_urls(&config.bus)
     );
     Ok(options)
 }

@@ -15,7 +15,7 @@ use crate::output;
 pub(super) fn run(arguments: &NodeArguments) -> anyhow::Result<()> {
     let config = settings(arguments)?;
     if arguments.print_config {
-        let bus = transport_nats::shown(&config.bus);
+        let bus = transport_nats::redact_urls(&config.bus);
         output::line(toml::to_string_pretty(&Config { bus, ..config })?.trim_end());
         return Ok(());
     }
@@ -25,7 +25,7 @@ pub(super) fn run(arguments: &NodeArguments) -> anyhow::Result<()> {
         let node = Node::start(&config, buses).await?;
         tracing::info!(
             name = %config.name, cluster = %config.cluster, http = %node.http,
-            bus = %transport_nats::shown(&config.bus), direct = direct.as_ref().map(Direct::address), "node started"
+            bus = %transport_nats::redact_urls(&config.bus), direct = direct.as_ref().map(Direct::address), "node started"
         );
         tokio::select! {
             signal = super::signal() => signal?,
@@ -99,7 +99,7 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
     );
     config.open |= arguments.open;
     config.recover_system = arguments.recover_system;
-    config.as_meant()
+    config.normalized()
 }
 
 #[cfg(test)]

@@ -15,14 +15,14 @@ pub(super) fn between(before: Option<&[JsonText]>, after: Option<&[JsonText]>) -
     let Some(after) = after else {
         return "unknown".to_owned();
     };
-    let whole = |state: &JsonText| state.read::<Value>().unwrap_or_default();
+    let parse = |state: &JsonText| state.read::<Value>().unwrap_or_default();
     let Some(before) = before else {
-        let all = after.iter().map(|state| shown(Some(&whole(state))));
+        let all = after.iter().map(|state| shown(Some(&parse(state))));
         return all.collect::<Vec<_>>().join(" ");
     };
     let mut parts = Vec::new();
     for at in 0..after.len().max(before.len()) {
-        let (old, new) = (before.get(at).map(whole), after.get(at).map(whole));
+        let (old, new) = (before.get(at).map(parse), after.get(at).map(parse));
         let name = match at {
             0 => String::new(),
             at => format!("[{at}]"),
@@ -43,8 +43,8 @@ fn compare(name: &str, old: Option<&Value>, new: Option<&Value>, parts: &mut Vec
     }
     match (old, new) {
         (Some(Value::Object(old)), Some(Value::Object(new))) => {
-            let gone = old.keys().filter(|key| !new.contains_key(*key));
-            for key in new.keys().chain(gone) {
+            let removed = old.keys().filter(|key| !new.contains_key(*key));
+            for key in new.keys().chain(removed) {
                 let name = match name {
                     "" => key.clone(),
                     name => format!("{name}.{key}"),

@@ -17,7 +17,7 @@ fn is_function(text: &str) -> bool {
     let names = inner.unwrap_or(before).split(',').map(str::trim);
     let is_name = |name: &str| {
         name.chars()
-            .all(|letter| letter.is_alphanumeric() || letter == '_' || letter == '$')
+            .all(|character| character.is_alphanumeric() || character == '_' || character == '$')
     };
     names.into_iter().all(is_name)
 }

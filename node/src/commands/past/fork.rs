@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context;
-use api::{ForkRequest, ForkView, ForkedView, JsonText, SaidView};
+use api::{ForkInstanceView, ForkMessageView, ForkRequest, ForkView, JsonText};
 
 use super::changes;
-use super::moment::meant;
+use super::when::parse_when;
 use crate::arguments::{ForkArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
@@ -15,7 +15,7 @@ use crate::output;
 /// The maximum number of messages in each table.
 const SHOWN: usize = 40;
 /// The maximum length of a message, in characters.
-const LETTERS: usize = 100;
+const MESSAGE_CHARS_MAX: usize = 100;
 
 pub(in crate::commands) fn run(arguments: &ForkArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.instance.client);
@@ -23,7 +23,7 @@ pub(in crate::commands) fn run(arguments: &ForkArguments) -> anyhow::Result<()> 
     let view: ForkView = client.post(&path, &request(arguments)?, None)?;
     match arguments.instance.client.output {
         Output::Json => output::json(&view)?,
-        Output::Table => say(&view),
+        Output::Table => print(&view),
     }
     Ok(())
 }
@@ -44,7 +44,7 @@ fn request(arguments: &ForkArguments) -> anyhow::Result<ForkRequest> {
         Ok((step, message))
     });
     Ok(ForkRequest {
-        at: meant(&arguments.at)?,
+        at: parse_when(&arguments.at)?,
         messages: arguments
             .message
             .iter()
@@ -73,7 +73,7 @@ fn json(text: &str) -> anyhow::Result<JsonText> {
     JsonText::parse(text).with_context(|| format!("`{text}` is not valid JSON"))
 }
 
-fn say(view: &ForkView) {
+fn print(view: &ForkView) {
     let all = match view.then.is_empty() && view.now.is_empty() {
         true => "all ",
         false => "",
@@ -111,7 +111,7 @@ fn say(view: &ForkView) {
 }
 
 /// Describes how a forked instance's state, status and result differ from the original.
-fn changes_of(one: &ForkedView) -> String {
+fn changes_of(one: &ForkInstanceView) -> String {
     let mut parts = vec![changes::between(Some(&one.then), Some(&one.now))];
     let (then, now) = (one.result_then.as_slice(), one.result.as_slice());
     let result = changes::between(Some(then), Some(now));
@@ -127,11 +127,11 @@ fn changes_of(one: &ForkedView) -> String {
     }
 }
 
-fn row(sent: &SaidView) -> Vec<String> {
+fn row(sent: &ForkMessageView) -> Vec<String> {
     vec![
         format!("{} ms {}", sent.at_ms, sent.kind),
         sent.from.clone(),
         sent.to.clone(),
-        output::fitting(sent.message.as_str(), LETTERS),
+        output::fitting(sent.message.as_str(), MESSAGE_CHARS_MAX),
     ]
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::bail;
-use api::{ChosenView, QueryPage, QueryRequest};
+use api::{QueryPage, QueryRequest, QueryRowView};
 use indicatif::ProgressBar;
 use serde::Serialize;
 
 use super::expression::function;
 use crate::arguments::{Output, QueryArguments};
-use crate::calendar::meant_ms;
 use crate::client::{Client, segment};
 use crate::output;
+use crate::timestamps::parse_time_or_ago;
 
 /// The number of rows per request.
 const PAGE: usize = 1000;
@@ -20,9 +20,9 @@ const SHOWN: usize = 120;
 
 /// The results of all pages.
 #[derive(Default, Serialize)]
-struct Found {
+struct QueryResults {
     looked_at: u64,
-    rows: Vec<ChosenView>,
+    rows: Vec<QueryRowView>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     groups: BTreeMap<String, u64>,
     threw: u64,
@@ -39,42 +39,42 @@ pub(in crate::commands) fn run(arguments: &QueryArguments) -> anyhow::Result<()>
     let mut request = request(arguments)?;
     let is_table = arguments.client.output == Output::Table;
     let prints = is_table && arguments.top.is_empty() && arguments.by.is_none();
-    let mut found = Found::default();
+    let mut results = QueryResults::default();
     let bar = ProgressBar::new_spinner();
     loop {
         let page: QueryPage = client.post(&path, &request, None)?;
         request.cursor.clone_from(&page.next);
         if prints {
-            let room = arguments.limit - found.rows.len();
-            bar.suspend(|| page.rows.iter().take(room).for_each(print));
+            let remaining = arguments.limit - results.rows.len();
+            bar.suspend(|| page.rows.iter().take(remaining).for_each(print));
         }
         let is_cut =
-            arguments.top.is_empty() && found.rows.len() + page.rows.len() > arguments.limit;
-        found.add(page, arguments);
-        bar.set_message(format!("{} instances", found.looked_at));
+            arguments.top.is_empty() && results.rows.len() + page.rows.len() > arguments.limit;
+        results.add(page, arguments);
+        bar.set_message(format!("{} instances", results.looked_at));
         bar.tick();
-        found.is_whole = request.cursor.is_none() && !is_cut;
-        let is_full = found.rows.len() >= arguments.limit && arguments.top.is_empty();
-        if found.is_whole || is_full {
+        results.is_whole = request.cursor.is_none() && !is_cut;
+        let is_full = results.rows.len() >= arguments.limit && arguments.top.is_empty();
+        if results.is_whole || is_full {
             break;
         }
     }
     bar.finish_and_clear();
-    if found.threw > 0 && found.threw == found.looked_at {
+    if results.threw > 0 && results.threw == results.looked_at {
         bail!(
             "the expression threw for every instance: {}",
-            found.threw_first.unwrap_or_default()
+            results.threw_first.unwrap_or_default()
         );
     }
     match is_table {
-        true => found.say(arguments),
-        false => output::json(&found)?,
+        true => results.print_summary(arguments),
+        false => output::json(&results)?,
     }
     Ok(())
 }
 
 fn request(arguments: &QueryArguments) -> anyhow::Result<QueryRequest> {
-    if most(arguments).is_none() && !arguments.top.is_empty() {
+    if top_count(arguments).is_none() && !arguments.top.is_empty() {
         bail!("`--top` needs a number before the expression, as in --top 10 s.balance");
     }
     let function = |text: &Option<String>| text.as_deref().map(function);
@@ -83,7 +83,7 @@ fn request(arguments: &QueryArguments) -> anyhow::Result<QueryRequest> {
         select: function(&arguments.select),
         by: function(&arguments.by),
         top: arguments.top.get(1).map(|text| self::function(text)),
-        at_ms: arguments.at.as_deref().map(meant_ms).transpose()?,
+        at_ms: arguments.at.as_deref().map(parse_time_or_ago).transpose()?,
         limit: match arguments.top.is_empty() {
             true => arguments.limit.min(PAGE),
             false => PAGE,
@@ -92,7 +92,7 @@ fn request(arguments: &QueryArguments) -> anyhow::Result<QueryRequest> {
     })
 }
 
-impl Found {
+impl QueryResults {
     fn add(&mut self, page: QueryPage, arguments: &QueryArguments) {
         self.looked_at += page.looked_at;
         self.threw += page.threw;
@@ -102,7 +102,7 @@ impl Found {
         for (group, count) in page.groups {
             *self.groups.entry(group).or_default() += count;
         }
-        if let Some(most) = most(arguments) {
+        if let Some(most) = top_count(arguments) {
             self.rows.retain(|row| row.rank.is_some());
             self.rows.sort_by(|one, other| {
                 other
@@ -116,7 +116,7 @@ impl Found {
         }
     }
 
-    fn say(&self, arguments: &QueryArguments) {
+    fn print_summary(&self, arguments: &QueryArguments) {
         if arguments.by.is_some() {
             let mut groups: Vec<_> = self.groups.iter().collect();
             groups.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
@@ -153,11 +153,11 @@ impl Found {
 }
 
 /// Returns the `N` of `--top`.
-fn most(arguments: &QueryArguments) -> Option<usize> {
+fn top_count(arguments: &QueryArguments) -> Option<usize> {
     arguments.top.first()?.parse().ok()
 }
 
-fn print(row: &ChosenView) {
+fn print(row: &QueryRowView) {
     let value = output::fitting(row.value.as_str(), SHOWN);
     output::line(&format!("{}  {value}", row.instance));
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use api::{JsonText, Problem, RecordRequest};
 
-use super::moment::meant;
+use super::when::parse_when;
 use crate::arguments::{Output, RecordArguments};
 use crate::client::{Client, instance, instance_path};
 use crate::output;
@@ -18,11 +18,14 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Writes the test and its recording, and runs the test once.
 pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()> {
     let name = name(arguments);
-    let (test, story) = (ending(&name, "test.js"), ending(&name, "story.json"));
+    let (test, story) = (
+        with_suffix(&name, "test.js"),
+        with_suffix(&name, "story.json"),
+    );
     for file in [&test, &story] {
         if file.exists() && !arguments.force {
-            let what = format!("`{}` was not overwritten", file.display());
-            let problem = Problem::new(409, "E-file-exists", "the file already exists", what);
+            let detail = format!("`{}` was not overwritten", file.display());
+            let problem = Problem::new(409, "E-file-exists", "the file already exists", detail);
             let hint = "overwrite it with --force, or choose another name with --to NAME";
             return Err(anyhow::Error::new(problem.with_hint(hint)));
         }
@@ -36,7 +39,7 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
              permission to read it; its messages are replayed as inputs"
         );
     }
-    let outcome = try_out(&test);
+    let outcome = trial_run(&test);
     match arguments.client.output {
         Output::Json => output::json(&serde_json::json!({
             "test": test,
@@ -45,7 +48,7 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
         }))?,
         Output::Table => {
             output::line(&format!("{}  {}", test.display(), story.display()));
-            say(&test, outcome.as_ref());
+            print_outcome(&test, outcome.as_ref());
         }
     }
     Ok(())
@@ -53,16 +56,16 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
 
 fn fetch(arguments: &RecordArguments) -> anyhow::Result<JsonText> {
     let client = Client::new(&arguments.client);
-    let moment = |text: &Option<String>| text.as_deref().map(meant).transpose();
-    let whole = |text: &String| {
+    let when = |text: &Option<String>| text.as_deref().map(parse_when).transpose();
+    let qualified = |text: &String| {
         let (name, key) = instance(text);
         format!("{name}/{}", key.unwrap_or("default"))
     };
     let mut request = RecordRequest {
-        instances: arguments.instances.iter().map(whole).collect(),
+        instances: arguments.instances.iter().map(qualified).collect(),
         story: arguments.story.clone(),
-        from: moment(&arguments.from)?,
-        until: moment(&arguments.until)?,
+        from: when(&arguments.from)?,
+        until: when(&arguments.until)?,
         hide: arguments.hide.clone(),
     };
     // The per-instance route needs read permission for that worker only.
@@ -96,23 +99,23 @@ fn name(arguments: &RecordArguments) -> PathBuf {
         return PathBuf::from(short.unwrap_or(&text));
     }
     let of = arguments.instances.first().or(arguments.story.as_ref());
-    let letters = of.iter().flat_map(|of| of.chars());
-    let letters = letters.map(|letter| match letter {
-        letter if letter.is_alphanumeric() => letter.to_ascii_lowercase(),
+    let characters = of.iter().flat_map(|of| of.chars());
+    let characters = characters.map(|character| match character {
+        character if character.is_alphanumeric() => character.to_ascii_lowercase(),
         _ => '-',
     });
-    let name: String = letters.take(60).collect();
+    let name: String = characters.take(60).collect();
     PathBuf::from(name.trim_matches('-'))
 }
 
-fn ending(name: &Path, end: &str) -> PathBuf {
+fn with_suffix(name: &Path, end: &str) -> PathBuf {
     PathBuf::from(format!("{}.{end}", name.display()))
 }
 
 fn write(path: &Path, text: &str) -> anyhow::Result<()> {
-    if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder)
-            .with_context(|| format!("cannot create the directory `{}`", folder.display()))?;
+    if let Some(directory) = path.parent() {
+        std::fs::create_dir_all(directory)
+            .with_context(|| format!("cannot create the directory `{}`", directory.display()))?;
     }
     std::fs::write(path, text).with_context(|| format!("cannot write `{}`", path.display()))
 }
@@ -137,7 +140,7 @@ fn text(arguments: &RecordArguments, name: &Path) -> String {
 }
 
 /// Runs the new test against the scripts in its directory.
-fn try_out(test: &Path) -> Option<FileOutcome> {
+fn trial_run(test: &Path) -> Option<FileOutcome> {
     let settings = Settings::new(None, false, TIMEOUT);
     let mut outcome = None;
     testing::run(&[test.to_path_buf()], &settings, |done| {
@@ -146,7 +149,7 @@ fn try_out(test: &Path) -> Option<FileOutcome> {
     outcome
 }
 
-fn say(test: &Path, outcome: Option<&FileOutcome>) {
+fn print_outcome(test: &Path, outcome: Option<&FileOutcome>) {
     let Some(outcome) = outcome else { return };
     if !outcome.failed() {
         return output::line(&format!("`troupe test {}` passes", test.display()));

@@ -16,7 +16,7 @@ const PAGE: usize = 500;
 
 /// Totals over all verified instances.
 #[derive(Default, Serialize)]
-struct Sum {
+struct Totals {
     instances: u64,
     turns: u64,
     states_equal: u64,
@@ -30,24 +30,27 @@ struct Sum {
 /// Verifies the instances. The exit code is 1 if anything differs or no turn could be replayed.
 pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<ExitCode> {
     let client = Client::new(&arguments.client);
-    let mut sum = Sum::default();
+    let mut totals = Totals::default();
     let bar = ProgressBar::new_spinner();
-    for address in addresses(&client, arguments, &mut sum.sampled)? {
-        verify(&client, &address, &mut sum)?;
-        bar.set_message(format!("{} instances, {} turns", sum.instances, sum.turns));
+    for address in addresses(&client, arguments, &mut totals.sampled)? {
+        verify(&client, &address, &mut totals)?;
+        bar.set_message(format!(
+            "{} instances, {} turns",
+            totals.instances, totals.turns
+        ));
         bar.tick();
     }
     bar.finish_and_clear();
-    if sum.instances == 0 {
+    if totals.instances == 0 {
         bail!("no matching instances; see `troupe list`");
     }
     match arguments.client.output {
-        Output::Json => output::json(&sum)?,
-        Output::Table => say(&sum),
+        Output::Json => output::json(&totals)?,
+        Output::Table => print_totals(&totals),
     }
-    let is_right = sum.wrong.is_empty()
-        && sum.turns > 0
-        && !(arguments.complete && (sum.sampled || sum.begin_later + sum.not_kept > 0));
+    let is_right = totals.wrong.is_empty()
+        && totals.turns > 0
+        && !(arguments.complete && (totals.sampled || totals.begin_later + totals.not_kept > 0));
     Ok(if is_right {
         ExitCode::SUCCESS
     } else {
@@ -61,7 +64,7 @@ fn addresses(
     arguments: &VerifyArguments,
     sampled: &mut bool,
 ) -> anyhow::Result<Vec<String>> {
-    let most = arguments.sample.unwrap_or(usize::MAX);
+    let limit = arguments.sample.unwrap_or(usize::MAX);
     let mut all = Vec::new();
     let names = arguments.names.iter().map(|name| instance(name));
     for (name, key) in names.clone() {
@@ -69,22 +72,22 @@ fn addresses(
             Some(key) => all.push(format!("{name}/{key}")),
             None => {
                 let path = format!("/workers/{}/instances", segment(name));
-                *sampled |= list(client, &path, most, &mut all)?;
+                *sampled |= list(client, &path, limit, &mut all)?;
             }
         }
     }
     if arguments.names.is_empty() {
-        *sampled |= list(client, "/instances", most, &mut all)?;
+        *sampled |= list(client, "/instances", limit, &mut all)?;
     }
     Ok(all)
 }
 
 /// Appends up to `limit` instances. Returns whether there are more.
-fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyhow::Result<bool> {
+fn list(client: &Client, path: &str, limit: usize, all: &mut Vec<String>) -> anyhow::Result<bool> {
     let before = all.len();
     let mut cursor = String::new();
     loop {
-        let left = most - (all.len() - before);
+        let left = limit - (all.len() - before);
         let page: InstancePage = client.get(&format!("{path}?limit={}{cursor}", left.min(PAGE)))?;
         all.extend(
             page.instances
@@ -92,7 +95,7 @@ fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyh
                 .map(|one| format!("{}/{}", one.name, one.key)),
         );
         match page.next {
-            Some(next) if all.len() - before < most => {
+            Some(next) if all.len() - before < limit => {
                 cursor = format!("&cursor={}", segment(&next));
             }
             next => return Ok(next.is_some()),
@@ -100,22 +103,24 @@ fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyh
     }
 }
 
-fn verify(client: &Client, address: &str, sum: &mut Sum) -> anyhow::Result<()> {
+fn verify(client: &Client, address: &str, totals: &mut Totals) -> anyhow::Result<()> {
     let path = format!("{}/verification", instance_path(address));
     let view: VerificationView = client.get(&path)?;
-    sum.instances += 1;
-    sum.turns += view.turns;
+    totals.instances += 1;
+    totals.turns += view.turns;
     match view.from {
-        None => sum.not_kept += 1,
-        Some(_) if !view.is_whole => sum.begin_later += 1,
+        None => totals.not_kept += 1,
+        Some(_) if !view.is_whole => totals.begin_later += 1,
         Some(_) => {}
     }
     if let Some(step) = view.first_difference {
-        sum.wrong.push(format!("{address} differs at step {step}"));
+        totals
+            .wrong
+            .push(format!("{address} differs at step {step}"));
     }
     match view.is_present {
-        Some(true) => sum.states_equal += 1,
-        Some(false) => sum.wrong.push(format!(
+        Some(true) => totals.states_equal += 1,
+        Some(false) => totals.wrong.push(format!(
             "the state of {address} differs from its replayed history"
         )),
         None => {}
@@ -123,37 +128,37 @@ fn verify(client: &Client, address: &str, sum: &mut Sum) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn say(sum: &Sum) {
-    let result = match sum.wrong.is_empty() {
+fn print_totals(totals: &Totals) {
+    let result = match totals.wrong.is_empty() {
         true => "all as recorded",
         false => "not all as recorded",
     };
     output::line(&format!(
         "{}, {}: {result}, {} equal",
-        counted(sum.instances, "instance"),
-        counted(sum.turns, "turn"),
-        counted(sum.states_equal, "state")
+        counted(totals.instances, "instance"),
+        counted(totals.turns, "turn"),
+        counted(totals.states_equal, "state")
     ));
-    if sum.sampled {
+    if totals.sampled {
         output::line("only a sample was verified; there are more instances");
     }
-    if sum.begin_later > 0 {
+    if totals.begin_later > 0 {
         output::line(&format!(
             "{}: only partly verified, because the start of the history has been pruned",
-            counted(sum.begin_later, "instance")
+            counted(totals.begin_later, "instance")
         ));
     }
-    if sum.not_kept > 0 {
+    if totals.not_kept > 0 {
         output::line(&format!(
             "{}: not verified, because no step to replay from is retained",
-            counted(sum.not_kept, "instance")
+            counted(totals.not_kept, "instance")
         ));
     }
-    for wrong in &sum.wrong {
+    for wrong in &totals.wrong {
         output::line(wrong);
     }
 }
 
-fn counted(number: u64, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+fn counted(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

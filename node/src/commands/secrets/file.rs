@@ -8,19 +8,19 @@ const HEAD: &str = "# Clients and their permissions. Keep this file identical on
 
 /// The kind of credential that identifies a client.
 #[derive(Clone, Copy)]
-pub(super) enum Proof {
+pub(super) enum Credential {
     /// The hash of a token.
     Token,
     /// A public key for the bus.
     Key,
 }
 
-impl Proof {
+impl Credential {
     /// Returns the name of its TOML field.
     const fn field(self) -> &'static str {
         match self {
-            Proof::Token => "token",
-            Proof::Key => "nkey",
+            Credential::Token => "token",
+            Credential::Key => "nkey",
         }
     }
 }
@@ -28,13 +28,13 @@ impl Proof {
 /// Returns `text` with a credential added to the client `name`, creating the client if necessary.
 ///
 /// `may` is required for a new client and rejected for an existing one.
-pub(super) fn with_proof(
+pub(super) fn with_credential(
     text: &str,
     name: &str,
-    (proof, value): (Proof, &str),
+    (credential, value): (Credential, &str),
     may: &[String],
 ) -> anyhow::Result<String> {
-    let field = proof.field();
+    let field = credential.field();
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     ensure!(
         !name.is_empty() && name.bytes().all(plain),
@@ -47,23 +47,23 @@ pub(super) fn with_proof(
             "the client {name} already exists; omit --may to add another {field}, or edit `may` in the file to \
              change its permissions"
         );
-        return Ok(further(text, &heading, field, value));
+        return Ok(append_credential(text, &heading, field, value));
     }
     ensure!(
         !may.is_empty(),
         "the new client {name} needs permissions, such as --may 'send default/Order'"
     );
-    let rights: Vec<String> = may.iter().map(|right| format!("{right:?}")).collect();
+    let permissions: Vec<String> = may.iter().map(|right| format!("{right:?}")).collect();
     let head = if text.is_empty() { HEAD } else { text };
     Ok(format!(
         "{}\n\n{heading}\n{field} = \"{value}\"\nmay = [{}]\n",
         head.trim_end(),
-        rights.join(", ")
+        permissions.join(", ")
     ))
 }
 
 /// Adds a credential to an existing client. Its old credentials stay valid until they are removed from the file.
-fn further(text: &str, heading: &str, field: &str, value: &str) -> String {
+fn append_credential(text: &str, heading: &str, field: &str, value: &str) -> String {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let start = lines.iter().position(|line| line.trim() == heading);
     let start = start.map_or(lines.len(), |at| at + 1);
@@ -92,13 +92,13 @@ mod tests {
     use super::*;
 
     fn token(text: &str, name: &str, hash: &str, may: &[String]) -> anyhow::Result<String> {
-        with_proof(text, name, (Proof::Token, hash), may)
+        with_credential(text, name, (Credential::Token, hash), may)
     }
 
     #[test]
     fn a_client_with_a_token_gets_a_key_too() {
         let one = token("", "ann", "blake3:1", &["admin".to_owned()]).unwrap();
-        let two = with_proof(&one, "ann", (Proof::Key, "UA"), &[]).unwrap();
+        let two = with_credential(&one, "ann", (Credential::Key, "UA"), &[]).unwrap();
         assert!(
             two.ends_with("[who.ann]\nnkey = \"UA\"\ntoken = \"blake3:1\"\nmay = [\"admin\"]\n"),
             "{two}"

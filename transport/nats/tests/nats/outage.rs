@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::support::{OnNats, ask, echo, refusal, subject};
+use crate::support::{OnNats, echo, rejection_reason, request, subject};
 use bytes::Bytes;
 use futures::StreamExt;
 use tests::wait::PATIENCE;
@@ -11,17 +11,17 @@ use tokio::time::timeout;
 use transport::{Bus, BusError, BusState, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsBus, NatsOptions};
 
-async fn told(bus: &NatsBus, wanted: BusState) {
+async fn wait_for_state(bus: &NatsBus, wanted: BusState) {
     let mut states = bus.watch_state();
     let reached = async { while states.next().await != Some(wanted) {} };
     timeout(PATIENCE, reached).await.unwrap();
 }
 
 /// Repeats a request until it gets a reply. Right after an outage, other clients may not have resubscribed yet.
-async fn ask_until_answered(bus: &NatsBus, to: &str) {
+async fn request_until_replied(bus: &NatsBus, to: &str) {
     let answered = async {
         loop {
-            match ask(bus, to, Duration::from_secs(1)).await {
+            match request(bus, to, Duration::from_secs(1)).await {
                 Ok(answer) => return assert_eq!(&answer[..], b"hello"),
                 Err(BusError::Closed) => panic!("the bus closed unexpectedly"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
@@ -32,7 +32,7 @@ async fn ask_until_answered(bus: &NatsBus, to: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_killed_server_is_noticed_and_comes_back() {
+async fn the_bus_recovers_after_a_server_restart() {
     let Some(mut nats) = OnNats::start() else {
         return;
     };
@@ -44,12 +44,12 @@ async fn a_killed_server_is_noticed_and_comes_back() {
         .await
         .unwrap();
     assert_eq!(
-        ask(&client, "outage.echo", PATIENCE).await.unwrap(),
+        request(&client, "outage.echo", PATIENCE).await.unwrap(),
         &b"hello"[..]
     );
 
     // A request in flight fails when the connection breaks, long before its deadline.
-    let open = ask(&client, "outage.silence", PATIENCE * 10);
+    let open = request(&client, "outage.silence", PATIENCE * 10);
     let kill = async {
         silence.receive().await.unwrap();
         nats.server.kill();
@@ -60,25 +60,25 @@ async fn a_killed_server_is_noticed_and_comes_back() {
     assert_eq!(open, Err(BusError::Disconnected));
 
     // During the outage, calls fail immediately and nothing is buffered.
-    told(&client, BusState::Disconnected).await;
-    told(&server, BusState::Disconnected).await;
+    wait_for_state(&client, BusState::Disconnected).await;
+    wait_for_state(&server, BusState::Disconnected).await;
     assert_eq!(client.state(), BusState::Disconnected);
-    let asked = timeout(PATIENCE, ask(&client, "outage.echo", PATIENCE * 10))
+    let response = timeout(PATIENCE, request(&client, "outage.echo", PATIENCE * 10))
         .await
         .unwrap();
-    assert_eq!(asked, Err(BusError::Disconnected));
+    assert_eq!(response, Err(BusError::Disconnected));
     let to = subject("outage.silence");
     let published = client.publish(to, Headers::new(), Bytes::new()).await;
     assert_eq!(published, Err(BusError::Disconnected));
 
     nats.server.restart();
     let back = Instant::now();
-    told(&client, BusState::Connected).await;
+    wait_for_state(&client, BusState::Connected).await;
     println!(
         "connected again {:?} after the server was back",
         back.elapsed()
     );
-    ask_until_answered(&client, "outage.echo").await;
+    request_until_replied(&client, "outage.echo").await;
     println!("first reply {:?} after the server was back", back.elapsed());
 
     // Subscriptions are restored, and the messages rejected during the outage never arrive.
@@ -96,7 +96,7 @@ async fn a_killed_server_is_noticed_and_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_comes_later_is_found() {
+async fn the_bus_connects_to_a_server_that_starts_later() {
     let Some(mut nats) = OnNats::start() else {
         return;
     };
@@ -107,7 +107,7 @@ async fn a_server_that_comes_later_is_found() {
     assert_eq!(bus.state(), BusState::Disconnected);
     let subscribe = || bus.subscribe(Pattern::new("later").unwrap(), SubscribeOptions::default());
     assert_eq!(subscribe().await.err(), Some(BusError::Disconnected));
-    let reason = refusal(&options).await;
+    let reason = rejection_reason(&options).await;
     assert!(!reason.is_empty());
 
     nats.server.restart();
@@ -125,7 +125,7 @@ async fn a_server_that_comes_later_is_found() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_hangs_is_given_up_and_found_again() {
+async fn a_hanging_server_is_detected_and_reconnected() {
     let Some(mut nats) = OnNats::start() else {
         return;
     };
@@ -135,22 +135,24 @@ async fn a_server_that_hangs_is_given_up_and_found_again() {
     // The signal takes effect with a delay. After that, requests must end at their deadline.
     let stopped = async {
         let deadline = Duration::from_millis(100);
-        while let Err(BusError::NoResponders { .. }) = ask(&bus, "outage.echo", deadline).await {}
-        ask(&bus, "outage.echo", deadline).await
+        while let Err(BusError::NoResponders { .. }) = request(&bus, "outage.echo", deadline).await
+        {
+        }
+        request(&bus, "outage.echo", deadline).await
     };
-    let asked = timeout(PATIENCE, stopped).await.unwrap();
+    let response = timeout(PATIENCE, stopped).await.unwrap();
     let unanswered = matches!(
-        asked,
+        response,
         Err(BusError::Deadline { .. } | BusError::Disconnected)
     );
-    assert!(unanswered, "{asked:?}");
-    told(&bus, BusState::Disconnected).await;
+    assert!(unanswered, "{response:?}");
+    wait_for_state(&bus, BusState::Disconnected).await;
     println!("a hanging server was detected after {:?}", paused.elapsed());
     nats.server.resume();
-    told(&bus, BusState::Connected).await;
+    wait_for_state(&bus, BusState::Connected).await;
     let answered = async {
         while !matches!(
-            ask(&bus, "outage.nobody", PATIENCE).await,
+            request(&bus, "outage.nobody", PATIENCE).await,
             Err(BusError::NoResponders { .. })
         ) {}
     };
@@ -169,7 +171,7 @@ async fn a_bus_closes_without_its_server() {
         .await
         .unwrap();
     nats.server.kill();
-    told(&bus, BusState::Disconnected).await;
+    wait_for_state(&bus, BusState::Disconnected).await;
     timeout(PATIENCE, bus.close()).await.unwrap().unwrap();
     assert_eq!(timeout(PATIENCE, messages.receive()).await.unwrap(), None);
     assert_eq!(bus.state(), BusState::Closed);

@@ -4,12 +4,12 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::support::{OnNats, ask, refusal, subject};
+use crate::support::{OnNats, rejection_reason, request, subject};
 use bytes::Bytes;
 use tests::services::NatsServer;
 use tests::wait::PATIENCE;
 use transport::{
-    Bus, BusError, ClusterId, DoorOrigin, Headers, HopKind, HybridTime, Incarnation, MessageId,
+    Bus, BusError, ClusterId, GatewayOrigin, Headers, HopKind, HybridTime, Incarnation, MessageId,
     NodeId, Pattern, Stamp, SubscribeOptions,
 };
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
@@ -56,13 +56,13 @@ impl Foreign {
 }
 
 fn stamp() -> Stamp {
-    let door = DoorOrigin {
+    let gateway = GatewayOrigin {
         cluster: ClusterId([1; 16]),
         node: NodeId(2),
         node_incarnation: Incarnation(3),
         sequence: 4,
     };
-    Stamp::root(MessageId::root(&door), HybridTime::new(1_000, 5), None)
+    Stamp::root(MessageId::root(&gateway), HybridTime::new(1_000, 5), None)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -75,7 +75,7 @@ async fn a_foreign_client_reads_the_stamp_and_answers() {
     let stamp = stamp();
     let to = subject("troupe.c.default.service.Mail");
     let body = Bytes::from_static(b"{\"n\":1}");
-    let asked = bus.request(to, Headers::of_stamp(&stamp), body, PATIENCE);
+    let response = bus.request(to, Headers::of_stamp(&stamp), body, PATIENCE);
     let serve = tokio::task::spawn_blocking(move || {
         let head: Vec<String> = foreign.line().split(' ').map(str::to_owned).collect();
         let [verb, _, _, reply, _, bytes] = head.as_slice() else {
@@ -87,7 +87,7 @@ async fn a_foreign_client_reads_the_stamp_and_answers() {
         foreign.sync();
         text
     });
-    let (answer, text) = futures::future::join(asked, serve).await;
+    let (answer, text) = futures::future::join(response, serve).await;
     assert_eq!(&answer.unwrap().payload[..], b"ok");
     let text = text.unwrap();
     assert!(
@@ -111,7 +111,7 @@ async fn a_foreign_client_reads_the_stamp_and_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_foreign_clients_send_is_bounded_and_harmless() {
+async fn messages_of_foreign_clients_are_bounded() {
     let Some(nats) = OnNats::start() else { return };
     let bus = nats.connect().await;
     let pattern = Pattern::new("foreign.>").unwrap();
@@ -155,14 +155,14 @@ async fn connects(url: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_and_a_password_are_sent_and_a_wrong_one_is_told() {
+async fn tokens_and_passwords_are_sent_and_wrong_ones_reported() {
     let Some(server) = NatsServer::start_with(&["--auth", "secret"]) else {
         return;
     };
     let mut options = NatsOptions::new(server.url());
     for wrong in [NatsAuth::None, NatsAuth::Token("guess".to_owned())] {
         options.auth = wrong;
-        let reason = refusal(&options).await;
+        let reason = rejection_reason(&options).await;
         assert!(reason.contains("authorization"), "{reason}");
     }
     options.auth = NatsAuth::Token("secret".to_owned());
@@ -176,7 +176,7 @@ async fn a_token_and_a_password_are_sent_and_a_wrong_one_is_told() {
     };
     connects(&server.url().replace("//", "//a:b%40%2C@")).await;
     let wrong = server.url().replace("//", "//a:other@");
-    let reason = refusal(&NatsOptions::new(wrong)).await;
+    let reason = rejection_reason(&NatsOptions::new(wrong)).await;
     assert!(reason.contains("authorization"), "{reason}");
     let mut options = NatsOptions::new(server.url());
     options.auth = NatsAuth::Password {
@@ -185,21 +185,21 @@ async fn a_token_and_a_password_are_sent_and_a_wrong_one_is_told() {
     };
     let bus = NatsBus::connect(&options).await.unwrap();
     bus.wait_connected(PATIENCE).await.unwrap();
-    let asked = ask(&bus, "nobody", PATIENCE).await;
+    let response = request(&bus, "nobody", PATIENCE).await;
     assert!(
-        matches!(asked, Err(BusError::NoResponders { .. })),
-        "{asked:?}"
+        matches!(response, Err(BusError::NoResponders { .. })),
+        "{response:?}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_without_tls_is_refused_where_tls_is_required() {
+async fn a_server_without_tls_is_rejected_if_tls_is_required() {
     let Some(server) = NatsServer::start() else {
         return;
     };
     let mut options = NatsOptions::new(server.url());
     options.tls_required = true;
-    refusal(&options).await;
+    rejection_reason(&options).await;
 }
 
 /// Sends more than the client library's default capacity of 65,536 before anything is consumed.

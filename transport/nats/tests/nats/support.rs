@@ -64,16 +64,20 @@ pub(crate) async fn echo(bus: Arc<NatsBus>, on: &str) {
     });
 }
 
-pub(crate) async fn ask(bus: &NatsBus, to: &str, deadline: Duration) -> Result<Bytes, BusError> {
+pub(crate) async fn request(
+    bus: &NatsBus,
+    to: &str,
+    deadline: Duration,
+) -> Result<Bytes, BusError> {
     let body = Bytes::from_static(b"hello");
-    let asked = bus
+    let response = bus
         .request(subject(to), Headers::new(), body, deadline)
         .await;
-    asked.map(|answer| answer.payload)
+    response.map(|answer| answer.payload)
 }
 
 /// Waits until the connection is rejected, and returns the reason.
-pub(crate) async fn refusal(options: &NatsOptions) -> String {
+pub(crate) async fn rejection_reason(options: &NatsOptions) -> String {
     let bus = NatsBus::connect(options).await.unwrap();
     let refused = async {
         loop {

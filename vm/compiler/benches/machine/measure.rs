@@ -24,22 +24,25 @@ pub(crate) fn nanoseconds<T>(mut work: impl FnMut() -> T) -> f64 {
 }
 
 /// Returns the median nanoseconds per iteration of each workload. A workload takes its iteration count.
-pub(crate) fn medians(pieces: &mut [&mut dyn FnMut(u64)]) -> Vec<f64> {
-    let times: Vec<u64> = pieces.iter_mut().map(|piece| calibrated(*piece)).collect();
-    let mut rounds = vec![Vec::with_capacity(ROUNDS); pieces.len()];
+pub(crate) fn medians(workloads: &mut [&mut dyn FnMut(u64)]) -> Vec<f64> {
+    let times: Vec<u64> = workloads
+        .iter_mut()
+        .map(|workload| calibrated(*workload))
+        .collect();
+    let mut rounds = vec![Vec::with_capacity(ROUNDS); workloads.len()];
     for _ in 0..ROUNDS {
-        for ((piece, times), rounds) in pieces.iter_mut().zip(&times).zip(&mut rounds) {
-            rounds.push(time_of(*piece, *times).as_nanos() as f64 / *times as f64);
+        for ((workload, times), rounds) in workloads.iter_mut().zip(&times).zip(&mut rounds) {
+            rounds.push(time_of(*workload, *times).as_nanos() as f64 / *times as f64);
         }
     }
     rounds.iter_mut().map(|rounds| median(rounds)).collect()
 }
 
 /// Returns the number of iterations that fill one round.
-fn calibrated(piece: &mut dyn FnMut(u64)) -> u64 {
+fn calibrated(workload: &mut dyn FnMut(u64)) -> u64 {
     let mut times = 1;
     loop {
-        let took = time_of(piece, times);
+        let took = time_of(workload, times);
         if took >= ROUND / 2 {
             let each = took.as_nanos() as u64 / times;
             return (ROUND.as_nanos() as u64 / each.max(1)).max(1);
@@ -48,9 +51,9 @@ fn calibrated(piece: &mut dyn FnMut(u64)) -> u64 {
     }
 }
 
-fn time_of(piece: &mut dyn FnMut(u64), times: u64) -> Duration {
+fn time_of(workload: &mut dyn FnMut(u64), times: u64) -> Duration {
     let begin = cpu_time();
-    piece(times);
+    workload(times);
     cpu_time() - begin
 }
 

@@ -23,7 +23,7 @@ impl QuickJs {
         &self,
         source: &str,
         argument: &str,
-        inside: impl FnOnce(&mut dyn FnMut(u64), String) -> T,
+        callback: impl FnOnce(&mut dyn FnMut(u64), String) -> T,
     ) -> T {
         self.context.with(|ctx: Ctx<'_>| {
             let text = format!("'use strict'; ({LOOP})(({source}), ({argument}))");
@@ -34,7 +34,7 @@ impl QuickJs {
             let value: Value<'_> = repeated.call((1.0,)).unwrap();
             let json = ctx.json_stringify(value).unwrap();
             let json = json.map_or_else(String::new, |text| text.to_string().unwrap());
-            inside(&mut repeat, json)
+            callback(&mut repeat, json)
         })
     }
 }

@@ -41,7 +41,7 @@ fn measure(table: &mut Table, name: &str, script: &'static Script, message: Opti
         None => runner.message(),
     };
     // Warm up until the state reaches its full size.
-    (0..20).for_each(|_| drop(runner.give(&mut worker, message.clone())));
+    (0..20).for_each(|_| drop(runner.deliver(&mut worker, message.clone())));
     row(table, name, &runner, &mut worker, |_| message.clone());
 }
 
@@ -53,9 +53,9 @@ fn row(
     message: impl Fn(&Runner) -> Data,
 ) {
     let before = allocations();
-    let turn = runner.give(worker, message(runner));
+    let turn = runner.deliver(worker, message(runner));
     let allocated = allocations() - before;
-    let took = nanoseconds(|| runner.give(worker, message(runner)));
+    let took = nanoseconds(|| runner.deliver(worker, message(runner)));
     table.row(&[
         name.to_owned(),
         count(1e9 / took),

@@ -111,7 +111,7 @@ impl Runner {
         let mut worker = self.worker(key);
         for _ in 0..3 {
             let body = Data::from_json(self.script.message, &self.limits).unwrap();
-            self.give(&mut worker, body);
+            self.deliver(&mut worker, body);
         }
         worker
     }
@@ -122,7 +122,7 @@ impl Runner {
     }
 
     /// Runs one turn with a message.
-    pub(crate) fn give(&self, worker: &mut Worker, body: Data) -> Turn {
+    pub(crate) fn deliver(&self, worker: &mut Worker, body: Data) -> Turn {
         let (sender, call) = (Some(vm::Address::keyed("Sender", "one")), None);
         let turn = self.turn(worker, Input::Message { body, sender, call });
         assert_eq!(turn.outcome, Outcome::Waiting);

@@ -20,7 +20,7 @@ pub(super) enum Name {
     /// A helper from the second parameter of `act`: `complete` or `fail`.
     Helper(&'static str),
     /// A method of an enclosing loop, or `done` of an enclosing sequence.
-    Of(u32, &'static str),
+    Jump(u32, &'static str),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +32,7 @@ pub(super) enum Argument {
     /// A function that executes at run time.
     Function(Vec<u32>, Expr),
     /// A function computed from refs: `computeState([a], a => s => …)`.
-    Given(Vec<Operand>, Vec<u32>, Vec<u32>, Expr),
+    ComputedFunction(Vec<Operand>, Vec<u32>, Vec<u32>, Expr),
     /// The body of a sequence: `() => […]`, with a `done` parameter if it is used.
     Body(Option<u32>, Vec<Command>),
     /// Concurrent branches.
@@ -103,7 +103,7 @@ impl Command {
                 Argument::Body(_, commands) | Argument::Branches(commands) => {
                     commands.iter().for_each(|command| command.spawned(names));
                 }
-                Argument::Operand(_) | Argument::Function(..) | Argument::Given(..) => {}
+                Argument::Operand(_) | Argument::Function(..) | Argument::ComputedFunction(..) => {}
             }
         }
     }

@@ -72,14 +72,14 @@ impl Module {
     /// Returns an error if a worker name is invalid or the generated script does not compile.
     pub fn compile(&self) -> Result<Program, BuilderError> {
         let names = self.members.iter().flat_map(Member::names);
-        let wrong = names.filter(|name| !is_identifier(name));
-        let wrong: Vec<String> = wrong
+        let invalid = names.filter(|name| !is_identifier(name));
+        let invalid: Vec<String> = invalid
             .map(|name| {
                 format!("invalid worker name `{name}`; use letters, digits and `_`, and do not start with a digit")
             })
             .collect();
-        if !wrong.is_empty() {
-            return Err(BuilderError(wrong));
+        if !invalid.is_empty() {
+            return Err(BuilderError(invalid));
         }
         let source = Source::new("builder.js", self.script());
         match crate::stage::compile(&source, &BuildLimits::default()) {

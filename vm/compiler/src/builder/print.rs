@@ -44,19 +44,21 @@ fn module(module: &Module) -> String {
     let members = module.members.iter().map(|member| match member {
         Member::Worker(act) => format!("export const {} = {};\n", act.name, worker(act)),
         Member::Child(act) => format!("const {} = {};\n", act.name, worker(act)),
-        Member::Reactive(made) => format!("export const {} = {};\n", made.name, reactive(made)),
+        Member::Reactive(function) => {
+            format!("export const {} = {};\n", function.name, reactive(function))
+        }
     });
     members.collect::<Vec<_>>().join("\n")
 }
 
-fn reactive(made: &Reactive) -> String {
+fn reactive(function: &Reactive) -> String {
     let mut printer = Printer::default();
-    let body = printer.body(&made.body);
-    let last = made
+    let body = printer.body(&function.body);
+    let last = function
         .parameters
         .iter()
         .rposition(|number| printer.used.contains(number));
-    let used = &made.parameters[..last.map_or(0, |at| at + 1)];
+    let used = &function.parameters[..last.map_or(0, |at| at + 1)];
     let parameters: String = used.iter().map(|number| format!(", v{number}")).collect();
     format!("reactive((get{parameters}) =>\n  {body})")
 }
@@ -82,11 +84,11 @@ impl Printer {
                 self.helpers.insert(name);
                 (*name).to_owned()
             }
-            Name::Of(number, "done") => {
+            Name::Jump(number, "done") => {
                 self.used.insert(*number);
                 "done".to_owned()
             }
-            Name::Of(number, method) => {
+            Name::Jump(number, method) => {
                 self.used.insert(*number);
                 format!("v{number}.{method}")
             }
@@ -120,7 +122,7 @@ impl Printer {
                 format!("{parameter} =>\n{}{body}", "  ".repeat(depth + 1))
             }
             Argument::Function(parameters, body) => self.function(parameters, body),
-            Argument::Given(refs, outer, inner, body) => {
+            Argument::ComputedFunction(refs, outer, inner, body) => {
                 let inner = self.function(inner, body);
                 let (refs, outer) = (self.operands(refs), self.parameters(outer));
                 format!("computeState([{refs}], {outer} => {inner})")
@@ -242,9 +244,9 @@ impl Printer {
     }
 
     /// Prints an expression in a context of precedence `outer_precedence`.
-    fn expression(&mut self, expr: &Expr, inside: u8) -> String {
-        let (text, tightness) = self.bare(expr);
-        if tightness < inside {
+    fn expression(&mut self, expr: &Expr, outer_precedence: u8) -> String {
+        let (text, precedence) = self.bare(expr);
+        if precedence < outer_precedence {
             format!("({text})")
         } else {
             text
@@ -275,19 +277,19 @@ impl Printer {
                 let object = self.member(object);
                 (format!("{object}[{}]", self.expression(key, 0)), MEMBER)
             }
-            Node::Unary(sign, operand) => (
-                format!("{sign}{}", self.expression(operand, UNARY + 1)),
+            Node::Unary(operator, operand) => (
+                format!("{operator}{}", self.expression(operand, UNARY + 1)),
                 UNARY,
             ),
-            Node::Binary(sign, left, right) => {
-                let own = tightness(sign);
+            Node::Binary(operator, left, right) => {
+                let own = precedence(operator);
                 // `??` does not mix with `&&` and `||`.
-                let left_inside = if *sign == "??" { own + 2 } else { own };
+                let left_precedence = if *operator == "??" { own + 2 } else { own };
                 let (left, right) = (
-                    self.expression(left, left_inside),
+                    self.expression(left, left_precedence),
                     self.expression(right, own + 1),
                 );
-                (format!("{left} {sign} {right}"), own)
+                (format!("{left} {operator} {right}"), own)
             }
             Node::Choose(condition, yes, no) => {
                 let condition = self.expression(condition, CONDITIONAL + 1);
@@ -351,8 +353,8 @@ impl Display for Expr {
     }
 }
 
-fn tightness(sign: &str) -> u8 {
-    match sign {
+fn precedence(operator: &str) -> u8 {
+    match operator {
         "??" => 39,
         "||" => 40,
         "&&" => 50,

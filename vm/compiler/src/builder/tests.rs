@@ -35,12 +35,12 @@ fn check(module: &Module, twin: &str) {
     );
 }
 
-fn alone(act: Act) -> Module {
+fn module_of(act: Act) -> Module {
     Module::new().worker(act)
 }
 
 #[test]
-fn a_counter_is_its_script() {
+fn counter_matches_script() {
     let counter = act("Counter", |w| {
         w.with_state(0, |total| {
             w.while_loop(|_| {
@@ -58,7 +58,7 @@ fn a_counter_is_its_script() {
         .named("total")
     });
     check(
-        &alone(counter.daemon().key(|m| m.field("name"))),
+        &module_of(counter.daemon().key(|m| m.field("name"))),
         "export const Counter = act((self, { outbox }) =>
           withState(() => 0, v1 =>
             whileLoop(() =>
@@ -72,7 +72,7 @@ fn a_counter_is_its_script() {
 }
 
 #[test]
-fn every_command_of_the_first_table_is_its_script() {
+fn core_commands_match_script() {
     let child = act("Child", |w| w.complete(w.config()));
     let all = act("All", |w| {
         w.sequence_with(|outer| {
@@ -135,7 +135,7 @@ fn every_command_of_the_first_table_is_its_script() {
 }
 
 #[test]
-fn every_command_of_the_second_table_is_its_script() {
+fn workflow_commands_match_script() {
     let all = act("All", |w| {
         w.sequence([
             w.wait_for(|m| m.field("x"), |_| w.noop())
@@ -158,7 +158,7 @@ fn every_command_of_the_second_table_is_its_script() {
         ])
     });
     check(
-        &alone(all),
+        &module_of(all),
         "export const All = act((self, { config, fail }) =>
           sequence(() => [
             waitFor(v1 => v1.x, () => noop(), { timeout: 10, otherwise: noop() }),
@@ -173,7 +173,7 @@ fn every_command_of_the_second_table_is_its_script() {
 }
 
 #[test]
-fn reactive_functions_and_waits_for_values_are_their_scripts() {
+fn reactive_functions_and_value_waits_match_script() {
     let minute = reactive("Minute", |r, []| r.clock(60_000) / 60_000);
     let busy = reactive("Busy", |r, [who, _]| {
         let orders = r
@@ -217,7 +217,7 @@ fn reactive_functions_and_waits_for_values_are_their_scripts() {
 }
 
 #[test]
-fn expressions_are_written_so_that_they_keep_their_shape() {
+fn printed_expressions_preserve_precedence() {
     let a = || Expr::from("a");
     let n = |number: i32| Expr::from(number);
     let cases: [(Expr, &str); 14] = [
@@ -258,7 +258,7 @@ fn expressions_are_written_so_that_they_keep_their_shape() {
 }
 
 #[test]
-fn what_is_wrong_is_said_with_the_script() {
+fn errors_refer_to_the_generated_script() {
     let mut kept = None;
     let wrong = act("Wrong", |w| {
         w.sequence([
@@ -284,8 +284,8 @@ fn what_is_wrong_is_said_with_the_script() {
     assert!(error.contains("builder.js:2:"), "{error}");
     for name in ["not a name", "1st", "", "a = 1; b"] {
         let error = act(name, |w| w.noop()).compile().unwrap_err().to_string();
-        let said = format!("invalid worker name `{name}`");
-        assert!(error.contains(&said), "{error}");
+        let expected = format!("invalid worker name `{name}`");
+        assert!(error.contains(&expected), "{error}");
     }
     let odd = act("Odd", |w| {
         w.complete(w.read(w.config(), |_| apply("(() => 1)", [])))

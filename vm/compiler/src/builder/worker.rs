@@ -91,7 +91,7 @@ impl Worker {
         Argument::Function(vec![number], function(parameter))
     }
 
-    fn given<const N: usize>(
+    fn computed_function<const N: usize>(
         &self,
         refs: [impl Into<Operand>; N],
         function: impl FnOnce(Expr, [Expr; N]) -> Expr,
@@ -100,7 +100,7 @@ impl Worker {
         let ([inner], [parameter]) = self.parameters::<1>();
         let refs = refs.into_iter().map(Into::into).collect();
         let body = function(parameter, values);
-        Argument::Given(refs, outer.to_vec(), vec![inner], body)
+        Argument::ComputedFunction(refs, outer.to_vec(), vec![inner], body)
     }
 
     fn continuation(&self, body: impl FnOnce(Handle) -> Command) -> Argument {
@@ -201,7 +201,10 @@ impl Worker {
         predicate: impl FnOnce(Expr, [Expr; N]) -> Expr,
         then: impl FnOnce(Handle) -> Command,
     ) -> Command {
-        let arguments = vec![self.given(refs, predicate), self.continuation(then)];
+        let arguments = vec![
+            self.computed_function(refs, predicate),
+            self.continuation(then),
+        ];
         Command::new("waitFor", arguments)
     }
 
@@ -260,7 +263,7 @@ impl Worker {
         body: impl FnOnce(Handle) -> Command,
     ) -> Command {
         let ([number], [parameter]) = self.parameters::<1>();
-        let initial = Argument::Given(
+        let initial = Argument::ComputedFunction(
             vec![source.into()],
             vec![number],
             Vec::new(),
@@ -283,7 +286,10 @@ impl Worker {
         updater: impl FnOnce(Expr, [Expr; N]) -> Expr,
     ) -> Command {
         let state = Argument::Operand(state.into());
-        Command::new("modifyState", vec![state, self.given(refs, updater)])
+        Command::new(
+            "modifyState",
+            vec![state, self.computed_function(refs, updater)],
+        )
     }
 
     /// Repeats a command until the loop is exited.
@@ -398,7 +404,7 @@ impl Worker {
 
 fn jump(number: u32, name: &'static str) -> Command {
     Command {
-        name: Name::Of(number, name),
+        name: Name::Jump(number, name),
         ..Command::new("", Vec::new())
     }
 }

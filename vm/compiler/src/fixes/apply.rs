@@ -10,18 +10,18 @@ use super::Edits;
 
 /// A file with some fixes applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Changed {
+pub struct FixedFile {
     /// The file's path.
     pub path: String,
     /// The complete text after the fixes.
     pub text: String,
     /// The fixes that were applied.
-    pub applied: Vec<Applied>,
+    pub applied: Vec<AppliedFix>,
 }
 
 /// A fix that was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct AppliedFix {
     /// The code of the fixed diagnostic.
     pub code: ErrorCode,
     /// A description of the fix.
@@ -33,22 +33,23 @@ pub struct Applied {
 /// Applies the diagnostics' fixes and returns the changed files. A fix that overlaps or adjoins an earlier one is
 /// skipped; compile the result and call this again to apply the rest.
 #[must_use]
-pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<Changed> {
-    let mut edits: BTreeMap<u32, (Edits, Vec<Applied>)> = BTreeMap::new();
+pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<FixedFile> {
+    let mut edits: BTreeMap<u32, (Edits, Vec<AppliedFix>)> = BTreeMap::new();
     for diagnostic in diagnostics {
         let Some(fix) = &diagnostic.fix else { continue };
-        let Some((_, base)) = sources.around(diagnostic.span.start) else {
+        let Some((_, base)) = sources.file_at(diagnostic.span.start) else {
             continue;
         };
-        let (taken, applied) = edits.entry(base).or_default();
+        let (accepted, applied) = edits.entry(base).or_default();
         // Several diagnostics can carry the same fix.
-        let touches =
-            |(edit, _): &(Span, String)| taken.iter().any(|(other, _)| near(*edit, *other));
+        let touches = |(edit, _): &(Span, String)| {
+            accepted.iter().any(|(other, _)| spans_touch(*edit, *other))
+        };
         if fix.edits.is_empty() || fix.edits.iter().any(touches) {
             continue;
         }
-        taken.extend(fix.edits.iter().cloned());
-        applied.push(Applied {
+        accepted.extend(fix.edits.iter().cloned());
+        applied.push(AppliedFix {
             code: diagnostic.code,
             title: fix.title.clone(),
             position: diagnostic.position(sources),
@@ -58,8 +59,8 @@ pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<Changed
         .into_iter()
         .filter(|(_, (edits, _))| !edits.is_empty());
     let changed = changed.filter_map(|(base, (edits, applied))| {
-        let (source, _) = sources.around(base)?;
-        Some(Changed {
+        let (source, _) = sources.file_at(base)?;
+        Some(FixedFile {
             path: source.name.clone(),
             text: edited(&source.text, base, edits),
             applied,
@@ -69,7 +70,7 @@ pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<Changed
 }
 
 /// Returns whether two spans overlap or adjoin.
-fn near(one: Span, other: Span) -> bool {
+fn spans_touch(one: Span, other: Span) -> bool {
     one.start <= other.end && other.start <= one.end
 }
 
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn updaters_of_two_steps_become_refs() {
+    fn curried_updaters_become_refs() {
         assert_eq!(
             fixed(
                 "export const A = act(() => withState(() => 0, sum => sequence(() => [\n  waitFor(m => m.ok),\n  modifyState(sum, add => sum => sum + add.n),\n])))"
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_that_ignore_nothing_go() {
+    fn unused_ignore_comments_are_removed() {
         assert_eq!(
             fixed("export const A = act(() => noop()) // troupe-ignore W0003: none\n"),
             "export const A = act(() => noop()) \n"
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_known_has_no_fix() {
+    fn ambiguous_cases_have_no_fix() {
         for text in [
             "export const A = act((self, { config }) => config.ms > 1 ? noop() : noop())",
             "export const A = act((self, { config }) => { config.steps.map(s => s); return noop() })",

@@ -21,7 +21,7 @@ pub(super) fn add_call(file: &File<'_, '_>, call: Span, index: usize) -> Option<
     if list.elements.iter().take(index + 1).any(is_spread) {
         return None;
     }
-    called(list.elements.get(index)?.as_expression()?)
+    append_call(list.elements.get(index)?.as_expression()?)
 }
 
 /// Appends `()` to the body of an arrow function, as in `loop => loop.break`.
@@ -30,10 +30,10 @@ pub(super) fn add_call_to_body(file: &File<'_, '_>, function: Span) -> Option<(S
         AstKind::ArrowFunctionExpression(arrow) => Some(arrow),
         _ => None,
     })?;
-    called(arrow.body.as_expression()?)
+    append_call(arrow.body.as_expression()?)
 }
 
-fn called(expression: &Expression<'_>) -> Option<(Span, Edits)> {
+fn append_call(expression: &Expression<'_>) -> Option<(Span, Edits)> {
     let is_name = matches!(
         expression,
         Expression::Identifier(_) | Expression::StaticMemberExpression(_)

@@ -10,7 +10,7 @@ use crate::syntax::HELPERS;
 use crate::syntax::parsed::{File, contains, point};
 
 /// Adds the helper at `span` to the second parameter of the enclosing `act` factory.
-pub(super) fn take_helper(file: &File<'_, '_>, span: Span) -> Option<Edits> {
+pub(super) fn destructure_helper(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     let name = file.text(span);
     if !HELPERS.contains(&name) {
         return None;
@@ -18,7 +18,7 @@ pub(super) fn take_helper(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     let (node, ()) = file.find(span, |kind| {
         matches!(kind, AstKind::IdentifierReference(_)).then_some(())
     })?;
-    let parameters = file.around(node).find_map(|kind| match kind {
+    let parameters = file.ancestors(node).find_map(|kind| match kind {
         AstKind::CallExpression(call) => factory_of(call, span),
         _ => None,
     })?;
@@ -57,24 +57,24 @@ fn edits(
         [] if has_brackets => Some(vec![(all, format!("(self, {{ {name} }})"))]),
         [only] => {
             let end = Span::from(only.span).end;
-            let taken = format!(", {{ {name} }}");
+            let parameter = format!(", {{ {name} }}");
             Some(if has_brackets {
-                vec![(point(end), taken)]
+                vec![(point(end), parameter)]
             } else {
                 let start = Span::from(only.span).start;
                 vec![
                     (point(start), "(".to_owned()),
-                    (point(end), format!("{taken})")),
+                    (point(end), format!("{parameter})")),
                 ]
             })
         }
         [_, second, ..] => match &second.pattern {
             BindingPattern::ObjectPattern(pattern) if pattern.rest.is_none() => {
-                let place = match pattern.properties.last() {
+                let edit = match pattern.properties.last() {
                     Some(last) => (point(Span::from(last.span).end), format!(", {name}")),
                     None => (Span::from(pattern.span), format!("{{ {name} }}")),
                 };
-                Some(vec![place])
+                Some(vec![edit])
             }
             BindingPattern::BindingIdentifier(helpers) => {
                 Some(vec![(point(span.start), format!("{}.", helpers.name))])

@@ -20,7 +20,7 @@ use super::Edits;
 use crate::syntax::parsed::{File, contains, point};
 
 /// One use of a shorthand.
-enum Use {
+enum ShorthandUse {
     /// A handle name. `is_key` is set for a shorthand property: `{ orderHandle }`.
     Name { span: Span, is_key: bool },
     /// The updater, with the name of its first parameter.
@@ -32,7 +32,7 @@ pub(super) fn name_message(file: &File<'_, '_>, wait: Span, uses: &[Span]) -> Op
     let mut spans = uses.to_vec();
     spans.sort_unstable();
     spans.dedup();
-    let uses: Vec<Use> = spans
+    let uses: Vec<ShorthandUse> = spans
         .iter()
         .map(|span| use_at(file, *span))
         .collect::<Option<_>>()?;
@@ -44,10 +44,10 @@ pub(super) fn name_message(file: &File<'_, '_>, wait: Span, uses: &[Span]) -> Op
         let name = parameter_around(call, &spans)?;
         return Some(uses.iter().flat_map(|one| one.edits(file, &name)).collect());
     }
-    let Some(AstKind::ArrayExpression(list)) = file.around(node).next() else {
+    let Some(AstKind::ArrayExpression(list)) = file.ancestors(node).next() else {
         return None;
     };
-    let rest = Rest::of(file, list, call)?;
+    let rest = SequenceTail::of(file, list, call)?;
     if !spans.iter().all(|span| contains(rest.span, *span)) {
         return None;
     }
@@ -59,7 +59,7 @@ pub(super) fn name_message(file: &File<'_, '_>, wait: Span, uses: &[Span]) -> Op
     Some(edits)
 }
 
-fn use_at(file: &File<'_, '_>, span: Span) -> Option<Use> {
+fn use_at(file: &File<'_, '_>, span: Span) -> Option<ShorthandUse> {
     let found = file.find(span, |kind| match kind {
         AstKind::IdentifierReference(_) => Some(None),
         AstKind::CallExpression(call) => Some(Some(call)),
@@ -68,10 +68,10 @@ fn use_at(file: &File<'_, '_>, span: Span) -> Option<Use> {
     let (node, call) = found?;
     let Some(call) = call else {
         let is_key = matches!(
-            file.around(node).next(),
+            file.ancestors(node).next(),
             Some(AstKind::ObjectProperty(property)) if property.shorthand
         );
-        return Some(Use::Name { span, is_key });
+        return Some(ShorthandUse::Name { span, is_key });
     };
     let Some(Argument::ArrowFunctionExpression(updater)) = call.arguments.get(1) else {
         return None;
@@ -81,17 +81,17 @@ fn use_at(file: &File<'_, '_>, span: Span) -> Option<Use> {
         _ => "message".to_owned(),
     };
     let span = updater.span.into();
-    Some(Use::Updater { span, parameter })
+    Some(ShorthandUse::Updater { span, parameter })
 }
 
-impl Use {
+impl ShorthandUse {
     fn edits(&self, file: &File<'_, '_>, name: &str) -> Edits {
         match self {
-            Use::Name { span, is_key: true } => {
+            ShorthandUse::Name { span, is_key: true } => {
                 vec![(*span, format!("{}: {name}", file.text(*span)))]
             }
-            Use::Name { span, .. } => vec![(*span, name.to_owned())],
-            Use::Updater { span, .. } => vec![
+            ShorthandUse::Name { span, .. } => vec![(*span, name.to_owned())],
+            ShorthandUse::Updater { span, .. } => vec![
                 (point(span.start), format!("computeState([{name}], ")),
                 (point(span.end), ")".to_owned()),
             ],
@@ -120,7 +120,7 @@ fn parameter_around(call: &CallExpression<'_>, uses: &[Span]) -> Option<String> 
 }
 
 /// The commands that follow a wait in its sequence.
-struct Rest {
+struct SequenceTail {
     /// From the end of the predicate to the end of the wait.
     opening: Span,
     comma: Span,
@@ -128,12 +128,12 @@ struct Rest {
     span: Span,
 }
 
-impl Rest {
+impl SequenceTail {
     fn of(
         file: &File<'_, '_>,
         list: &ArrayExpression<'_>,
         wait: &CallExpression<'_>,
-    ) -> Option<Rest> {
+    ) -> Option<SequenceTail> {
         let [predicate] = wait.arguments.as_slice() else {
             return None;
         };
@@ -154,7 +154,7 @@ impl Rest {
         {
             return None;
         }
-        Some(Rest {
+        Some(SequenceTail {
             opening: Span::new(Span::from(predicate.span()).end, own.end),
             comma: Span::new(own.end + comma, own.end + comma + 1),
             span: Span::new(next.start, last.end),
@@ -163,14 +163,14 @@ impl Rest {
 }
 
 /// Chooses a name for the message that shadows nothing used in the following commands.
-fn name_for(file: &File<'_, '_>, uses: &[Use], rest: Span) -> Option<String> {
+fn name_for(file: &File<'_, '_>, uses: &[ShorthandUse], rest: Span) -> Option<String> {
     let handles = uses.iter().filter_map(|one| match one {
-        Use::Name { span, .. } => file.text(*span).strip_suffix("Handle"),
-        Use::Updater { .. } => None,
+        ShorthandUse::Name { span, .. } => file.text(*span).strip_suffix("Handle"),
+        ShorthandUse::Updater { .. } => None,
     });
     let parameters = uses.iter().filter_map(|one| match one {
-        Use::Updater { parameter, .. } => Some(parameter.as_str()),
-        Use::Name { .. } => None,
+        ShorthandUse::Updater { parameter, .. } => Some(parameter.as_str()),
+        ShorthandUse::Name { .. } => None,
     });
     let wanted = handles.chain(parameters).next()?.to_owned();
     let candidates = [
@@ -180,24 +180,24 @@ fn name_for(file: &File<'_, '_>, uses: &[Use], rest: Span) -> Option<String> {
     ];
     candidates
         .into_iter()
-        .find(|name| !is_reserved(name) && !means_something(file, name, rest))
+        .find(|name| !is_reserved(name) && !would_shadow(file, name, rest))
 }
 
 /// Returns whether a use of `name` inside `region` refers to something declared outside it.
-fn means_something(file: &File<'_, '_>, name: &str, place: Span) -> bool {
+fn would_shadow(file: &File<'_, '_>, name: &str, region: Span) -> bool {
     let scoping = file.semantic.scoping();
     file.semantic.nodes().iter().any(|node| {
         let AstKind::IdentifierReference(reference) = node.kind() else {
             return false;
         };
-        if reference.name != name || !contains(place, reference.span.into()) {
+        if reference.name != name || !contains(region, reference.span.into()) {
             return false;
         }
         let symbol = reference
             .reference_id
             .get()
             .and_then(|id| scoping.get_reference(id).symbol_id());
-        symbol.is_none_or(|symbol| !contains(place, scoping.symbol_span(symbol).into()))
+        symbol.is_none_or(|symbol| !contains(region, scoping.symbol_span(symbol).into()))
     })
 }
 

@@ -15,7 +15,7 @@ use vm::source::{Lookup, Sources, Span};
 
 use crate::syntax::parsed::{self, File};
 
-pub use apply::{Applied, Changed, apply_fixes};
+pub use apply::{AppliedFix, FixedFile, apply_fixes};
 
 /// Edits to one file: spans and their replacement text.
 type Edits = Vec<(Span, String)>;
@@ -28,7 +28,7 @@ pub(crate) fn attach(diagnostics: &mut [Diagnostic], sources: &Sources) {
         };
         let is_here = |span: Span| {
             sources
-                .around(span.start)
+                .file_at(span.start)
                 .is_some_and(|(_, other)| other == base)
         };
         let wanted: Vec<usize> = (0..diagnostics.len())
@@ -39,12 +39,14 @@ pub(crate) fn attach(diagnostics: &mut [Diagnostic], sources: &Sources) {
         }
         parsed::with_file(source, |file| {
             for at in wanted {
-                if let Some((place, fix)) = made(file, diagnostics, at, base) {
+                if let Some((precise_span, fix)) = compute_fix(file, diagnostics, at, base) {
                     let global = |(span, text): (Span, String)| (span.shifted(base), text);
                     let edits = fix.edits.into_iter().map(global).collect();
                     diagnostics[at].fix = Some(Fix::new(fix.title, edits));
-                    diagnostics[at].span =
-                        place.map_or(diagnostics[at].span, |place| place.shifted(base));
+                    diagnostics[at].span = precise_span
+                        .map_or(diagnostics[at].span, |precise_span| {
+                            precise_span.shifted(base)
+                        });
                 }
             }
         });
@@ -57,7 +59,7 @@ fn may_have_fix(diagnostic: &Diagnostic) -> bool {
 }
 
 /// Computes the fix for a diagnostic, and a more precise span if one is found.
-fn made(
+fn compute_fix(
     file: &File<'_, '_>,
     diagnostics: &[Diagnostic],
     at: usize,
@@ -71,21 +73,21 @@ fn made(
     let span = local(diagnostic.span)?;
     match &diagnostic.repair {
         Some(Repair::Element(index)) => {
-            let (place, edits) = call::add_call(file, span, *index)?;
-            Some((Some(place), Fix::new("call the function", edits)))
+            let (precise_span, edits) = call::add_call(file, span, *index)?;
+            Some((Some(precise_span), Fix::new("call the function", edits)))
         }
         Some(Repair::Body(body)) => {
-            let (place, edits) = call::add_call_to_body(file, local(*body)?)?;
-            Some((Some(place), Fix::new("call the function", edits)))
+            let (precise_span, edits) = call::add_call_to_body(file, local(*body)?)?;
+            Some((Some(precise_span), Fix::new("call the function", edits)))
         }
         Some(Repair::Message(wait)) => {
-            let is_sure = |other: &Diagnostic| {
+            let is_consistent = |other: &Diagnostic| {
                 other.span != diagnostic.span
                     || other.code != diagnostic.code
                     || other.repair == diagnostic.repair
             };
             // A reused command value may follow a different wait elsewhere.
-            if !diagnostics.iter().all(is_sure) {
+            if !diagnostics.iter().all(is_consistent) {
                 return None;
             }
             let same = |other: &&Diagnostic| other.repair == diagnostic.repair;
@@ -99,7 +101,7 @@ fn made(
             Some((None, Fix::new("read the property with `readState`", edits)))
         }
         None => {
-            let edits = helper::take_helper(file, span)?;
+            let edits = helper::destructure_helper(file, span)?;
             Some((
                 None,
                 Fix::new(

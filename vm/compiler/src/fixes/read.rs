@@ -17,7 +17,7 @@ pub(super) fn read_property(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     })?;
     let name = object_of(member)?;
     let mut whole = span;
-    for around in file.around(node) {
+    for around in file.ancestors(node) {
         match around {
             AstKind::StaticMemberExpression(outer) if Span::from(outer.object.span()) == whole => {
                 whole = outer.span.into();

@@ -11,7 +11,7 @@ use vm::bytecode::Instruction;
 
 use super::Compiler;
 use super::operators::{binary_instruction, keep_jump};
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     /// `→ value`
@@ -30,16 +30,16 @@ impl<'a> Compiler<'a> {
                         let end = self.jump(keep_jump(logical));
                         value(self);
                         self.emit(Instruction::Duplicate);
-                        self.place(assignment.span);
+                        self.set_span(assignment.span);
                         self.write(identifier);
-                        self.land(end);
+                        self.patch_jump(end);
                         return;
                     }
                     value(self);
                     self.compound(assignment);
                 }
                 self.emit(Instruction::Duplicate);
-                self.place(assignment.span);
+                self.set_span(assignment.span);
                 self.write(identifier);
             }
             AssignmentTarget::StaticMemberExpression(member) => {
@@ -52,15 +52,15 @@ impl<'a> Compiler<'a> {
             | AssignmentTarget::ObjectAssignmentTarget(_) => {
                 self.expression(&assignment.right);
                 self.emit(Instruction::Duplicate);
-                self.place(assignment.left.span());
+                self.set_span(assignment.left.span());
                 self.assign_target(&assignment.left);
             }
             AssignmentTarget::PrivateFieldExpression(member) => {
-                self.refuse_value(Construct::PrivateName, member.span);
+                self.reject_value(Construct::PrivateName, member.span);
             }
             other => match other.get_expression() {
                 Some(inner) => self.assign_through_types(assignment, inner),
-                None => self.refuse_value(Construct::PrivateName, assignment.span),
+                None => self.reject_value(Construct::PrivateName, assignment.span),
             },
         }
     }
@@ -89,7 +89,7 @@ impl<'a> Compiler<'a> {
             return false;
         };
         self.read(identifier);
-        self.place(update.span);
+        self.set_span(update.span);
         self.emit(step_instruction(update.operator));
         self.write(identifier);
         true
@@ -113,13 +113,13 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::Duplicate);
                 self.write(identifier);
             }
-            _ => self.refuse_value(Construct::PrivateName, assignment.span),
+            _ => self.reject_value(Construct::PrivateName, assignment.span),
         }
     }
 
     /// `left right → result` of a compound assignment.
     fn compound(&mut self, assignment: &AssignmentExpression<'a>) {
-        self.place(assignment.span);
+        self.set_span(assignment.span);
         if let Some(operator) = assignment.operator.to_binary_operator() {
             self.emit(binary_instruction(operator));
         }
@@ -136,25 +136,25 @@ impl<'a> Compiler<'a> {
         if operator == AssignmentOperator::Assign {
             self.named_expression(&assignment.right, &member.property.name);
         } else if let Some(logical) = operator.to_logical_operator() {
-            self.place(member.span);
+            self.set_span(member.span);
             self.emit(Instruction::GetMethod(key));
             let keep = self.jump(keep_jump(logical));
             self.expression(&assignment.right);
-            self.place(assignment.span);
+            self.set_span(assignment.span);
             self.emit(Instruction::SetProperty(key));
             let end = self.jump(Instruction::Jump);
-            self.land(keep);
+            self.patch_jump(keep);
             self.emit(Instruction::Swap);
             self.emit(Instruction::Pop);
-            self.land(end);
+            self.patch_jump(end);
             return;
         } else {
-            self.place(member.span);
+            self.set_span(member.span);
             self.emit(Instruction::GetMethod(key));
             self.expression(&assignment.right);
             self.compound(assignment);
         }
-        self.place(assignment.span);
+        self.set_span(assignment.span);
         self.emit(Instruction::SetProperty(key));
     }
 
@@ -165,11 +165,11 @@ impl<'a> Compiler<'a> {
     ) {
         self.expression(&member.object);
         self.expression(&member.expression);
-        self.place(member.span);
+        self.set_span(member.span);
         let operator = assignment.operator;
         if operator == AssignmentOperator::Assign {
             self.expression(&assignment.right);
-            self.place(assignment.span);
+            self.set_span(assignment.span);
             self.emit(Instruction::SetElement);
             return;
         }
@@ -179,16 +179,16 @@ impl<'a> Compiler<'a> {
         if let Some(logical) = operator.to_logical_operator() {
             let keep = self.jump(keep_jump(logical));
             self.expression(&assignment.right);
-            self.place(assignment.span);
+            self.set_span(assignment.span);
             self.emit(Instruction::SetElement);
             let end = self.jump(Instruction::Jump);
-            self.land(keep);
+            self.patch_jump(keep);
             // object key value → value
             self.emit(Instruction::Swap);
             self.emit(Instruction::Pop);
             self.emit(Instruction::Swap);
             self.emit(Instruction::Pop);
-            self.land(end);
+            self.patch_jump(end);
             return;
         }
         self.expression(&assignment.right);
@@ -219,7 +219,7 @@ impl<'a> Compiler<'a> {
             SimpleAssignmentTarget::StaticMemberExpression(member) => {
                 self.expression(&member.object);
                 let key = self.key(&member.property.name);
-                self.place(update.span);
+                self.set_span(update.span);
                 self.emit(Instruction::GetMethod(key));
                 self.step(update, step, old);
                 self.emit(Instruction::SetProperty(key));
@@ -227,14 +227,14 @@ impl<'a> Compiler<'a> {
             SimpleAssignmentTarget::ComputedMemberExpression(member) => {
                 self.expression(&member.object);
                 self.expression(&member.expression);
-                self.place(update.span);
+                self.set_span(update.span);
                 self.emit(Instruction::ToPropertyKey);
                 self.emit(Instruction::DuplicatePair);
                 self.emit(Instruction::GetElement);
                 self.step(update, step, old);
                 self.emit(Instruction::SetElement);
             }
-            _ => return self.refuse_value(Construct::PrivateName, update.span),
+            _ => return self.reject_value(Construct::PrivateName, update.span),
         }
         if let Some(old) = old {
             self.emit(Instruction::Pop);
@@ -244,7 +244,7 @@ impl<'a> Compiler<'a> {
 
     /// `value → value ± 1`
     fn step(&mut self, update: &UpdateExpression<'a>, step: Instruction, old: Option<u16>) {
-        self.place(update.span);
+        self.set_span(update.span);
         if let Some(old) = old {
             self.emit(Instruction::ToNumber);
             self.emit(Instruction::TeeSlot(old));

@@ -11,9 +11,9 @@ use vm::commands::options::duration_ms;
 use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;
-use super::literals::does_nothing;
-use super::members::{Skips, is_value_global};
-use super::refusals::Construct;
+use super::literals::is_side_effect_free;
+use super::members::{ChainExits, is_value_global};
+use super::unsupported::Construct;
 
 /// Maximum number of arguments in a call. All of them are on the stack at once.
 const ARGUMENTS_MAX: usize = 10_000;
@@ -31,14 +31,14 @@ enum Callee {
 
 impl<'a> Compiler<'a> {
     pub(super) fn call(&mut self, call: &CallExpression<'a>) {
-        self.call_link(call, &mut Skips::default());
+        self.call_link(call, &mut ChainExits::default());
     }
 
-    pub(super) fn call_link(&mut self, call: &CallExpression<'a>, skips: &mut Skips) {
-        self.refuse_locale(call);
+    pub(super) fn call_link(&mut self, call: &CallExpression<'a>, skips: &mut ChainExits) {
+        self.reject_locale(call);
         let callee = self.callee(call, skips);
         if call.optional {
-            self.place(call.callee.span());
+            self.set_span(call.callee.span());
             match callee {
                 Callee::ReceiverAndFunction => self.skip_with_receiver(skips),
                 // A built-in always exists and is not on the stack.
@@ -51,7 +51,7 @@ impl<'a> Compiler<'a> {
         }
         if let Some(period_ms) = self.period_of_clock(call) {
             self.emit_number(period_ms as f64);
-            self.place(call.span);
+            self.set_span(call.span);
             self.emit(Instruction::Call(1));
             return;
         }
@@ -79,7 +79,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Rejects locale arguments, which would have no effect.
-    fn refuse_locale(&mut self, call: &CallExpression<'a>) {
+    fn reject_locale(&mut self, call: &CallExpression<'a>) {
         let Expression::StaticMemberExpression(member) = &call.callee else {
             return;
         };
@@ -90,20 +90,20 @@ impl<'a> Compiler<'a> {
             _ => return,
         };
         if let Some(locale) = call.arguments.get(plain_arguments) {
-            self.refuse(Construct::Locale, locale.span());
+            self.reject(Construct::Locale, locale.span());
         }
     }
 
     /// `receiver function → receiver function`, or drops both and skips the chain.
-    fn skip_with_receiver(&mut self, skips: &mut Skips) {
-        let go_on = self.jump(Instruction::JumpIfNotNullishKeep);
+    fn skip_with_receiver(&mut self, skips: &mut ChainExits) {
+        let proceed = self.jump(Instruction::JumpIfNotNullishKeep);
         self.emit(Instruction::Pop);
         let skip = self.jump(Instruction::Jump);
         skips.0.push(skip);
-        self.land(go_on);
+        self.patch_jump(proceed);
     }
 
-    fn callee(&mut self, call: &CallExpression<'a>, skips: &mut Skips) -> Callee {
+    fn callee(&mut self, call: &CallExpression<'a>, skips: &mut ChainExits) -> Callee {
         let mut callee = &call.callee;
         while let Expression::TSNonNullExpression(inner) = callee {
             callee = &inner.expression;
@@ -132,8 +132,8 @@ impl<'a> Compiler<'a> {
                 self.object_link(&member.object, member.optional, skips);
                 let key = self.key(name);
                 // The method is read before the arguments, which is observable if an argument has side effects.
-                if call.optional || !call.arguments.iter().all(is_idle) {
-                    self.place(member.span);
+                if call.optional || !call.arguments.iter().all(is_side_effect_free_argument) {
+                    self.set_span(member.span);
                     self.emit(Instruction::GetMethod(key));
                     return Callee::ReceiverAndFunction;
                 }
@@ -142,7 +142,7 @@ impl<'a> Compiler<'a> {
             Expression::ComputedMemberExpression(member) => {
                 self.object_link(&member.object, member.optional, skips);
                 self.expression(&member.expression);
-                self.place(member.span);
+                self.set_span(member.span);
                 self.emit(Instruction::GetElementMethod);
                 Callee::ReceiverAndFunction
             }
@@ -186,7 +186,7 @@ impl<'a> Compiler<'a> {
                 self.expression(expression);
             }
         }
-        self.place(span);
+        self.set_span(span);
         self.emit(match callee {
             Callee::Function => Instruction::Call(count),
             Callee::ReceiverAndFunction => Instruction::CallWithReceiver(count),
@@ -202,7 +202,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn spread_arguments(&mut self, arguments: &[Argument<'a>], callee: Callee, span: Span) {
-        self.place(span);
+        self.set_span(span);
         let has_receiver = match callee {
             Callee::Function => false,
             Callee::ReceiverAndFunction => true,
@@ -220,7 +220,7 @@ impl<'a> Compiler<'a> {
             match argument {
                 Argument::SpreadElement(spread) => {
                     self.expression(&spread.argument);
-                    self.place(spread.span);
+                    self.set_span(spread.span);
                     self.emit(Instruction::ArraySpread);
                 }
                 other => {
@@ -231,7 +231,7 @@ impl<'a> Compiler<'a> {
                 }
             }
         }
-        self.place(span);
+        self.set_span(span);
         self.emit(if has_receiver {
             Instruction::CallWithReceiverSpread
         } else {
@@ -243,11 +243,11 @@ impl<'a> Compiler<'a> {
         let Some(global) = self.global_of(&new.callee) else {
             let member = new.callee.as_member_expression();
             let namespace = member.and_then(|member| self.global_of(member.object()));
-            if namespace.is_some_and(|name| self.refuse_global(name, new.span.into())) {
+            if namespace.is_some_and(|name| self.reject_global(name, new.span.into())) {
                 self.emit(Instruction::Undefined);
                 return;
             }
-            return self.refuse_value(Construct::UserConstructor, new.span);
+            return self.reject_value(Construct::UserConstructor, new.span);
         };
         let name = format!("new {global}");
         match self.built_in(&name, new.span.into()) {
@@ -259,6 +259,6 @@ impl<'a> Compiler<'a> {
     }
 }
 
-fn is_idle(argument: &Argument<'_>) -> bool {
-    argument.as_expression().is_some_and(does_nothing)
+fn is_side_effect_free_argument(argument: &Argument<'_>) -> bool {
+    argument.as_expression().is_some_and(is_side_effect_free)
 }

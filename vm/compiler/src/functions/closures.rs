@@ -13,16 +13,16 @@ use vm::limits::BuildLimit;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
-use super::refusals::Construct;
+use super::unsupported::Construct;
 use super::{Compiler, OpenFunction};
 
 impl<'a> Compiler<'a> {
     /// `→ closure`
     pub(super) fn arrow(&mut self, arrow: &ArrowFunctionExpression<'a>, name: &str) {
         if arrow.r#async {
-            return self.refuse_value(Construct::Async, arrow.span);
+            return self.reject_value(Construct::Async, arrow.span);
         }
-        self.begin_function(name, arrow.span, arrow.scope_id.get());
+        self.start_function(name, arrow.span, arrow.scope_id.get());
         self.parameters(&arrow.params, None);
         match &arrow.body {
             ArrowFunctionBody::FunctionBody(body) => self.function_body(body, arrow.scope_id.get()),
@@ -47,19 +47,19 @@ impl<'a> Compiler<'a> {
     /// `→ closure`
     pub(super) fn function(&mut self, function: &Function<'a>, name: &str) {
         if function.r#async {
-            return self.refuse_value(Construct::Async, function.span);
+            return self.reject_value(Construct::Async, function.span);
         }
         if function.generator {
-            return self.refuse_value(Construct::Generator, function.span);
+            return self.reject_value(Construct::Generator, function.span);
         }
         if let Some(this) = &function.this_param {
-            self.refuse(Construct::This, this.span);
+            self.reject(Construct::This, this.span);
         }
         let Some(body) = &function.body else {
             self.emit(Instruction::Undefined);
             return;
         };
-        self.begin_function(name, function.span, function.scope_id.get());
+        self.start_function(name, function.span, function.scope_id.get());
         self.parameters(&function.params, Some(function));
         self.function_body(body, function.scope_id.get());
         self.end_function();
@@ -86,7 +86,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn begin_function(&mut self, name: &str, span: oxc_span::Span, scope: Option<ScopeId>) {
+    fn start_function(&mut self, name: &str, span: oxc_span::Span, scope: Option<ScopeId>) {
         let scope = scope.unwrap_or_else(|| self.variables.semantic.scoping().root_scope_id());
         let function = bytecode::Function {
             name: Text::from(name),
@@ -126,7 +126,7 @@ impl<'a> Compiler<'a> {
         for (item, slot) in parameters.items.iter().zip(&slots) {
             item.decorators
                 .iter()
-                .for_each(|decorator| self.refuse(Construct::Decorator, decorator.span));
+                .for_each(|decorator| self.reject(Construct::Decorator, decorator.span));
             self.parameter(&item.pattern, item.initializer.as_deref(), *slot);
         }
         if let (Some(rest), Some(slot)) = (&parameters.rest, rest_slot) {
@@ -226,7 +226,7 @@ impl<'a> Compiler<'a> {
     /// Finishes the innermost function and emits its closure in the enclosing function.
     fn end_function(&mut self) {
         let Some(open) = self.open.pop() else { return };
-        if self.linked.code.functions.len() >= self.limits.functions as usize {
+        if self.linker.code.functions.len() >= self.limits.functions as usize {
             let message = BuildLimit::Functions.message(self.limits);
             self.report(Diagnostic::error(
                 codes::LIMIT_PROGRAM,
@@ -234,9 +234,9 @@ impl<'a> Compiler<'a> {
                 message,
             ));
         } else {
-            self.linked.code.functions.push(open.function);
+            self.linker.code.functions.push(open.function);
         }
-        let index = self.linked.code.functions.len() as u32 - 1;
+        let index = self.linker.code.functions.len() as u32 - 1;
         self.emit(Instruction::Closure(index));
     }
 }

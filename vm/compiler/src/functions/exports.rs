@@ -35,12 +35,12 @@ pub(super) enum Binding {
     /// Two `export *` files export different values under this name.
     Ambiguous,
     /// The export is invalid; the error has already been reported.
-    Refused,
+    Invalid,
 }
 
 impl Binding {
     pub(super) fn has_value(&self) -> bool {
-        !matches!(self, Binding::Type | Binding::Ambiguous | Binding::Refused)
+        !matches!(self, Binding::Type | Binding::Ambiguous | Binding::Invalid)
     }
 }
 
@@ -74,7 +74,7 @@ impl<'a> Compiler<'a> {
         // Namespaces and `troupe` names cannot be workers.
         if self.is_entry() && matches!(binding, Binding::Slot { .. }) {
             let export = Export { kind, span };
-            self.linked.exported.push((export, binding));
+            self.linker.exported.push((export, binding));
         }
     }
 
@@ -151,7 +151,7 @@ impl<'a> Compiler<'a> {
                     let local = specifier.local.name();
                     let message = format!("`{local}` is not declared in this module");
                     self.report(Diagnostic::error(codes::UNKNOWN_NAME, span, message));
-                    self.export(kind_of(name), span, Binding::Refused);
+                    self.export(kind_of(name), span, Binding::Invalid);
                 }
             }
         }
@@ -164,8 +164,8 @@ impl<'a> Compiler<'a> {
                 return self.export(ExportKind::Default, span, Binding::Type);
             }
             ExportDefaultDeclarationKind::ClassDeclaration(class) => {
-                self.export(ExportKind::Default, span, Binding::Refused);
-                return self.refuse_class(class);
+                self.export(ExportKind::Default, span, Binding::Invalid);
+                return self.reject_class(class);
             }
             ExportDefaultDeclarationKind::FunctionDeclaration(function) => {
                 if let Some(symbol) = function.id.as_ref().and_then(|id| id.symbol_id.get()) {
@@ -232,7 +232,7 @@ impl<'a> Compiler<'a> {
             }
             (Some(target), None) => self.exports.stars.push((target, span)),
             (None, Some(name)) => {
-                self.export(kind_of(name.name().to_string()), span, Binding::Refused);
+                self.export(kind_of(name.name().to_string()), span, Binding::Invalid);
             }
             (None, None) => self.exports.unknown = true,
         }
@@ -242,7 +242,7 @@ impl<'a> Compiler<'a> {
     pub(super) fn export_stars(&mut self) {
         let own: Vec<String> = self.exports.names.keys().cloned().collect();
         for (target, span) in std::mem::take(&mut self.exports.stars) {
-            let Some(exports) = self.linked.finished.get(&target).cloned() else {
+            let Some(exports) = self.linker.finished.get(&target).cloned() else {
                 continue;
             };
             self.exports.unknown |= exports.unknown;

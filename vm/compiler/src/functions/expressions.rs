@@ -7,12 +7,12 @@ use oxc_span::GetSpan;
 use vm::bytecode::Instruction;
 
 use super::Compiler;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     /// `→ value`
     pub(super) fn expression(&mut self, expression: &Expression<'a>) {
-        self.place(expression.span());
+        self.set_span(expression.span());
         match expression {
             Expression::BooleanLiteral(literal) => {
                 self.emit(if literal.value {
@@ -52,11 +52,11 @@ impl<'a> Compiler<'a> {
             Expression::TSTypeAssertion(inner) => self.expression(&inner.expression),
             Expression::TSNonNullExpression(inner) => self.expression(&inner.expression),
             Expression::TSInstantiationExpression(inner) => self.expression(&inner.expression),
-            other => self.refused_expression(other),
+            other => self.reject_expression(other),
         }
     }
 
-    fn refused_expression(&mut self, expression: &Expression<'a>) {
+    fn reject_expression(&mut self, expression: &Expression<'a>) {
         let construct = match expression {
             Expression::BigIntLiteral(_) => Construct::BigInt,
             Expression::AwaitExpression(_) => Construct::Await,
@@ -72,12 +72,12 @@ impl<'a> Compiler<'a> {
             Expression::V8IntrinsicExpression(_) => Construct::Intrinsic,
             _ => Construct::Jsx,
         };
-        self.refuse_value(construct, expression.span());
+        self.reject_value(construct, expression.span());
     }
 
     /// Compiles an expression whose value is unused.
     pub(super) fn discarded(&mut self, expression: &Expression<'a>) {
-        self.place(expression.span());
+        self.set_span(expression.span());
         match expression {
             Expression::UpdateExpression(update) if self.update_discarded(update) => {}
             Expression::AssignmentExpression(assignment) if self.assign_discarded(assignment) => {}
@@ -108,13 +108,13 @@ impl<'a> Compiler<'a> {
 
     fn conditional(&mut self, conditional: &ConditionalExpression<'a>) {
         self.expression(&conditional.test);
-        self.place(conditional.test.span());
+        self.set_span(conditional.test.span());
         let otherwise = self.jump(Instruction::JumpIfFalse);
         self.expression(&conditional.consequent);
         let end = self.jump(Instruction::Jump);
-        self.land(otherwise);
+        self.patch_jump(otherwise);
         self.expression(&conditional.alternate);
-        self.land(end);
+        self.patch_jump(end);
     }
 
     fn sequence(&mut self, sequence: &SequenceExpression<'a>) {

@@ -11,7 +11,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
 use super::Compiler;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 /// Globals that may have entries in the table of built-ins.
 pub(super) const NAMES: &[&str] = &[
@@ -51,7 +51,7 @@ pub(super) const NAMES: &[&str] = &[
 ];
 
 /// Returns the suggested alternative to an unsupported global.
-fn refused(name: &str) -> Option<&'static str> {
+fn unsupported_global_hint(name: &str) -> Option<&'static str> {
     Some(match name {
         "Promise" | "queueMicrotask" => {
             "use commands for asynchronous work: `call(F, msg, m => …)`, `parallel([…])`"
@@ -137,7 +137,7 @@ impl Compiler<'_> {
             }
             "NaN" => self.emit_number(f64::NAN),
             "Infinity" => self.emit_number(f64::INFINITY),
-            "arguments" => self.refuse_value(
+            "arguments" => self.reject_value(
                 Construct::Arguments,
                 oxc_span::Span::new(span.start, span.end),
             ),
@@ -145,17 +145,17 @@ impl Compiler<'_> {
                 let native = self.native(name);
                 self.emit(Instruction::Native(native));
             }
-            _ if self.refuse_global(name, span) => {
+            _ if self.reject_global(name, span) => {
                 self.emit(Instruction::Undefined);
             }
             _ if is_namespace(name) => {
-                self.refuse_value(
+                self.reject_value(
                     Construct::NamespaceValue,
                     oxc_span::Span::new(span.start, span.end),
                 );
             }
             _ if NAMES.contains(&name) => {
-                self.missing(name, span);
+                self.report_missing_built_in(name, span);
                 self.emit(Instruction::Undefined);
             }
             _ => return false,
@@ -164,8 +164,8 @@ impl Compiler<'_> {
     }
 
     /// Reports an error and returns true if `name` is an unsupported global.
-    pub(super) fn refuse_global(&mut self, name: &str, span: Span) -> bool {
-        let Some(hint) = refused(name) else {
+    pub(super) fn reject_global(&mut self, name: &str, span: Span) -> bool {
+        let Some(hint) = unsupported_global_hint(name) else {
             return false;
         };
         let message = format!("`{name}` is not supported");
@@ -180,7 +180,8 @@ impl Compiler<'_> {
         };
         let name = identifier.name.as_str();
         let is_global = self.symbol_of(identifier).is_none() && !self.names.is_ambient(name);
-        (is_global && (NAMES.contains(&name) || refused(name).is_some())).then_some(name)
+        (is_global && (NAMES.contains(&name) || unsupported_global_hint(name).is_some()))
+            .then_some(name)
     }
 
     /// Looks up a built-in such as `Math.floor`, and reports an error if it does not exist.
@@ -188,17 +189,17 @@ impl Compiler<'_> {
         if builtins::NATIVES.find(name).is_some() {
             return Some(self.native(name));
         }
-        self.missing(name, span);
+        self.report_missing_built_in(name, span);
         None
     }
 
-    pub(super) fn missing(&mut self, name: &str, span: Span) {
+    pub(super) fn report_missing_built_in(&mut self, name: &str, span: Span) {
         let global = name
             .split('.')
             .next()
             .unwrap_or(name)
             .trim_start_matches("new ");
-        if self.refuse_global(global, span) {
+        if self.reject_global(global, span) {
             return;
         }
         let diagnostic = Diagnostic::error(

@@ -58,7 +58,7 @@ impl<'a> Compiler<'a> {
                 self.imports.insert(symbol, name);
             }
             Binding::Type => {}
-            Binding::Refused | Binding::Ambiguous => {
+            Binding::Invalid | Binding::Ambiguous => {
                 self.imports.insert(symbol, "undefined".to_owned());
             }
         }
@@ -71,7 +71,7 @@ impl<'a> Compiler<'a> {
         }
         match self.file.imports.get(file).copied() {
             Some(target) => self.export_of(target, wanted, span),
-            None => Binding::Refused,
+            None => Binding::Invalid,
         }
     }
 
@@ -92,33 +92,33 @@ impl<'a> Compiler<'a> {
             }
         };
         self.report(diagnostic);
-        Binding::Refused
+        Binding::Invalid
     }
 
     /// Resolves a named export of a file.
     fn export_of(&mut self, target: usize, wanted: &str, span: Span) -> Binding {
-        let Some(exports) = self.linked.finished.get(&target) else {
-            return Binding::Refused;
+        let Some(exports) = self.linker.finished.get(&target) else {
+            return Binding::Invalid;
         };
         match exports.names.get(wanted) {
             Some(Binding::Ambiguous) => {
                 self.report(ambiguous(wanted, span));
-                Binding::Refused
+                Binding::Invalid
             }
             Some(binding) => binding.clone(),
-            None if exports.unknown => Binding::Refused,
+            None if exports.unknown => Binding::Invalid,
             None => {
                 let diagnostic = self.missing_export(target, wanted, span);
                 self.report(diagnostic);
-                Binding::Refused
+                Binding::Invalid
             }
         }
     }
 
     fn missing_export(&self, target: usize, wanted: &str, span: Span) -> Diagnostic {
-        let name = self.linked.code.sources.file(target);
+        let name = self.linker.code.sources.file(target);
         let name = name.map_or("the file", |(source, _)| source.name.as_str());
-        let exports = self.linked.finished.get(&target);
+        let exports = self.linker.finished.get(&target);
         let all: Vec<&str> = exports
             .iter()
             .flat_map(|exports| exports.names.keys().map(String::as_str))
@@ -150,7 +150,7 @@ impl<'a> Compiler<'a> {
         }
         match self.file.imports.get(file).copied() {
             Some(target) => self.bind_namespace(symbol, target),
-            None => self.bind_import(symbol, Binding::Refused),
+            None => self.bind_import(symbol, Binding::Invalid),
         }
     }
 
@@ -159,7 +159,7 @@ impl<'a> Compiler<'a> {
     fn bind_namespace(&mut self, symbol: SymbolId, target: usize) {
         self.namespaces.insert(symbol, target);
         if let Some(use_as_value) = self.use_as_value(symbol) {
-            self.place(use_as_value);
+            self.set_span(use_as_value);
             self.namespace_object(target, use_as_value.into());
             if let Binding::Slot { slot, cell, .. } = self.keep_in_slot() {
                 self.current().slots.insert(symbol, (slot, cell));
@@ -187,7 +187,7 @@ impl<'a> Compiler<'a> {
     /// `→ object`: a frozen object with all exports of a file, sorted by name.
     fn namespace_object(&mut self, target: usize, span: Span) {
         let exports = self
-            .linked
+            .linker
             .finished
             .get(&target)
             .cloned()
@@ -210,8 +210,8 @@ impl<'a> Compiler<'a> {
             self.read_binding(&binding, &name, span);
             keys.push(self.key(&name));
         }
-        self.linked.code.templates.push(keys);
-        let template = self.linked.code.templates.len() as u32 - 1;
+        self.linker.code.templates.push(keys);
+        let template = self.linker.code.templates.len() as u32 - 1;
         self.emit(Instruction::ObjectLiteral(template));
         let native = self.native("Object.freeze");
         let arguments = 1;
@@ -224,7 +224,7 @@ impl<'a> Compiler<'a> {
             Binding::Slot { slot, cell, .. } => self.read_root_slot(*slot, *cell, name, span),
             Binding::Namespace(target) => self.namespace_object(*target, span),
             Binding::Language(name) => self.read_free(name, span),
-            Binding::Type | Binding::Ambiguous | Binding::Refused => {
+            Binding::Type | Binding::Ambiguous | Binding::Invalid => {
                 self.emit(Instruction::Undefined);
             }
         }
@@ -239,7 +239,7 @@ impl<'a> Compiler<'a> {
             }
             Expression::StaticMemberExpression(member) => {
                 let outer = self.namespace_of(&member.object)?;
-                let exports = self.linked.finished.get(&outer)?;
+                let exports = self.linker.finished.get(&outer)?;
                 match exports.names.get(member.property.name.as_str()) {
                     Some(Binding::Namespace(inner)) => Some(*inner),
                     _ => None,
@@ -252,7 +252,7 @@ impl<'a> Compiler<'a> {
     /// `→ value` of a member of a namespace.
     pub(super) fn namespace_member(&mut self, target: usize, name: &str, span: Span) {
         let binding = self.export_of(target, name, span);
-        self.place(oxc_span::Span::new(span.start, span.end));
+        self.set_span(oxc_span::Span::new(span.start, span.end));
         if binding == Binding::Type {
             let message = format!("`{name}` is a type, not a value");
             self.report(Diagnostic::error(codes::UNKNOWN_NAME, span, message));

@@ -59,7 +59,7 @@ pub(super) enum Exit {
 }
 
 impl Context {
-    fn takes(&self, exit: &Exit) -> bool {
+    fn is_target_of(&self, exit: &Exit) -> bool {
         let has = |labels: &[String], wanted: &str| labels.iter().any(|label| label == wanted);
         match (self, exit) {
             (Context::Loop { .. }, Exit::Break(None) | Exit::Continue(None)) => true,
@@ -83,7 +83,7 @@ impl Compiler<'_> {
         let mut at = self.current().contexts.len();
         while at > 0 {
             at -= 1;
-            if self.current().contexts[at].takes(exit) {
+            if self.current().contexts[at].is_target_of(exit) {
                 let jump = self.jump(Instruction::Jump);
                 match (&mut self.current().contexts[at], exit) {
                     (Context::Loop { continues, .. }, Exit::Continue(_)) => continues.push(jump),
@@ -149,11 +149,11 @@ impl Compiler<'_> {
     }
 
     /// Points the innermost loop's `continue` jumps at the next instruction.
-    pub(super) fn land_continues(&mut self) {
+    pub(super) fn patch_continues(&mut self) {
         let continues = match self.current().contexts.last_mut() {
             Some(Context::Loop { continues, .. }) => std::mem::take(continues),
             _ => Vec::new(),
         };
-        self.land_all(&continues);
+        self.patch_jumps(&continues);
     }
 }

@@ -16,7 +16,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
 use super::Compiler;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 /// A key of an object literal or pattern.
 pub(super) enum Key<'e, 'a> {
@@ -27,7 +27,7 @@ pub(super) enum Key<'e, 'a> {
 }
 
 /// Maximum number of a literal's elements on the stack at once.
-const AT_ONCE: u16 = 1000;
+const STACK_BATCH: u16 = 1000;
 
 impl<'a> Compiler<'a> {
     pub(super) fn string(&mut self, literal: &StringLiteral<'a>) {
@@ -47,10 +47,10 @@ impl<'a> Compiler<'a> {
         if template.expressions.is_empty() {
             return self.emit_text(texts.into_iter().next().unwrap_or_default());
         }
-        let last_that_acts = template
+        let last_with_side_effects = template
             .expressions
             .iter()
-            .rposition(|part| !does_nothing(part));
+            .rposition(|part| !is_side_effect_free(part));
         let mut parts = 0;
         for (at, text) in texts.into_iter().enumerate() {
             if !text.is_empty() {
@@ -61,18 +61,18 @@ impl<'a> Compiler<'a> {
                 self.expression(expression);
                 parts += 1;
                 // Convert this part to a string now if a later part has side effects, which could change the result.
-                if last_that_acts.is_some_and(|last| at < last) {
-                    self.place(template.span);
+                if last_with_side_effects.is_some_and(|last| at < last) {
+                    self.set_span(template.span);
                     self.emit(Instruction::Template(1));
                 }
-                if parts == AT_ONCE {
-                    self.place(template.span);
+                if parts == STACK_BATCH {
+                    self.set_span(template.span);
                     self.emit(Instruction::Template(parts));
                     parts = 1;
                 }
             }
         }
-        self.place(template.span);
+        self.set_span(template.span);
         self.emit(Instruction::Template(parts));
     }
 
@@ -86,9 +86,9 @@ impl<'a> Compiler<'a> {
             && let Some(error) = expression.error()
         {
             let inside = literal.span.start + 1;
-            let (first, behind) = error.range;
+            let (first, end) = error.range;
             let text = &self.file.source.text;
-            let span = Span::of_characters(text, inside + first, inside + behind);
+            let span = Span::of_characters(text, inside + first, inside + end);
             let message = format!("invalid regular expression: {error}");
             let diagnostic = Diagnostic::error(codes::SYNTAX, span, message);
             self.report(match &error.hint {
@@ -98,7 +98,7 @@ impl<'a> Compiler<'a> {
         }
         let constant = self.constant(data);
         self.emit(Instruction::Constant(constant));
-        self.place(literal.span);
+        self.set_span(literal.span);
         let native = self.native("new RegExp");
         self.emit(Instruction::CallNative {
             arguments: 1,
@@ -108,18 +108,18 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn array(&mut self, array: &ArrayExpression<'a>) {
         let has_spread = array.elements.iter().any(ArrayExpressionElement::is_spread);
-        let at_once = match has_spread {
+        let batch_size = match has_spread {
             true => 0,
-            false => array.elements.len().min(usize::from(AT_ONCE)),
+            false => array.elements.len().min(usize::from(STACK_BATCH)),
         };
-        let (first, others) = array.elements.split_at(at_once);
+        let (first, others) = array.elements.split_at(batch_size);
         first.iter().for_each(|element| self.element(element));
-        self.place(array.span);
-        self.emit(Instruction::NewArray(at_once as u32));
+        self.set_span(array.span);
+        self.emit(Instruction::NewArray(batch_size as u32));
         for element in others {
             if let ArrayExpressionElement::SpreadElement(spread) = element {
                 self.expression(&spread.argument);
-                self.place(spread.span);
+                self.set_span(spread.span);
                 self.emit(Instruction::ArraySpread);
             } else {
                 self.element(element);
@@ -152,13 +152,13 @@ impl<'a> Compiler<'a> {
                 }
             }
             let keys: Vec<u32> = keys.into_iter().map(|key| self.key_of(key)).collect();
-            self.place(object.span);
+            self.set_span(object.span);
             if keys.is_empty() {
                 self.emit(Instruction::NewObject);
                 return;
             }
-            self.linked.code.templates.push(keys);
-            let template = self.linked.code.templates.len() as u32 - 1;
+            self.linker.code.templates.push(keys);
+            let template = self.linker.code.templates.len() as u32 - 1;
             self.emit(Instruction::ObjectLiteral(template));
             return;
         }
@@ -167,7 +167,7 @@ impl<'a> Compiler<'a> {
             match property {
                 ObjectPropertyKind::SpreadProperty(spread) => {
                     self.expression(&spread.argument);
-                    self.place(spread.span);
+                    self.set_span(spread.span);
                     self.emit(Instruction::SpreadObject);
                 }
                 ObjectPropertyKind::ObjectProperty(property) => self.define_property(property),
@@ -180,14 +180,14 @@ impl<'a> Compiler<'a> {
             Key::Plain(key) => {
                 self.property_value(property, &key.to_string_lossy());
                 let key = self.key_of(key);
-                self.place(property.span);
+                self.set_span(property.span);
                 self.emit(Instruction::DefineProperty(key));
             }
             Key::Computed(expression) => {
                 self.expression(expression);
                 self.emit(Instruction::ToPropertyKey);
                 self.property_value(property, "");
-                self.place(property.span);
+                self.set_span(property.span);
                 self.emit(Instruction::DefineElement);
             }
         }
@@ -195,10 +195,10 @@ impl<'a> Compiler<'a> {
 
     fn property_value(&mut self, property: &ObjectProperty<'a>, name: &str) {
         if property.kind != PropertyKind::Init {
-            return self.refuse_value(Construct::Accessor, property.span);
+            return self.reject_value(Construct::Accessor, property.span);
         }
         if name == "__proto__" && !property.shorthand && !property.method && !property.computed {
-            return self.refuse_value(Construct::PrototypeKey, property.key.span());
+            return self.reject_value(Construct::PrototypeKey, property.key.span());
         }
         self.named_expression(&property.value, name);
     }
@@ -215,7 +215,7 @@ impl<'a> Compiler<'a> {
         match key.as_expression() {
             Some(expression) => Key::Computed(expression),
             None => {
-                self.refuse(Construct::PrivateName, key.span());
+                self.reject(Construct::PrivateName, key.span());
                 Key::Plain(Text::empty())
             }
         }
@@ -272,7 +272,7 @@ pub(super) fn source_text(found: &str, lone_surrogates: bool) -> Text {
 }
 
 /// Returns whether evaluating an expression can neither throw nor have side effects.
-pub(super) fn does_nothing(expression: &Expression<'_>) -> bool {
+pub(super) fn is_side_effect_free(expression: &Expression<'_>) -> bool {
     match expression {
         Expression::BooleanLiteral(_)
         | Expression::NullLiteral(_)

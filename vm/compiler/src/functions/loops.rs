@@ -13,7 +13,7 @@ use vm::bytecode::Instruction;
 
 use super::Compiler;
 use super::jumps::Context;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     fn open_loop(&mut self, labels: Vec<String>) {
@@ -26,7 +26,7 @@ impl<'a> Compiler<'a> {
 
     fn close_loop(&mut self) {
         let (breaks, _) = self.close_context();
-        self.land_all(&breaks);
+        self.patch_jumps(&breaks);
     }
 
     fn jump_back(&mut self, to: u32) {
@@ -35,24 +35,24 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn while_loop(&mut self, while_loop: &WhileStatement<'a>, labels: Vec<String>) {
         self.open_loop(labels);
-        let start = self.here();
+        let start = self.jump_target();
         self.expression(&while_loop.test);
-        self.place(while_loop.test.span());
+        self.set_span(while_loop.test.span());
         let end = self.jump(Instruction::JumpIfFalse);
         self.statement(&while_loop.body);
-        self.land_continues();
+        self.patch_continues();
         self.jump_back(start);
-        self.land(end);
+        self.patch_jump(end);
         self.close_loop();
     }
 
     pub(super) fn do_while_loop(&mut self, do_while: &DoWhileStatement<'a>, labels: Vec<String>) {
         self.open_loop(labels);
-        let start = self.here();
+        let start = self.jump_target();
         self.statement(&do_while.body);
-        self.land_continues();
+        self.patch_continues();
         self.expression(&do_while.test);
-        self.place(do_while.test.span());
+        self.set_span(do_while.test.span());
         self.emit(Instruction::JumpIfTrue(start));
         self.close_loop();
     }
@@ -77,14 +77,14 @@ impl<'a> Compiler<'a> {
                 compiler.emit(Instruction::RenewCell(*slot));
             }
             compiler.open_loop(labels);
-            let start = compiler.here();
+            let start = compiler.jump_target();
             let end = for_loop.test.as_ref().map(|test| {
                 compiler.expression(test);
-                compiler.place(test.span());
+                compiler.set_span(test.span());
                 compiler.jump(Instruction::JumpIfFalse)
             });
             compiler.statement(&for_loop.body);
-            compiler.land_continues();
+            compiler.patch_continues();
             for slot in renewed {
                 compiler.emit(Instruction::RenewCell(slot));
             }
@@ -93,7 +93,7 @@ impl<'a> Compiler<'a> {
             }
             compiler.jump_back(start);
             if let Some(end) = end {
-                compiler.land(end);
+                compiler.patch_jump(end);
             }
             compiler.close_loop();
         });
@@ -120,7 +120,7 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn for_of_loop(&mut self, for_of: &ForOfStatement<'a>, labels: Vec<String>) {
         if for_of.r#await {
-            self.refuse(Construct::ForAwait, for_of.span);
+            self.reject(Construct::ForAwait, for_of.span);
         }
         let parts = IterationParts {
             left: &for_of.left,
@@ -152,15 +152,15 @@ impl<'a> Compiler<'a> {
             compiler.with_slots(|compiler| {
                 compiler.enter_scope(parts.scope);
                 compiler.expression(parts.right);
-                compiler.forget_scope(parts.scope);
+                compiler.clear_scope(parts.scope);
             });
-            compiler.place(parts.right.span());
+            compiler.set_span(parts.right.span());
             compiler.emit(iterate);
             let iterator = compiler.new_slot();
             compiler.emit(Instruction::SetSlot(iterator));
             compiler.open_loop(labels);
-            let start = compiler.here();
-            compiler.place(parts.left.span());
+            let start = compiler.jump_target();
+            compiler.set_span(parts.left.span());
             let end = compiler.emit(Instruction::IterateNext {
                 slot: iterator,
                 target: u32::MAX,
@@ -169,15 +169,15 @@ impl<'a> Compiler<'a> {
                 compiler.bind_left(parts.left);
                 compiler.statement(parts.body);
             });
-            compiler.land_continues();
+            compiler.patch_continues();
             compiler.jump_back(start);
-            compiler.land(end);
+            compiler.patch_jump(end);
             compiler.close_loop();
         });
     }
 
     /// Removes a scope's variables so that it can be entered again.
-    fn forget_scope(&mut self, scope: Option<ScopeId>) {
+    fn clear_scope(&mut self, scope: Option<ScopeId>) {
         let Some(scope) = scope else { return };
         let scoping = self.variables.semantic.scoping();
         for symbol in scoping.get_bindings(scope).values() {

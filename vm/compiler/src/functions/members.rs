@@ -7,21 +7,21 @@ use oxc_span::{GetSpan, Span};
 use vm::bytecode::Instruction;
 
 use super::Compiler;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 /// Pending short-circuit jumps of the optional chain being compiled.
 #[derive(Debug, Default)]
-pub(super) struct Skips(pub(super) Vec<usize>);
+pub(super) struct ChainExits(pub(super) Vec<usize>);
 
 impl<'a> Compiler<'a> {
     /// `→ value`
     pub(super) fn member(&mut self, expression: &Expression<'a>) {
         // Outside a chain nothing is optional, so nothing is skipped.
-        self.link(expression, &mut Skips::default());
+        self.link(expression, &mut ChainExits::default());
     }
 
     pub(super) fn chain(&mut self, chain: &ChainExpression<'a>) {
-        let mut skips = Skips::default();
+        let mut skips = ChainExits::default();
         match &chain.expression {
             ChainElement::CallExpression(call) => self.call_link(call, &mut skips),
             ChainElement::TSNonNullExpression(inner) => self.link(&inner.expression, &mut skips),
@@ -45,25 +45,25 @@ impl<'a> Compiler<'a> {
                 );
             }
             ChainElement::PrivateFieldExpression(member) => {
-                self.refuse_value(Construct::PrivateName, member.span);
+                self.reject_value(Construct::PrivateName, member.span);
             }
         }
         self.skip_to(Instruction::Undefined, &skips);
     }
 
     /// Ends a chain. If it short-circuited, `otherwise` pushes the result.
-    fn skip_to(&mut self, otherwise: Instruction, skips: &Skips) {
+    fn skip_to(&mut self, otherwise: Instruction, skips: &ChainExits) {
         if skips.0.is_empty() {
             return;
         }
         let end = self.jump(Instruction::Jump);
-        self.land_all(&skips.0);
+        self.patch_jumps(&skips.0);
         self.emit(otherwise);
-        self.land(end);
+        self.patch_jump(end);
     }
 
     /// `→ value` of one link of a chain.
-    pub(super) fn link(&mut self, expression: &Expression<'a>, skips: &mut Skips) {
+    pub(super) fn link(&mut self, expression: &Expression<'a>, skips: &mut ChainExits) {
         match expression {
             Expression::StaticMemberExpression(member) => {
                 let name = member.property.name.as_str();
@@ -79,7 +79,7 @@ impl<'a> Compiler<'a> {
                 );
             }
             Expression::PrivateFieldExpression(member) => {
-                self.refuse_value(Construct::PrivateName, member.span);
+                self.reject_value(Construct::PrivateName, member.span);
             }
             Expression::CallExpression(call) => self.call_link(call, skips),
             Expression::TSNonNullExpression(inner) => self.link(&inner.expression, skips),
@@ -94,7 +94,7 @@ impl<'a> Compiler<'a> {
         name: &str,
         optional: bool,
         span: Span,
-        skips: &mut Skips,
+        skips: &mut ChainExits,
     ) {
         if let Some(global) = self.global_of(object).filter(|_| !is_value_global(object)) {
             let global = global.to_owned();
@@ -104,7 +104,7 @@ impl<'a> Compiler<'a> {
             return self.namespace_member(file, name, span.into());
         }
         self.object_link(object, optional, skips);
-        self.place(span);
+        self.set_span(span);
         let key = self.key(name);
         self.emit(Instruction::GetProperty(key));
     }
@@ -115,7 +115,7 @@ impl<'a> Compiler<'a> {
         key: &Expression<'a>,
         optional: bool,
         span: Span,
-        skips: &mut Skips,
+        skips: &mut ChainExits,
     ) {
         self.object_link(object, optional, skips);
         if let Expression::StringLiteral(literal) = key {
@@ -123,12 +123,12 @@ impl<'a> Compiler<'a> {
                 literal.value.as_str(),
                 literal.lone_surrogates,
             ));
-            self.place(span);
+            self.set_span(span);
             self.emit(Instruction::GetProperty(key));
             return;
         }
         self.expression(key);
-        self.place(span);
+        self.set_span(span);
         self.emit(Instruction::GetElement);
     }
 
@@ -137,18 +137,18 @@ impl<'a> Compiler<'a> {
         &mut self,
         object: &Expression<'a>,
         optional: bool,
-        skips: &mut Skips,
+        skips: &mut ChainExits,
     ) {
         self.link(object, skips);
         if optional {
-            self.place(object.span());
+            self.set_span(object.span());
             let skip = self.jump(Instruction::JumpIfNullish);
             skips.0.push(skip);
         }
     }
 
     pub(super) fn delete(&mut self, unary: &UnaryExpression<'a>) {
-        let mut skips = Skips::default();
+        let mut skips = ChainExits::default();
         let mut argument = &unary.argument;
         while let Expression::TSNonNullExpression(inner) = argument {
             argument = &inner.expression;
@@ -163,7 +163,7 @@ impl<'a> Compiler<'a> {
                     self.object_link(&member.object, member.optional, &mut skips);
                     self.delete_computed(&member.expression, unary.span);
                 }
-                _ => self.refuse_value(Construct::DeleteName, unary.span),
+                _ => self.reject_value(Construct::DeleteName, unary.span),
             },
             Expression::StaticMemberExpression(member) => {
                 self.expression(&member.object);
@@ -173,20 +173,20 @@ impl<'a> Compiler<'a> {
                 self.expression(&member.object);
                 self.delete_computed(&member.expression, unary.span);
             }
-            _ => self.refuse_value(Construct::DeleteName, unary.span),
+            _ => self.reject_value(Construct::DeleteName, unary.span),
         }
         self.skip_to(Instruction::True, &skips);
     }
 
     fn delete_named(&mut self, name: &str, span: Span) {
         let key = self.key(name);
-        self.place(span);
+        self.set_span(span);
         self.emit(Instruction::DeleteProperty(key));
     }
 
     fn delete_computed(&mut self, key: &Expression<'a>, span: Span) {
         self.expression(key);
-        self.place(span);
+        self.set_span(span);
         self.emit(Instruction::DeleteElement);
     }
 }

@@ -12,7 +12,7 @@ mod expressions;
 mod globals;
 mod imports;
 mod jumps;
-mod linked;
+mod linker;
 mod literals;
 mod loops;
 mod members;
@@ -21,10 +21,10 @@ mod names;
 mod operators;
 mod parse;
 mod patterns;
-mod refusals;
 mod statements;
 mod switches;
 mod tries;
+mod unsupported;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ use vm::text::Text;
 use crate::modules::Graph;
 use exports::Exports;
 use jumps::Context;
-use linked::Linked;
+use linker::Linker;
 use variables::Variables;
 
 /// Resolves free identifiers other than JavaScript globals, capitalized worker names and `…Handle` shorthands.
@@ -55,7 +55,7 @@ pub trait Names {
     fn hint(&self, name: &str) -> Option<String>;
 
     /// Returns whether `name` is reserved for a feature that this version does not have.
-    fn comes_later(&self, _: &str) -> bool {
+    fn is_reserved(&self, _: &str) -> bool {
         false
     }
 
@@ -109,18 +109,18 @@ pub fn compile_module(
 ) -> Result<Module, Vec<Diagnostic>> {
     let alone = BTreeMap::from([(source.name.clone(), source.text.clone())]);
     let loaded = Graph::load(&source.name, &alone, limits);
-    let (graph, refused) = loaded.map_err(|rejected| rejected.diagnostics)?;
-    parse::compile(&graph, refused, names, limits)
+    let (graph, import_errors) = loaded.map_err(|rejected| rejected.diagnostics)?;
+    parse::compile(&graph, import_errors, names, limits)
 }
 
 /// Compiles the files of a program. `import_errors` are included in the diagnostics.
 pub(crate) fn compile_graph(
     graph: &Graph,
-    refused: Vec<Diagnostic>,
+    import_errors: Vec<Diagnostic>,
     names: &dyn Names,
     limits: &BuildLimits,
 ) -> Result<Module, Vec<Diagnostic>> {
-    parse::compile(graph, refused, names, limits)
+    parse::compile(graph, import_errors, names, limits)
 }
 
 /// The state of compiling one file.
@@ -130,7 +130,7 @@ struct Compiler<'a> {
     variables: &'a Variables<'a>,
     file: File<'a>,
     /// State shared by all files.
-    linked: Linked,
+    linker: Linker,
     /// Functions that are being compiled, the innermost last.
     open: Vec<OpenFunction>,
     /// Names imported from `troupe`, by local symbol.
@@ -159,14 +159,14 @@ struct OpenFunction {
     captured: BTreeMap<SymbolId, u16>,
     /// Enclosing loops, labels and `try` blocks, the innermost last.
     contexts: Vec<Context>,
-    place: Span,
+    span: Span,
     /// Index of the latest jump target. Instructions are not fused across it.
-    landing: usize,
+    last_jump_target: usize,
 }
 
 impl OpenFunction {
     fn new(function: Function, scope: ScopeId) -> OpenFunction {
-        let place = function.span;
+        let span = function.span;
         OpenFunction {
             function,
             scope,
@@ -174,26 +174,26 @@ impl OpenFunction {
             slots: BTreeMap::new(),
             captured: BTreeMap::new(),
             contexts: Vec::new(),
-            place,
-            landing: 0,
+            span,
+            last_jump_target: 0,
         }
     }
 }
 
 impl OpenFunction {
     /// Starts the next file, which cannot see the variables of earlier files.
-    fn begin_file(&mut self, scope: ScopeId, span: Span) {
+    fn start_file(&mut self, scope: ScopeId, span: Span) {
         self.scope = scope;
         self.slots.clear();
         self.captured.clear();
-        self.place = span;
+        self.span = span;
         self.function.span = span;
     }
 
     /// Fuses `next` with the preceding instructions, unless there is a jump target between them.
     fn fuse(&mut self, next: Instruction) -> Instruction {
         let instructions = &self.function.instructions;
-        let free = instructions.len().saturating_sub(self.landing);
+        let free = instructions.len().saturating_sub(self.last_jump_target);
         let fused = match (instructions.as_slice(), next) {
             ([.., Instruction::GetSlot(slot)], Instruction::GetProperty(key)) if free >= 1 => {
                 Some((1, Instruction::GetSlotProperty { slot: *slot, key }))
@@ -214,11 +214,11 @@ impl OpenFunction {
         self.function.instructions.truncate(kept);
         while self
             .function
-            .places
+            .spans
             .last()
             .is_some_and(|(from, _)| *from as usize >= kept)
         {
-            self.function.places.pop();
+            self.function.spans.pop();
         }
         fused
     }
@@ -230,14 +230,14 @@ impl<'a> Compiler<'a> {
         names: &'a dyn Names,
         limits: &'a BuildLimits,
         variables: &'a Variables<'a>,
-        linked: Linked,
+        linker: Linker,
     ) -> Compiler<'a> {
         Compiler {
             names,
             limits,
             variables,
             file,
-            linked,
+            linker,
             open: Vec::new(),
             imports: BTreeMap::new(),
             namespaces: BTreeMap::new(),
@@ -246,10 +246,10 @@ impl<'a> Compiler<'a> {
     }
 
     /// Compiles the file and appends it to the program.
-    fn compile(mut self, program: &Program<'a>) -> Linked {
+    fn compile(mut self, program: &Program<'a>) -> Linker {
         self.module(program);
-        self.linked.finished.insert(self.file.index, self.exports);
-        self.linked
+        self.linker.finished.insert(self.file.index, self.exports);
+        self.linker
     }
 
     fn current(&mut self) -> &mut OpenFunction {
@@ -259,37 +259,37 @@ impl<'a> Compiler<'a> {
     }
 
     fn report(&mut self, diagnostic: Diagnostic) {
-        self.linked.report(diagnostic);
+        self.linker.report(diagnostic);
     }
 
     /// Sets the source span of the following instructions.
-    fn place(&mut self, span: oxc_span::Span) {
-        self.current().place = span.into();
+    fn set_span(&mut self, span: oxc_span::Span) {
+        self.current().span = span.into();
     }
 
     fn emit(&mut self, instruction: Instruction) -> usize {
-        self.linked.instructions += 1;
-        if self.linked.instructions == self.limits.program_instructions as usize + 1 {
+        self.linker.instructions += 1;
+        if self.linker.instructions == self.limits.program_instructions as usize + 1 {
             let message = BuildLimit::ProgramInstructions.message(self.limits);
-            let place = self.current().place;
+            let place = self.current().span;
             self.report(Diagnostic::error(codes::LIMIT_PROGRAM, place, message));
         }
         let open = self.current();
         let instruction = open.fuse(instruction);
         let at = open.function.instructions.len();
-        if open.function.places.last().map(|(_, span)| *span) != Some(open.place) {
-            let place = open.place;
-            open.function.places.push((at as u32, place));
+        if open.function.spans.last().map(|(_, span)| *span) != Some(open.span) {
+            let place = open.span;
+            open.function.spans.push((at as u32, place));
         }
         open.function.instructions.push(instruction);
         at
     }
 
     /// Marks the next instruction as a jump target and returns its index.
-    fn here(&mut self) -> u32 {
+    fn jump_target(&mut self) -> u32 {
         let open = self.current();
-        open.landing = open.function.instructions.len();
-        open.landing as u32
+        open.last_jump_target = open.function.instructions.len();
+        open.last_jump_target as u32
     }
 
     /// Emits a jump whose target is set later by `patch_jump`.
@@ -298,15 +298,15 @@ impl<'a> Compiler<'a> {
     }
 
     /// Points a jump at the next instruction.
-    fn land(&mut self, jump: usize) {
-        let here = self.here();
+    fn patch_jump(&mut self, jump: usize) {
+        let jump_target = self.jump_target();
         if let Some(instruction) = self.current().function.instructions.get_mut(jump) {
-            instruction.set_target(here);
+            instruction.set_target(jump_target);
         }
     }
 
-    fn land_all(&mut self, jumps: &[usize]) {
-        jumps.iter().for_each(|jump| self.land(*jump));
+    fn patch_jumps(&mut self, jumps: &[usize]) {
+        jumps.iter().for_each(|jump| self.patch_jump(*jump));
     }
 
     fn new_slot(&mut self) -> u16 {
@@ -341,11 +341,11 @@ impl<'a> Compiler<'a> {
     }
 
     fn key_of(&mut self, key: Text) -> u32 {
-        self.linked.key(key)
+        self.linker.key(key)
     }
 
     fn constant(&mut self, data: Data) -> u32 {
-        self.linked.constant(data)
+        self.linker.constant(data)
     }
 
     fn emit_text(&mut self, text: Text) {
@@ -354,9 +354,9 @@ impl<'a> Compiler<'a> {
     }
 
     fn emit_number(&mut self, number: f64) {
-        let whole = number as i32;
-        if f64::from(whole) == number && (number != 0.0 || number.is_sign_positive()) {
-            self.emit(Instruction::Integer(whole));
+        let integer = number as i32;
+        if f64::from(integer) == number && (number != 0.0 || number.is_sign_positive()) {
+            self.emit(Instruction::Integer(integer));
         } else {
             let constant = self.constant(Data::from(number));
             self.emit(Instruction::Constant(constant));
@@ -364,11 +364,11 @@ impl<'a> Compiler<'a> {
     }
 
     fn native(&mut self, name: &str) -> u32 {
-        self.linked.native(name)
+        self.linker.native(name)
     }
 
     fn ambient(&mut self, name: &str) -> u32 {
-        self.linked.ambient(name)
+        self.linker.ambient(name)
     }
 }
 

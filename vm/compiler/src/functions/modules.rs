@@ -12,7 +12,7 @@ use super::{Compiler, ExportKind, OpenFunction};
 
 impl<'a> Compiler<'a> {
     pub(super) fn module(&mut self, program: &Program<'a>) {
-        self.begin_module(program);
+        self.start_module(program);
         for statement in &program.body {
             if let Statement::ImportDeclaration(import) = statement {
                 self.import(import);
@@ -29,26 +29,26 @@ impl<'a> Compiler<'a> {
         if self.is_entry() {
             self.return_exports();
         } else {
-            self.linked.root = self.open.pop();
+            self.linker.root = self.open.pop();
         }
     }
 
     /// Continues function 0 with only this file's variables in scope.
-    fn begin_module(&mut self, program: &Program<'a>) {
+    fn start_module(&mut self, program: &Program<'a>) {
         let scope = self.variables.semantic.scoping().root_scope_id();
         let mut root = self
-            .linked
+            .linker
             .root
             .take()
             .unwrap_or_else(|| OpenFunction::new(Function::default(), scope));
-        root.begin_file(scope, program.span.into());
+        root.start_file(scope, program.span.into());
         self.open.push(root);
         // Prevent fusing with the last instruction of the previous file.
-        self.here();
+        self.jump_target();
     }
 
     fn return_exports(&mut self) {
-        let exported = std::mem::take(&mut self.linked.exported);
+        let exported = std::mem::take(&mut self.linker.exported);
         for (export, binding) in &exported {
             let name = match &export.kind {
                 ExportKind::Named(name) => name,
@@ -58,9 +58,9 @@ impl<'a> Compiler<'a> {
         }
         self.emit(Instruction::NewArray(exported.len() as u32));
         self.emit(Instruction::Return);
-        self.linked.exported = exported;
+        self.linker.exported = exported;
         if let Some(open) = self.open.pop() {
-            self.linked.code.functions[0] = open.function;
+            self.linker.code.functions[0] = open.function;
         }
     }
 

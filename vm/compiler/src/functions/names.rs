@@ -33,7 +33,7 @@ impl<'a> Compiler<'a> {
 
     /// `→ value`
     pub(super) fn read(&mut self, identifier: &IdentifierReference<'_>) {
-        self.place(identifier.span);
+        self.set_span(identifier.span);
         match self.symbol_of(identifier) {
             Some(symbol) => self.read_symbol(symbol, identifier.span.start),
             None => self.read_free(identifier.name.as_str(), identifier.span.into()),
@@ -45,7 +45,7 @@ impl<'a> Compiler<'a> {
             return self.read_free(&ambient, Span::new(offset, offset + ambient.len() as u32));
         }
         if self.namespaces.contains_key(&symbol) && !self.open[0].slots.contains_key(&symbol) {
-            return self.refuse_namespace_write(symbol, offset);
+            return self.reject_namespace_write(symbol, offset);
         }
         let name = self.key(self.variables.name(symbol));
         let checked = self.variables.needs_check(symbol, offset);
@@ -66,7 +66,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Reached only for writes: member reads never load the namespace itself.
-    fn refuse_namespace_write(&mut self, symbol: SymbolId, offset: u32) {
+    fn reject_namespace_write(&mut self, symbol: SymbolId, offset: u32) {
         let name = self.variables.name(symbol);
         let span = Span::new(offset, offset + name.len() as u32);
         let message = format!("cannot assign to a member of the imported namespace `{name}`");
@@ -108,7 +108,7 @@ impl<'a> Compiler<'a> {
         let flags = self.variables.flags(symbol);
         let fixed = SymbolFlags::ConstVariable | SymbolFlags::Import | SymbolFlags::Enum;
         let is_own_name =
-            self.variables.is_own_name(symbol) && !self.variables.is_declared_again(symbol);
+            self.variables.is_own_name(symbol) && !self.variables.is_redeclared(symbol);
         if flags.intersects(fixed) || is_own_name {
             let name = self.variables.name(symbol).to_owned();
             let declared = self.variables.semantic.scoping().symbol_span(symbol);
@@ -253,12 +253,12 @@ impl<'a> Compiler<'a> {
             // `read_global` has emitted the read or reported an error.
         } else if name.starts_with(|first: char| first.is_uppercase()) {
             if !self
-                .linked
+                .linker
                 .names_used
                 .iter()
                 .any(|(known, _)| known == name)
             {
-                self.linked.names_used.push((name.to_owned(), span));
+                self.linker.names_used.push((name.to_owned(), span));
             }
             let address = self.constant(Data::address(name));
             self.emit(Instruction::Constant(address));
@@ -272,7 +272,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn unknown_name(&mut self, name: &str, span: Span) {
-        if self.names.comes_later(name) {
+        if self.names.is_reserved(name) {
             let message = format!("`{name}` is not available in this version of Troupe");
             self.report(Diagnostic::error(codes::NOT_AVAILABLE, span, message));
             return;

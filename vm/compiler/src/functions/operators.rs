@@ -9,7 +9,7 @@ use oxc_ast::ast::{
 use vm::bytecode::Instruction;
 
 use super::Compiler;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     pub(super) fn unary(&mut self, unary: &UnaryExpression<'a>) {
@@ -22,7 +22,7 @@ impl<'a> Compiler<'a> {
             return self.emit_number(-literal.value);
         }
         self.expression(&unary.argument);
-        self.place(unary.span);
+        self.set_span(unary.span);
         match unary.operator {
             UnaryOperator::UnaryPlus => self.emit(Instruction::ToNumber),
             UnaryOperator::UnaryNegation => self.emit(Instruction::Negate),
@@ -54,7 +54,7 @@ impl<'a> Compiler<'a> {
                 continue;
             }
             self.expression(&binary.right);
-            self.place(binary.span);
+            self.set_span(binary.span);
             self.emit(binary_instruction(binary.operator));
         }
     }
@@ -71,7 +71,7 @@ impl<'a> Compiler<'a> {
         };
         let text = super::literals::source_text(literal.value.as_str(), literal.lone_surrogates);
         let constant = self.constant(vm::data::Data::Text(text));
-        self.place(binary.span);
+        self.set_span(binary.span);
         self.emit(make(constant));
         true
     }
@@ -86,11 +86,11 @@ impl<'a> Compiler<'a> {
             .global_of(&binary.right)
             .filter(|name| known.contains(name) || name.ends_with("Error"));
         let Some(class) = class else {
-            self.refuse(Construct::UserInstanceOf, binary.span);
+            self.reject(Construct::UserInstanceOf, binary.span);
             return;
         };
         let key = self.key(class);
-        self.place(binary.span);
+        self.set_span(binary.span);
         self.emit(Instruction::InstanceOf(key));
     }
 
@@ -103,10 +103,10 @@ impl<'a> Compiler<'a> {
         }
         self.expression(left);
         for logical in chain.into_iter().rev() {
-            self.place(logical.span);
+            self.set_span(logical.span);
             let end = self.jump(keep_jump(logical.operator));
             self.expression(&logical.right);
-            self.land(end);
+            self.patch_jump(end);
         }
     }
 }

@@ -12,8 +12,8 @@ use vm::limits::BuildLimits;
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 
-use super::linked::Linked;
-use super::refusals::Construct;
+use super::linker::Linker;
+use super::unsupported::Construct;
 use super::variables::Variables;
 use super::{Compiler, File, Module, Names};
 use crate::modules::Graph;
@@ -22,11 +22,11 @@ use crate::syntax::{self, check_nesting, parse_options, source_type, syntax_erro
 /// Compiles the files in evaluation order. `import_errors` are included in the diagnostics.
 pub(super) fn compile(
     graph: &Graph,
-    refused: Vec<Diagnostic>,
+    import_errors: Vec<Diagnostic>,
     names: &dyn Names,
     limits: &BuildLimits,
 ) -> Result<Module, Vec<Diagnostic>> {
-    let mut linked = Linked::new(graph.sources.clone());
+    let mut linked = Linker::new(graph.sources.clone());
     for file in &graph.order {
         let Some((source, base)) = graph.sources.file(*file) else {
             continue;
@@ -40,7 +40,7 @@ pub(super) fn compile(
         linked = compile_file(file, names, limits, linked);
         linked.shift(before, base);
     }
-    refused
+    import_errors
         .into_iter()
         .for_each(|diagnostic| linked.report(diagnostic));
     linked.finish()
@@ -50,11 +50,11 @@ fn compile_file(
     file: File<'_>,
     names: &dyn Names,
     limits: &BuildLimits,
-    mut linked: Linked,
-) -> Linked {
+    mut linked: Linker,
+) -> Linker {
     let source = file.source;
     if let Err(errors) = check_nesting(source, limits) {
-        return linked.without(file.index, errors);
+        return linked.skip_file(file.index, errors);
     }
     let allocator = Allocator::default();
     let parsed = Parser::new(&allocator, &source.text, source_type(source))
@@ -62,8 +62,9 @@ fn compile_file(
         .parse();
     if parsed.diagnostics.has_errors() || parsed.panicked {
         let errors = parsed.diagnostics.errors();
-        let mut errors: Vec<Diagnostic> =
-            errors.map(|error| refusal(error, &source.text)).collect();
+        let mut errors: Vec<Diagnostic> = errors
+            .map(|error| parser_diagnostic(error, &source.text))
+            .collect();
         if errors.is_empty() {
             errors.push(Diagnostic::error(
                 codes::SYNTAX,
@@ -71,16 +72,18 @@ fn compile_file(
                 "cannot parse this file",
             ));
         }
-        return linked.without(file.index, errors);
+        return linked.skip_file(file.index, errors);
     }
     let builder = SemanticBuilder::new()
         .with_build_nodes(true)
         .with_check_syntax_error(true);
     let built = builder.with_enum_eval(true).build(&parsed.program);
     let errors = built.diagnostics.errors();
-    let errors: Vec<Diagnostic> = errors.map(|error| refusal(error, &source.text)).collect();
+    let errors: Vec<Diagnostic> = errors
+        .map(|error| parser_diagnostic(error, &source.text))
+        .collect();
     if !errors.is_empty() {
-        return linked.without(file.index, errors);
+        return linked.skip_file(file.index, errors);
     }
     let comments = parsed.program.comments.iter();
     let ignores = comments.map(|comment| Span::from(comment.span));
@@ -92,7 +95,7 @@ fn compile_file(
 }
 
 /// Converts a parser error, replacing it if it concerns a construct that is unsupported everywhere.
-fn refusal(error: &OxcDiagnostic, text: &str) -> Diagnostic {
+fn parser_diagnostic(error: &OxcDiagnostic, text: &str) -> Diagnostic {
     let diagnostic = syntax_error(error, text);
     match Construct::of_message(&diagnostic.message) {
         Some(construct) => construct.diagnostic(diagnostic.span),

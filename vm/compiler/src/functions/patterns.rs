@@ -13,7 +13,7 @@ use vm::bytecode::Instruction;
 
 use super::Compiler;
 use super::literals::Key;
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     /// `value →` into the variables of a declared pattern.
@@ -41,57 +41,62 @@ impl<'a> Compiler<'a> {
 
     /// `value → value`, or the default if the value is `undefined`.
     pub(super) fn default_value(&mut self, default: &Expression<'a>, name: &str) {
-        let given = self.jump(Instruction::JumpIfDefinedKeep);
+        let is_defined = self.jump(Instruction::JumpIfDefinedKeep);
         self.named_expression(default, name);
-        self.land(given);
+        self.patch_jump(is_defined);
     }
 
     fn bind_object(&mut self, object: &ObjectPattern<'a>) {
-        self.place(object.span);
+        self.set_span(object.span);
         self.emit(Instruction::RequireObject);
         let source = self.new_slot();
         self.emit(Instruction::SetSlot(source));
-        let mut taken = Taken::new(object.rest.is_some());
+        let mut excluded = ExcludedKeys::new(object.rest.is_some());
         for property in &object.properties {
-            let key = self.taken_key(&property.key, property.computed, &mut taken);
+            let key = self.pattern_key(&property.key, property.computed, &mut excluded);
             self.take_property(key, source, property.key.span());
             self.bind(&property.value);
         }
         if let Some(rest) = &object.rest {
-            self.place(rest.span);
-            self.rest_of_object(source, &taken);
+            self.set_span(rest.span);
+            self.rest_of_object(source, &excluded);
             self.bind(&rest.argument);
         }
     }
 
     /// Evaluates the key of a destructured property.
-    fn taken_key(&mut self, key: &PropertyKey<'a>, computed: bool, taken: &mut Taken) -> TakenKey {
+    fn pattern_key(
+        &mut self,
+        key: &PropertyKey<'a>,
+        computed: bool,
+        excluded: &mut ExcludedKeys,
+    ) -> PatternKey {
         let key = match self.property_key(key, computed) {
-            Key::Plain(plain) => TakenKey::Plain(plain),
+            Key::Plain(plain) => PatternKey::Plain(plain),
             Key::Computed(expression) => {
                 self.expression(expression);
-                self.place(key.span());
+                self.set_span(key.span());
                 self.emit(Instruction::ToPropertyKey);
                 let slot = self.new_slot();
                 self.emit(Instruction::SetSlot(slot));
-                TakenKey::Slot(slot)
+                PatternKey::Slot(slot)
             }
         };
-        taken.add(&key);
+        excluded.add(&key);
         key
     }
 
     /// `→ value` of a property of the source.
-    fn take_property(&mut self, key: TakenKey, source: u16, span: oxc_span::Span) {
+    fn take_property(&mut self, key: PatternKey, source: u16, span: oxc_span::Span) {
         match key {
-            TakenKey::Plain(plain) => {
+            PatternKey::Plain(plain) => {
                 let constant = self.key_of(plain);
-                self.place(span);
+                self.set_span(span);
                 self.emit(Instruction::GetSlot(source));
                 self.emit(Instruction::GetProperty(constant));
             }
-            TakenKey::Slot(slot) => {
-                self.place(span);
+            PatternKey::Slot(slot) => {
+                self.set_span(span);
                 self.emit(Instruction::GetSlot(source));
                 self.emit(Instruction::GetSlot(slot));
                 self.emit(Instruction::GetElement);
@@ -100,23 +105,23 @@ impl<'a> Compiler<'a> {
     }
 
     /// `→ object` with the remaining properties.
-    fn rest_of_object(&mut self, source: u16, taken: &Taken) {
+    fn rest_of_object(&mut self, source: u16, excluded: &ExcludedKeys) {
         self.emit(Instruction::GetSlot(source));
-        for key in &taken.keys {
+        for key in &excluded.keys {
             match key {
-                TakenKey::Plain(text) => self.emit_text(text.clone()),
-                TakenKey::Slot(slot) => {
+                PatternKey::Plain(text) => self.emit_text(text.clone()),
+                PatternKey::Slot(slot) => {
                     self.emit(Instruction::GetSlot(*slot));
                 }
             }
         }
-        self.emit(Instruction::ObjectRest(taken.keys.len() as u16));
+        self.emit(Instruction::ObjectRest(excluded.keys.len() as u16));
     }
 
     fn bind_array(&mut self, array: &ArrayPattern<'a>) {
         let iterator = self.start_iteration(array.span);
         for element in &array.elements {
-            self.place(array.span);
+            self.set_span(array.span);
             self.emit(Instruction::IterateNextOrUndefined(iterator));
             match element {
                 Some(element) => self.bind(element),
@@ -126,7 +131,7 @@ impl<'a> Compiler<'a> {
             }
         }
         if let Some(rest) = &array.rest {
-            self.place(rest.span);
+            self.set_span(rest.span);
             self.emit(Instruction::IterateRest(iterator));
             self.bind(&rest.argument);
         }
@@ -134,7 +139,7 @@ impl<'a> Compiler<'a> {
 
     /// `iterable →`; stores an iterator in a new slot and returns the slot.
     pub(super) fn start_iteration(&mut self, span: oxc_span::Span) -> u16 {
-        self.place(span);
+        self.set_span(span);
         self.emit(Instruction::Iterate);
         let iterator = self.new_slot();
         self.emit(Instruction::SetSlot(iterator));
@@ -178,7 +183,7 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::GetSlot(member.object));
                 self.emit(Instruction::Swap);
                 let key = self.key(&target.property.name);
-                self.place(target.span);
+                self.set_span(target.span);
                 self.emit(Instruction::SetProperty(key));
                 self.emit(Instruction::Pop);
             }
@@ -194,7 +199,7 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::GetSlot(object));
                 self.emit(Instruction::GetSlot(key));
                 self.emit(Instruction::GetSlot(value));
-                self.place(target.span());
+                self.set_span(target.span());
                 self.emit(Instruction::SetElement);
                 self.emit(Instruction::Pop);
             }
@@ -205,7 +210,7 @@ impl<'a> Compiler<'a> {
                 self.with_slots(|compiler| compiler.assign_object(object));
             }
             (other, _) => {
-                self.refuse(Construct::PrivateName, other.span());
+                self.reject(Construct::PrivateName, other.span());
                 self.emit(Instruction::Pop);
             }
         }
@@ -214,7 +219,7 @@ impl<'a> Compiler<'a> {
     fn assign_array(&mut self, array: &ArrayAssignmentTarget<'a>) {
         let iterator = self.start_iteration(array.span);
         let next = |compiler: &mut Self| {
-            compiler.place(array.span);
+            compiler.set_span(array.span);
             compiler.emit(Instruction::IterateNextOrUndefined(iterator));
         };
         for element in &array.elements {
@@ -228,24 +233,24 @@ impl<'a> Compiler<'a> {
         }
         if let Some(rest) = &array.rest {
             let member = self.member_of(&rest.target);
-            self.place(rest.span);
+            self.set_span(rest.span);
             self.emit(Instruction::IterateRest(iterator));
             self.put(&rest.target, member);
         }
     }
 
     fn assign_object(&mut self, object: &ObjectAssignmentTarget<'a>) {
-        self.place(object.span);
+        self.set_span(object.span);
         self.emit(Instruction::RequireObject);
         let source = self.new_slot();
         self.emit(Instruction::SetSlot(source));
-        let mut taken = Taken::new(object.rest.is_some());
+        let mut excluded = ExcludedKeys::new(object.rest.is_some());
         for property in &object.properties {
             match property {
                 AssignmentTargetProperty::AssignmentTargetPropertyIdentifier(property) => {
                     let name = property.binding.name.as_str();
-                    let key = TakenKey::Plain(name.into());
-                    taken.add(&key);
+                    let key = PatternKey::Plain(name.into());
+                    excluded.add(&key);
                     self.take_property(key, source, property.span);
                     if let Some(default) = &property.init {
                         self.default_value(default, name);
@@ -253,7 +258,7 @@ impl<'a> Compiler<'a> {
                     self.write(&property.binding);
                 }
                 AssignmentTargetProperty::AssignmentTargetPropertyProperty(property) => {
-                    let key = self.taken_key(&property.name, property.computed, &mut taken);
+                    let key = self.pattern_key(&property.name, property.computed, &mut excluded);
                     let span = property.name.span();
                     self.assign_part(&property.binding, |compiler| {
                         compiler.take_property(key, source, span);
@@ -263,8 +268,8 @@ impl<'a> Compiler<'a> {
         }
         if let Some(rest) = &object.rest {
             let member = self.member_of(&rest.target);
-            self.place(rest.span);
-            self.rest_of_object(source, &taken);
+            self.set_span(rest.span);
+            self.rest_of_object(source, &excluded);
             self.put(&rest.target, member);
         }
     }
@@ -303,27 +308,27 @@ struct Member {
 }
 
 /// Keys that a rest element must exclude.
-struct Taken {
-    wanted: bool,
-    keys: Vec<TakenKey>,
+struct ExcludedKeys {
+    has_rest: bool,
+    keys: Vec<PatternKey>,
 }
 
 #[derive(Clone)]
-enum TakenKey {
+enum PatternKey {
     Plain(vm::text::Text),
     Slot(u16),
 }
 
-impl Taken {
-    fn new(wanted: bool) -> Taken {
-        Taken {
-            wanted,
+impl ExcludedKeys {
+    fn new(has_rest: bool) -> ExcludedKeys {
+        ExcludedKeys {
+            has_rest,
             keys: Vec::new(),
         }
     }
 
-    fn add(&mut self, key: &TakenKey) {
-        if self.wanted {
+    fn add(&mut self, key: &PatternKey) {
+        if self.has_rest {
             self.keys.push(key.clone());
         }
     }

@@ -14,7 +14,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;
 use super::jumps::{Context, Exit};
-use super::refusals::Construct;
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     /// Compiles the statements of a block, functions first. The block's scope must already be entered.
@@ -41,7 +41,7 @@ impl<'a> Compiler<'a> {
             .id
             .as_ref()
             .map_or("default", |id| id.name.as_str());
-        self.place(function.span);
+        self.set_span(function.span);
         self.function(function, name);
         self.initialise(function.id.as_ref().and_then(|id| id.symbol_id.get()));
     }
@@ -52,7 +52,7 @@ impl<'a> Compiler<'a> {
 
     /// Compiles a statement with its labels.
     fn labelled_statement(&mut self, statement: &Statement<'a>, labels: Vec<String>) {
-        self.place(statement.span());
+        self.set_span(statement.span());
         match statement {
             Statement::DoWhileStatement(do_while) => self.do_while_loop(do_while, labels),
             Statement::WhileStatement(while_loop) => self.while_loop(while_loop, labels),
@@ -68,7 +68,7 @@ impl<'a> Compiler<'a> {
                 });
                 self.plain_statement(other);
                 let (breaks, _) = self.close_context();
-                self.land_all(&breaks);
+                self.patch_jumps(&breaks);
             }
             other => self.plain_statement(other),
         }
@@ -93,7 +93,7 @@ impl<'a> Compiler<'a> {
                         self.emit(Instruction::Undefined);
                     }
                 }
-                self.place(return_statement.span);
+                self.set_span(return_statement.span);
                 self.exit(&Exit::Return, return_statement.span.into());
             }
             Statement::BreakStatement(jump) => {
@@ -106,7 +106,7 @@ impl<'a> Compiler<'a> {
             }
             Statement::ThrowStatement(throw) => {
                 self.expression(&throw.argument);
-                self.place(throw.span);
+                self.set_span(throw.span);
                 self.emit(Instruction::Throw);
             }
             Statement::TryStatement(try_statement) => self.try_statement(try_statement),
@@ -120,15 +120,15 @@ impl<'a> Compiler<'a> {
             | Statement::TSInterfaceDeclaration(_)
             | Statement::TSGlobalDeclaration(_)
             | Statement::TSExternalModuleDeclaration(_) => {}
-            Statement::WithStatement(with) => self.refuse(Construct::With, with.span),
+            Statement::WithStatement(with) => self.reject(Construct::With, with.span),
             Statement::ClassDeclaration(class) if class.declare => {}
-            Statement::ClassDeclaration(class) => self.refuse_class(class),
+            Statement::ClassDeclaration(class) => self.reject_class(class),
             Statement::TSNamespaceDeclaration(namespace) if namespace.declare => {}
             Statement::TSNamespaceDeclaration(namespace) => {
-                self.refuse(Construct::Namespace, namespace.span);
+                self.reject(Construct::Namespace, namespace.span);
             }
             Statement::TSImportEqualsDeclaration(import) => {
-                self.refuse(Construct::ImportEquals, import.span);
+                self.reject(Construct::ImportEquals, import.span);
             }
             other => {
                 let message = "imports and exports are only allowed at the top level of a module";
@@ -157,17 +157,17 @@ impl<'a> Compiler<'a> {
 
     fn if_statement(&mut self, if_statement: &IfStatement<'a>) {
         self.expression(&if_statement.test);
-        self.place(if_statement.test.span());
+        self.set_span(if_statement.test.span());
         let otherwise = self.jump(Instruction::JumpIfFalse);
         self.statement(&if_statement.consequent);
         match &if_statement.alternate {
             Some(alternate) => {
                 let end = self.jump(Instruction::Jump);
-                self.land(otherwise);
+                self.patch_jump(otherwise);
                 self.statement(alternate);
-                self.land(end);
+                self.patch_jump(end);
             }
-            None => self.land(otherwise),
+            None => self.patch_jump(otherwise),
         }
     }
 
@@ -179,14 +179,14 @@ impl<'a> Compiler<'a> {
             declaration.kind,
             VariableDeclarationKind::Using | VariableDeclarationKind::AwaitUsing
         ) {
-            self.refuse(Construct::Using, declaration.span);
+            self.reject(Construct::Using, declaration.span);
         }
         for declarator in &declaration.declarations {
             let name = declarator.id.get_identifier_name();
             match &declarator.init {
                 Some(init) => {
                     self.named_expression(init, name.as_ref().map_or("", |name| name.as_str()));
-                    self.place(declarator.span);
+                    self.set_span(declarator.span);
                     self.bind(&declarator.id);
                 }
                 None if declaration.kind != VariableDeclarationKind::Var => {
@@ -202,12 +202,12 @@ impl<'a> Compiler<'a> {
         match declaration {
             Declaration::VariableDeclaration(variables) => self.variable_declaration(variables),
             Declaration::TSEnumDeclaration(declaration) => self.enum_declaration(declaration),
-            Declaration::ClassDeclaration(class) if !class.declare => self.refuse_class(class),
+            Declaration::ClassDeclaration(class) if !class.declare => self.reject_class(class),
             Declaration::TSNamespaceDeclaration(namespace) if !namespace.declare => {
-                self.refuse(Construct::Namespace, namespace.span);
+                self.reject(Construct::Namespace, namespace.span);
             }
             Declaration::TSImportEqualsDeclaration(import) => {
-                self.refuse(Construct::ImportEquals, import.span);
+                self.reject(Construct::ImportEquals, import.span);
             }
             _ => {}
         }
@@ -240,7 +240,7 @@ impl<'a> Compiler<'a> {
                     self.emit_text(text.into());
                     self.emit(Instruction::DefineProperty(key));
                 }
-                _ => self.refuse(Construct::EnumValue, member.span),
+                _ => self.reject(Construct::EnumValue, member.span),
             }
         }
         self.initialise(declaration.id.symbol_id.get());

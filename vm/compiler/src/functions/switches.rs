@@ -35,7 +35,7 @@ impl<'a> Compiler<'a> {
             let entry = case.test.as_ref().map(|test| {
                 self.emit(Instruction::GetSlot(value));
                 self.expression(test);
-                self.place(test.span());
+                self.set_span(test.span());
                 self.emit(Instruction::StrictEqual);
                 self.jump(Instruction::JumpIfTrue)
             });
@@ -45,10 +45,10 @@ impl<'a> Compiler<'a> {
         let mut has_default = false;
         for (case, entry) in switch.cases.iter().zip(entries) {
             match entry {
-                Some(entry) => self.land(entry),
+                Some(entry) => self.patch_jump(entry),
                 None => {
                     has_default = true;
-                    self.land(otherwise);
+                    self.patch_jump(otherwise);
                 }
             }
             case.consequent
@@ -56,9 +56,9 @@ impl<'a> Compiler<'a> {
                 .for_each(|statement| self.statement(statement));
         }
         if !has_default {
-            self.land(otherwise);
+            self.patch_jump(otherwise);
         }
         let (breaks, _) = self.close_context();
-        self.land_all(&breaks);
+        self.patch_jumps(&breaks);
     }
 }

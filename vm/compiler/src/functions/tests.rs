@@ -15,7 +15,7 @@ fn first(text: &str) -> (String, String, String) {
 }
 
 #[test]
-fn what_is_not_part_of_the_language_is_refused_by_name() {
+fn unsupported_constructs_are_rejected_by_name() {
     for (text, code, word) in [
         ("const f = async () => 1", "E0102", "async"),
         ("function* f() {}", "E0102", "generators"),
@@ -66,7 +66,7 @@ fn what_is_not_part_of_the_language_is_refused_by_name() {
 }
 
 #[test]
-fn refusals_say_what_to_write() {
+fn errors_suggest_an_alternative() {
     for text in [
         "const f = async () => 1",
         "class A {}",
@@ -84,7 +84,7 @@ fn refusals_say_what_to_write() {
 }
 
 #[test]
-fn several_errors_are_reported_at_once_in_the_order_of_the_text() {
+fn multiple_errors_are_reported_in_source_order() {
     let diagnostics = compile("const a = 1n\nclass B {}\nconst c = nothing\n")
         .err()
         .unwrap();
@@ -148,7 +148,7 @@ fn types_are_erased() {
 }
 
 #[test]
-fn exports_come_in_the_order_of_the_text() {
+fn exports_are_in_source_order() {
     let module = compile("export const a = 1, { b, c: [d] } = { b: 2, c: [3] }; const e = 4; export { e as f, e as default }; export function g() {}").unwrap();
     let names: Vec<String> = module
         .exports
@@ -171,7 +171,7 @@ fn exports_come_in_the_order_of_the_text() {
 }
 
 #[test]
-fn deep_nesting_is_refused_and_never_overflows_the_stack() {
+fn deep_nesting_is_rejected_without_stack_overflow() {
     let n = 100_000;
     for text in [
         "(".repeat(n),
@@ -245,11 +245,11 @@ fn the_deepest_accepted_programs_compile() {
         let is_too_deep = |depth: usize| {
             compile(&text(depth)).is_err_and(|errors| errors[0].code.code == "E0406")
         };
-        let (mut accepted, mut refused) = (1, 2000);
-        while refused - accepted > 1 {
-            let middle = (accepted + refused) / 2;
+        let (mut accepted, mut rejected) = (1, 2000);
+        while rejected - accepted > 1 {
+            let middle = (accepted + rejected) / 2;
             if is_too_deep(middle) {
-                refused = middle;
+                rejected = middle;
             } else {
                 accepted = middle;
             }
@@ -260,7 +260,7 @@ fn the_deepest_accepted_programs_compile() {
 }
 
 #[test]
-fn slashes_are_told_apart_where_they_can_be() {
+fn division_and_regex_literals_are_distinguished() {
     for text in [
         "const f = a => { for (const x of /'(a)/.exec(a)) a += x; return a }",
         "const f = (of, g) => { for (of / g; g; ) return of / g / 2 }",

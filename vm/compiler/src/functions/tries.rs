@@ -33,13 +33,13 @@ impl<'a> Compiler<'a> {
         self.current().contexts.pop();
         self.emit(Instruction::PopHandler);
         let end = self.jump(Instruction::Jump);
-        self.land(to_catch);
+        self.patch_jump(to_catch);
         self.scoped(handler.scope_id.get(), |compiler| {
             // The parameter may belong to the scope of the clause or to that of its body.
             compiler.enter_scope(handler.body.scope_id.get());
             match &handler.param {
                 Some(parameter) => {
-                    compiler.refuse_shared(&parameter.pattern);
+                    compiler.reject_redeclared_parameter(&parameter.pattern);
                     compiler.bind(&parameter.pattern);
                 }
                 None => {
@@ -48,22 +48,22 @@ impl<'a> Compiler<'a> {
             }
             compiler.statements(&handler.body.body);
         });
-        self.land(end);
+        self.patch_jump(end);
     }
 
     /// Rejects a `var` that redeclares the `catch` parameter: ECMAScript defines two variables, but scope analysis sees
     /// one.
-    fn refuse_shared(&mut self, parameter: &BindingPattern<'a>) {
+    fn reject_redeclared_parameter(&mut self, parameter: &BindingPattern<'a>) {
         for identifier in parameter.get_binding_identifiers() {
             let Some(symbol) = identifier.symbol_id.get() else {
                 continue;
             };
-            if self.variables.is_declared_again(symbol) {
+            if self.variables.is_redeclared(symbol) {
                 let name = &identifier.name;
-                let what = format!(
+                let message = format!(
                     "redeclaring the `catch` parameter `{name}` with `var` is not supported"
                 );
-                let diagnostic = Diagnostic::error(codes::REFUSED, identifier.span.into(), what);
+                let diagnostic = Diagnostic::error(codes::REFUSED, identifier.span.into(), message);
                 self.report(diagnostic.with_hint("rename the variable or the parameter"));
             }
         }
@@ -97,19 +97,19 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::Integer(0));
         self.emit(Instruction::SetSlot(kind));
         let ended = self.jump(Instruction::Jump);
-        self.land(to_throw);
+        self.patch_jump(to_throw);
         self.emit(Instruction::SetSlot(value));
         self.emit(Instruction::Integer(1));
         self.emit(Instruction::SetSlot(kind));
-        self.land(ended);
-        self.land_all(&finally.jumps);
+        self.patch_jump(ended);
+        self.patch_jumps(&finally.jumps);
         self.block(finalizer);
-        self.go_on(1, kind, |compiler| {
+        self.on_completion(1, kind, |compiler| {
             compiler.emit(Instruction::GetSlot(value));
             compiler.emit(Instruction::Throw);
         });
         for (at, exit) in finally.exits.into_iter().enumerate() {
-            self.go_on(at as i32 + 2, kind, |compiler| {
+            self.on_completion(at as i32 + 2, kind, |compiler| {
                 if exit == Exit::Return {
                     compiler.emit(Instruction::GetSlot(value));
                 }
@@ -119,12 +119,12 @@ impl<'a> Compiler<'a> {
     }
 
     /// Emits `then`, to run after the `finally` block if the completion type is `number`.
-    fn go_on(&mut self, number: i32, kind: u16, then: impl FnOnce(&mut Self)) {
+    fn on_completion(&mut self, number: i32, kind: u16, then: impl FnOnce(&mut Self)) {
         self.emit(Instruction::GetSlot(kind));
         self.emit(Instruction::Integer(number));
         self.emit(Instruction::StrictEqual);
         let other = self.jump(Instruction::JumpIfFalse);
         then(self);
-        self.land(other);
+        self.patch_jump(other);
     }
 }

@@ -54,7 +54,7 @@ impl<'a> Variables<'a> {
     }
 
     /// Returns whether a variable is redeclared.
-    pub(super) fn is_declared_again(&self, symbol: SymbolId) -> bool {
+    pub(super) fn is_redeclared(&self, symbol: SymbolId) -> bool {
         let scoping = self.semantic.scoping();
         !scoping.symbol_redeclarations(symbol).is_empty()
     }
@@ -193,7 +193,7 @@ impl<'a> Variables<'a> {
             }
             captured = true;
             copyable &=
-                self.is_made_after(reference.scope_id(), owner, self.declaration_end(symbol));
+                self.is_created_after(reference.scope_id(), owner, self.declaration_end(symbol));
         }
         Storage {
             cell: captured && !copyable,
@@ -223,7 +223,7 @@ impl<'a> Variables<'a> {
 
     /// Returns whether the closure in `owner` that contains `scope` is created after `offset`. Hoisted function
     /// declarations are not.
-    fn is_made_after(&self, scope: ScopeId, owner: ScopeId, offset: u32) -> bool {
+    fn is_created_after(&self, scope: ScopeId, owner: ScopeId, offset: u32) -> bool {
         let scoping = self.semantic.scoping();
         let mut function = self.function_of(scope);
         while let Some(parent) = scoping.scope_parent_id(function) {

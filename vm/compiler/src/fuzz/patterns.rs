@@ -38,7 +38,7 @@ const TEXTS: &[&str] = &[
 ];
 
 #[test]
-fn patterns_are_refused_or_matched_within_their_steps() {
+fn patterns_are_rejected_or_run_within_the_step_limit() {
     let module = compile(
         "export default (pattern, flags, text) => {
             let expression
@@ -57,7 +57,7 @@ fn patterns_are_refused_or_matched_within_their_steps() {
         turn_allocated_bytes: 8 << 20,
         ..Limits::default()
     };
-    let (mut matched, mut refused, mut too_much) = (0, 0, 0);
+    let (mut matched, mut rejected, mut over_limit) = (0, 0, 0);
     let mut put = |pieces: &[&str], most: usize| -> String {
         (0..random.below(most))
             .map(|_| pieces[random.below(pieces.len())])
@@ -80,7 +80,7 @@ fn patterns_are_refused_or_matched_within_their_steps() {
                         "SyntaxError",
                         "/{pattern}/{flags} on {text:?}"
                     );
-                    refused += 1;
+                    rejected += 1;
                 }
                 None => matched += 1,
             },
@@ -95,10 +95,10 @@ fn patterns_are_refused_or_matched_within_their_steps() {
                     allowed.iter().any(|code| code.code == error.code),
                     "/{pattern}/{flags} on {text:?}: {error:?}"
                 );
-                too_much += 1;
+                over_limit += 1;
             }
         }
     }
-    println!("{matched} patterns ran, {refused} were invalid, {too_much} exceeded a limit");
-    assert!(matched > 500 && refused > 500 && too_much > 0);
+    println!("{matched} patterns ran, {rejected} were invalid, {over_limit} exceeded a limit");
+    assert!(matched > 500 && rejected > 500 && over_limit > 0);
 }

@@ -145,12 +145,12 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             let is_within = done.used.instructions <= limits.turn_instructions;
             // A reactive function is not rolled back: the error becomes its result.
             let is_reactive = worker
-                .shown_result()
+                .reactive_result()
                 .is_some_and(|shown| shown.property("error").is_some());
             assert!(is_within || is_reactive || matches!(done.outcome, Outcome::Trapped { .. }));
             if !matches!(
                 done.outcome,
-                Outcome::Waiting | Outcome::Kept | Outcome::Trapped { .. }
+                Outcome::Waiting | Outcome::Deferred | Outcome::Trapped { .. }
             ) {
                 break;
             }
@@ -176,9 +176,9 @@ fn content_of(program: &Program) -> Content {
 }
 
 #[test]
-fn changed_programs_are_refused_or_run_within_their_limits() {
+fn mutated_programs_are_rejected_or_run_within_limits() {
     let mut random = Random::from_environment();
-    let (mut refused, mut ran) = (0, 0);
+    let (mut rejected, mut ran) = (0, 0);
     let rounds = rounds(25);
     for (program, messages) in manual() {
         for _ in 0..rounds {
@@ -194,13 +194,13 @@ fn changed_programs_are_refused_or_run_within_their_limits() {
                     assert_eq!(again.map(|again| again.hash()), Ok(changed.hash()));
                 }
                 Err(ProgramError::TooLarge(_)) => {}
-                Err(_) => refused += 1,
+                Err(_) => rejected += 1,
             }
         }
     }
-    println!("{refused} mutated programs were rejected, {ran} ran");
+    println!("{rejected} mutated programs were rejected, {ran} ran");
     assert!(
-        refused > ran / 4 && ran > 100,
-        "{refused} rejected, {ran} ran"
+        rejected > ran / 4 && ran > 100,
+        "{rejected} rejected, {ran} ran"
     );
 }

@@ -11,10 +11,10 @@ use vm::source::diagnostic::Diagnostic;
 use super::rounds;
 use crate::test_support::{Random, scripts};
 
-fn kind(sign: char) -> u8 {
-    if sign.is_alphanumeric() || sign == '_' {
+fn kind(character: char) -> u8 {
+    if character.is_alphanumeric() || character == '_' {
         1
-    } else if sign.is_whitespace() {
+    } else if character.is_whitespace() {
         2
     } else {
         0
@@ -25,13 +25,13 @@ fn kind(sign: char) -> u8 {
 fn tokens(text: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     let mut start = 0;
-    let mut signs = text.char_indices().peekable();
-    while let Some((at, sign)) = signs.next() {
-        let end = signs.peek().map_or(text.len(), |(next, _)| *next);
-        let goes_on = signs
+    let mut characters = text.char_indices().peekable();
+    while let Some((at, character)) = characters.next() {
+        let end = characters.peek().map_or(text.len(), |(next, _)| *next);
+        let continues = characters
             .peek()
-            .is_some_and(|(_, next)| kind(*next) == kind(sign) && kind(sign) != 0);
-        if !goes_on {
+            .is_some_and(|(_, next)| kind(*next) == kind(character) && kind(character) != 0);
+        if !continues {
             tokens.push(&text[start..end]);
             start = end;
         }
@@ -55,7 +55,7 @@ fn change(random: &mut Random, tokens: &mut Vec<&str>) {
             // Substitute a token of the same kind, which is most likely to still parse.
             let same =
                 |token: &str| token.chars().next().map(kind) == tokens[at].chars().next().map(kind);
-            let found = (other..tokens.len()).find(|place| same(tokens[*place]));
+            let found = (other..tokens.len()).find(|index| same(tokens[*index]));
             tokens[at] = tokens[found.unwrap_or(at)];
         }
         0 => {
@@ -117,7 +117,7 @@ fn check(source: &Source, diagnostics: &[Diagnostic]) {
 }
 
 #[test]
-fn changed_texts_compile_or_are_refused_at_a_place() {
+fn mutated_scripts_compile_or_fail_with_valid_spans() {
     let mut random = Random::from_environment();
     let limits = BuildLimits {
         commands: 2_000,
@@ -129,7 +129,7 @@ fn changed_texts_compile_or_are_refused_at_a_place() {
         ..BuildLimits::default()
     };
     let scripts = scripts();
-    let (mut compiled, mut refused) = (0, 0);
+    let (mut compiled, mut rejected) = (0, 0);
     for _ in 0..rounds(8_000) {
         let (language, text) = &scripts[random.below(scripts.len())];
         let mut tokens = tokens(text);
@@ -143,12 +143,12 @@ fn changed_texts_compile_or_are_refused_at_a_place() {
                 check(&source, &done.lints);
             }
             Err(diagnostics) => {
-                refused += 1;
+                rejected += 1;
                 assert!(!diagnostics.is_empty());
                 check(&source, &diagnostics);
             }
         }
     }
-    println!("{compiled} mutated scripts compiled, {refused} were rejected");
-    assert!(compiled > 100 && refused > 100);
+    println!("{compiled} mutated scripts compiled, {rejected} were rejected");
+    assert!(compiled > 100 && rejected > 100);
 }

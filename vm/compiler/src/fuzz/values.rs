@@ -28,7 +28,7 @@ fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
 }
 
 #[test]
-fn bytes_are_refused_or_a_value() {
+fn corrupted_values_are_rejected_or_round_trip() {
     let mut random = Random::from_environment();
     let mut values: Vec<Data> = Vec::new();
     for (program, messages) in manual() {
@@ -36,7 +36,7 @@ fn bytes_are_refused_or_a_value() {
         values.extend(program.code().cells.iter().cloned());
         values.extend(messages);
     }
-    let (mut read, mut refused) = (0, 0);
+    let (mut read, mut rejected) = (0, 0);
     for _ in 0..rounds(30_000) {
         let mut bytes = values[random.below(values.len())].encode();
         damage(&mut random, &mut bytes);
@@ -46,15 +46,15 @@ fn bytes_are_refused_or_a_value() {
                 let again = Data::decode(&value.encode()).unwrap();
                 assert_eq!(again.encode(), value.encode());
             }
-            Err(_) => refused += 1,
+            Err(_) => rejected += 1,
         }
     }
-    println!("{refused} rejected, {read} decoded");
-    assert!(read > 100 && refused > 100);
+    println!("{rejected} rejected, {read} decoded");
+    assert!(read > 100 && rejected > 100);
 }
 
 #[test]
-fn texts_are_refused_or_json() {
+fn random_json_is_rejected_or_round_trips() {
     let mut random = Random::from_environment();
     let limits = Limits::default();
     let pieces = [
@@ -107,7 +107,7 @@ fn texts_are_refused_or_json() {
 }
 
 #[test]
-fn bytes_are_no_program_and_no_worker() {
+fn random_bytes_do_not_decode_as_programs_or_workers() {
     let mut random = Random::from_environment();
     let limits = Limits::default();
     let programs: Vec<Program> = manual().into_iter().map(|(program, _)| program).collect();

@@ -47,7 +47,7 @@ fn has_one_branch(worker: &Worker<'_>) -> bool {
     !commands.any(|command| {
         matches!(
             command.kind,
-            CommandKind::Parallel { .. } | CommandKind::AtOnce(_)
+            CommandKind::Parallel { .. } | CommandKind::ConcurrentEach(_)
         )
     })
 }
@@ -85,16 +85,16 @@ fn edges(workers: &[Worker<'_>], from: usize) -> Vec<Edge> {
 fn cycle(edges: &[Vec<Edge>], start: usize) -> Option<Vec<Edge>> {
     let mut seen = vec![false; edges.len()];
     let mut open = VecDeque::from([(start, Vec::new())]);
-    while let Some((at, way)) = open.pop_front() {
+    while let Some((at, path)) = open.pop_front() {
         for edge in &edges[at] {
             if std::mem::replace(&mut seen[edge.0], true) {
                 continue;
             }
-            let way = [way.as_slice(), &[*edge]].concat();
+            let path = [path.as_slice(), &[*edge]].concat();
             if edge.0 == start {
-                return Some(way);
+                return Some(path);
             }
-            open.push_back((edge.0, way));
+            open.push_back((edge.0, path));
         }
     }
     None

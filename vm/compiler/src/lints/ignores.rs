@@ -30,9 +30,9 @@ pub(crate) fn apply(
 ) -> Vec<Diagnostic> {
     let read = |span: &Span| ignore(*span, sources);
     let mut ignores: Vec<Ignore> = comments.iter().filter_map(read).collect();
-    let mut left: Vec<Diagnostic> = Vec::new();
+    let mut remaining: Vec<Diagnostic> = Vec::new();
     for lint in lints {
-        let line = sources.around(lint.span.start).map(|(source, base)| {
+        let line = sources.file_at(lint.span.start).map(|(source, base)| {
             let position = source.position(lint.span.start - base);
             (base, position.line)
         });
@@ -44,15 +44,15 @@ pub(crate) fn apply(
             Some(ignore) => {
                 ignore.used.insert(lint.code.code.to_owned());
             }
-            None => left.push(lint),
+            None => remaining.push(lint),
         }
     }
-    left.extend(ignores.iter().flat_map(complaints));
-    left
+    remaining.extend(ignores.iter().flat_map(comment_lints));
+    remaining
 }
 
 fn ignore(span: Span, sources: &Sources) -> Option<Ignore> {
-    let (source, base) = sources.around(span.start)?;
+    let (source, base) = sources.file_at(span.start)?;
     let text = sources.slice(span);
     let text = text.trim_start_matches("//").trim_start_matches("/*");
     let text = text.trim_end_matches("*/").trim();
@@ -67,13 +67,13 @@ fn ignore(span: Span, sources: &Sources) -> Option<Ignore> {
         span,
         codes,
         has_reason: !reason.trim().is_empty(),
-        line: (base, line_meant(source, span.start - base)),
+        line: (base, target_line(source, span.start - base)),
         used: BTreeSet::new(),
     })
 }
 
 /// Returns the line that a comment applies to: its own, or the next line of code if the comment is alone on its line.
-fn line_meant(source: &Source, offset: u32) -> u32 {
+fn target_line(source: &Source, offset: u32) -> u32 {
     let own = source.position(offset).line;
     let before = &source.text[..offset as usize];
     let is_alone = before.rsplit('\n').next().unwrap_or("").trim().is_empty();
@@ -89,7 +89,7 @@ fn line_meant(source: &Source, offset: u32) -> u32 {
     next.map_or(own, |(at, _)| at as u32 + 1)
 }
 
-fn complaints(ignore: &Ignore) -> Vec<Diagnostic> {
+fn comment_lints(ignore: &Ignore) -> Vec<Diagnostic> {
     let lint = |code, message: String| Diagnostic::lint(code, ignore.span, message);
     let mut found = Vec::new();
     if ignore.codes.is_empty() || !ignore.has_reason {

@@ -3,24 +3,24 @@
 //! Lints stay silent when unsure, and report each location once even if a command is used several times. The bytecode
 //! compiler and the build stage report some lints of their own.
 
-mod at_once;
-mod circling;
-mod copies;
+mod busy_loops;
+mod callbacks;
+mod copy_hints;
 mod deadlocks;
-mod early;
-mod endless;
-mod functions;
-mod given;
-mod growing;
+mod early_messages;
+mod function_analysis;
+mod growing_state;
 pub(crate) mod ignores;
-mod kinds;
-mod late;
+mod infinite_loops;
+mod late_messages;
 mod literals;
+mod message_kinds;
 mod numbers;
 mod queries;
-mod states;
+mod unhandled_messages;
+mod unknown_states;
 mod unreachable;
-mod untaken;
+mod unused_concurrency;
 pub(crate) mod walk;
 
 use vm::commands::options::WorkerOptions;
@@ -43,7 +43,7 @@ pub(crate) struct Worker<'a> {
     pub(crate) options: &'a WorkerOptions,
     pub(crate) keyed: bool,
     /// Whether the `reuse` option is set explicitly.
-    pub(crate) says_reuse: bool,
+    pub(crate) has_explicit_reuse: bool,
     /// Whether the worker has `query` functions.
     pub(crate) queried: bool,
     /// Whether the worker has a `labels` function.
@@ -67,14 +67,14 @@ impl<'a> Trees<'a> {
 /// Runs all lints and returns their diagnostics, unsorted.
 pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut found = unreachable::check(trees);
-    found.extend(endless::check(trees));
-    found.extend(at_once::check(trees));
-    found.extend(untaken::check(trees));
-    found.extend(early::check(trees));
-    found.extend(late::check(trees));
-    found.extend(growing::check(trees));
+    found.extend(busy_loops::check(trees));
+    found.extend(unused_concurrency::check(trees));
+    found.extend(unhandled_messages::check(trees));
+    found.extend(early_messages::check(trees));
+    found.extend(late_messages::check(trees));
+    found.extend(growing_state::check(trees));
     found.extend(literals::check(trees));
-    found.extend(states::check(trees));
+    found.extend(unknown_states::check(trees));
     found.extend(numbers::check(trees));
     found.extend(queries::check(trees));
     found.extend(deadlocks::check(trees));

@@ -9,8 +9,8 @@ use crate::tree::CommandKind;
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let workers = trees.workers.iter();
-    let looked_at = workers.filter(|worker| worker.queried || worker.labelled);
-    let stateless = looked_at.filter(|worker| {
+    let inspected = workers.filter(|worker| worker.queried || worker.labelled);
+    let stateless = inspected.filter(|worker| {
         let commands = all(worker.tree);
         let mut kinds = commands.iter().map(|command| &command.kind);
         !kinds.any(|kind| matches!(kind, CommandKind::WithState { .. }))

@@ -11,11 +11,11 @@ use super::walk::{all, children, ends_run};
 use crate::tree::{ChildEnd, Command, CommandKind, Timeout};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
-    let mut found = Found::default();
+    let mut found = Reachability::default();
     for worker in &trees.workers {
         found.visit(worker.tree);
     }
-    let Found {
+    let Reachability {
         reached,
         unreached,
         first,
@@ -24,24 +24,26 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let never = first
         .into_iter()
         .filter(|(span, _)| unreached.contains(span) && !reached.contains(span));
-    never.map(|(span, ender)| lint(span, ender)).collect()
+    never
+        .map(|(span, diverging)| lint(span, diverging))
+        .collect()
 }
 
-fn lint(span: Span, ender: Span) -> Diagnostic {
+fn lint(span: Span, diverging: Span) -> Diagnostic {
     Diagnostic::lint(codes::UNREACHABLE, span, "unreachable command")
-        .with_related(ender, "execution never continues past this command")
+        .with_related(diverging, "execution never continues past this command")
         .with_hint("move the command earlier, or remove it")
 }
 
 #[derive(Default)]
-struct Found {
+struct Reachability {
     reached: BTreeSet<Span>,
     unreached: BTreeSet<Span>,
     /// Maps the first unreachable command of a sequence to the diverging command before it.
     first: BTreeMap<Span, Span>,
 }
 
-impl Found {
+impl Reachability {
     fn visit(&mut self, command: &Command) {
         let mut open = vec![command];
         while let Some(command) = open.pop() {
@@ -50,7 +52,7 @@ impl Found {
                 open.extend(children(command));
                 continue;
             };
-            let last = body.iter().position(ends);
+            let last = body.iter().position(diverges);
             let count = last.map_or(body.len(), |at| at + 1);
             open.extend(&body[..count]);
             let rest = &body[count..];
@@ -65,39 +67,47 @@ impl Found {
 }
 
 /// Returns whether execution never continues past a command, because it ends the run, jumps or loops forever.
-pub(super) fn ends(command: &Command) -> bool {
+pub(super) fn diverges(command: &Command) -> bool {
     match &command.kind {
-        CommandKind::Break { .. } | CommandKind::Continue { .. } | CommandKind::Give { .. } => true,
-        // A `done()` inside continues after the sequence.
-        CommandKind::Sequence { exit, body } => exit.is_none() && body.iter().any(ends),
-        CommandKind::WaitFor(wait) => ends(&wait.then.command) && gives_up(wait.timeout.as_ref()),
-        CommandKind::Call(call) => ends(&call.then.command) && gives_up(call.timeout.as_ref()),
-        CommandKind::WaitForValue(wait) => {
-            ends(&wait.then.command) && gives_up(wait.timeout.as_ref())
+        CommandKind::Break { .. } | CommandKind::Continue { .. } | CommandKind::ItemDone { .. } => {
+            true
         }
-        CommandKind::When(when) => ends(&when.matched.command) && ends(&when.otherwise.command),
+        // A `done()` inside continues after the sequence.
+        CommandKind::Sequence { exit, body } => exit.is_none() && body.iter().any(diverges),
+        CommandKind::WaitFor(wait) => {
+            diverges(&wait.then.command) && timeout_diverges(wait.timeout.as_ref())
+        }
+        CommandKind::Call(call) => {
+            diverges(&call.then.command) && timeout_diverges(call.timeout.as_ref())
+        }
+        CommandKind::WaitForValue(wait) => {
+            diverges(&wait.then.command) && timeout_diverges(wait.timeout.as_ref())
+        }
+        CommandKind::When(when) => {
+            diverges(&when.matched.command) && diverges(&when.otherwise.command)
+        }
         CommandKind::WhenState {
             then, otherwise, ..
-        } => ends(then) && ends(otherwise),
-        CommandKind::WithState { body, .. } | CommandKind::Saga { body, .. } => ends(body),
+        } => diverges(then) && diverges(otherwise),
+        CommandKind::WithState { body, .. } | CommandKind::Saga { body, .. } => diverges(body),
         CommandKind::While { label, body } => !all(body).iter().any(
             |inner| matches!(&inner.kind, CommandKind::Break { label: left } if left == label),
         ),
         CommandKind::Spawn(spawn) => {
             let otherwise = |end: &ChildEnd| {
                 let otherwise = end.otherwise.as_ref();
-                otherwise.is_none_or(|otherwise| ends(&otherwise.command))
+                otherwise.is_none_or(|otherwise| diverges(&otherwise.command))
             };
             let end = spawn.end.as_ref();
-            let ends_there = end.is_some_and(|end| ends(&end.result.command) && otherwise(end));
-            ends(&spawn.then.command) || ends_there
+            let ends_there = end.is_some_and(|end| diverges(&end.result.command) && otherwise(end));
+            diverges(&spawn.then.command) || ends_there
         }
         _ => ends_run(command),
     }
 }
 
 /// Returns whether a wait's timeout path diverges. Without `otherwise`, the wait fails.
-fn gives_up(timeout: Option<&Timeout>) -> bool {
+fn timeout_diverges(timeout: Option<&Timeout>) -> bool {
     let otherwise = timeout.and_then(|timeout| timeout.otherwise.as_deref());
-    otherwise.is_none_or(ends)
+    otherwise.is_none_or(diverges)
 }

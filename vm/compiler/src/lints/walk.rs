@@ -36,7 +36,7 @@ pub(super) fn children(command: &Command) -> Vec<&Command> {
             let inside = std::iter::once(&spawn.then).chain(end);
             inside.map(|inside| &*inside.command).collect()
         }
-        CommandKind::AtOnce(each) => {
+        CommandKind::ConcurrentEach(each) => {
             let inside = std::iter::once(&each.item).chain(&each.results);
             inside.map(|inside| &*inside.command).collect()
         }

@@ -7,15 +7,15 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{Attempt, Operand, Tries};
+use crate::tree::{Attempt, Operand, RetryPolicy};
 
 /// Emits the `unless` predicate of a retry policy, if any. It precedes the retried command.
 pub(super) fn unless(
     assembler: &mut Assembler<'_>,
-    tries: Option<Tries>,
+    policy: Option<RetryPolicy>,
     span: Span,
 ) -> Result<(), LowerError> {
-    if let Some(unless) = tries.and_then(|tries| tries.unless) {
+    if let Some(unless) = policy.and_then(|policy| policy.unless) {
         let predicate = assembler.operand(&Operand::Function(unless), span)?;
         assembler.emit(Instruction::RetryUnless { predicate }, span);
     }
@@ -31,7 +31,7 @@ pub(super) fn attempt(
     unless(assembler, attempt.retry, span)?;
     let kind = BlockKind::Attempt {
         handle: attempt.handle,
-        retry: attempt.retry.map(|tries| tries.retry),
+        retry: attempt.retry.map(|policy| policy.retry),
         otherwise: None,
     };
     let block = assembler.open(kind, None, span, |block| Instruction::AttemptEnter {

@@ -5,10 +5,10 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{AtOnce, Command, Label, Operand};
+use crate::tree::{Command, ConcurrentEach, Label, Operand};
 
 /// Lowers `whileLoop`.
-pub(super) fn repeated(
+pub(super) fn while_loop(
     assembler: &mut Assembler<'_>,
     label: Label,
     body: &Command,
@@ -39,9 +39,9 @@ pub(super) fn for_each(
 }
 
 /// Lowers a `forEach` with concurrency or results. The `results` handler is placed after the item body.
-pub(super) fn at_once(
+pub(super) fn concurrent_each(
     assembler: &mut Assembler<'_>,
-    each: &AtOnce,
+    each: &ConcurrentEach,
     span: Span,
 ) -> Result<(), LowerError> {
     let items = assembler.operand(&each.items, span)?;
@@ -70,18 +70,23 @@ pub(super) fn at_once(
         return Ok(());
     };
     let handle = then.handle;
-    let given = assembler.begin(BlockKind::Message { handle }, None);
+    let results_block = assembler.begin(BlockKind::Message { handle }, None);
     command(assembler, &then.command)?;
-    assembler.close(Instruction::BlockBreak { block: given }, span);
+    assembler.close(
+        Instruction::BlockBreak {
+            block: results_block,
+        },
+        span,
+    );
     assembler.exits_here(block);
     if let BlockKind::Items { results, .. } = &mut assembler.code.blocks[block.0 as usize].kind {
-        *results = Some(given);
+        *results = Some(results_block);
     }
     Ok(())
 }
 
 /// Lowers `done(value)` in a `forEach`.
-pub(super) fn give(
+pub(super) fn item_done(
     assembler: &mut Assembler<'_>,
     label: Label,
     result: &Operand,
@@ -94,7 +99,7 @@ pub(super) fn give(
 }
 
 /// Lowers `loop.break()` and the `done()` of a sequence.
-pub(super) fn leave(
+pub(super) fn break_block(
     assembler: &mut Assembler<'_>,
     label: Label,
     span: Span,
@@ -111,7 +116,7 @@ pub(super) fn leave(
 }
 
 /// Lowers `loop.continue()`.
-pub(super) fn repeat(
+pub(super) fn continue_loop(
     assembler: &mut Assembler<'_>,
     label: Label,
     span: Span,

@@ -19,7 +19,7 @@ use vm::commands::instruction::{Handle, Instruction};
 use vm::data::Data;
 use vm::source::Span;
 
-use crate::tree::{Beginning, Call, Command, CommandKind, Continuation, Label, Operand};
+use crate::tree::{Call, Command, CommandKind, Continuation, Label, Operand, Prologue};
 use assembler::Assembler;
 
 /// An error in a command tree.
@@ -57,30 +57,30 @@ pub(crate) enum LowerError {
 
 /// Lowers a worker's root command. `functions` are those of its module, and `span` is the worker's declaration.
 pub(crate) fn lower(
-    (root, beginning): (&Command, &Beginning),
+    (root, prologue): (&Command, &Prologue),
     functions: &[Data],
     span: Span,
 ) -> Result<ControlCode, LowerError> {
     let mut assembler = Assembler::new(functions);
-    if let Some(unless) = beginning.unless {
+    if let Some(unless) = prologue.unless {
         let predicate = assembler.operand(&Operand::Function(unless), span)?;
         assembler.emit(Instruction::RestartUnless { predicate }, span);
     }
-    for (name, function) in &beginning.queries {
+    for (name, function) in &prologue.queries {
         let name = assembler.operand(&Operand::Value(Data::text(name.as_str())), span)?;
         let function = assembler.operand(&Operand::Function(*function), span)?;
         assembler.emit(Instruction::Query { name, function }, span);
     }
-    if let Some(labels) = beginning.labels {
+    if let Some(labels) = prologue.labels {
         let function = assembler.operand(&Operand::Function(labels), span)?;
         assembler.emit(Instruction::Labels { function }, span);
     }
-    if let Some(config) = &beginning.config {
+    if let Some(config) = &prologue.config {
         let config = assembler.operand(&Operand::Value(config.clone()), span)?;
         assembler.emit(Instruction::UsualConfig { config }, span);
     }
-    if let Some((handle, rule)) = &beginning.limit {
-        waits::call(&mut assembler, &ask_gate(*handle, rule, span), span)?;
+    if let Some((handle, rule)) = &prologue.limit {
+        waits::call(&mut assembler, &limiter_call(*handle, rule, span), span)?;
     }
     command(&mut assembler, root)?;
     let result = assembler.operand(&Operand::Value(Data::Undefined), span)?;
@@ -89,11 +89,11 @@ pub(crate) fn lower(
 }
 
 /// Builds the call that starts each run of a worker with `limit`. The limiter replies when the run may proceed.
-fn ask_gate(handle: Handle, rule: &Data, span: Span) -> Call {
+fn limiter_call(handle: Handle, rule: &Data, span: Span) -> Call {
     let kind = CommandKind::Noop;
     let command = Box::new(Command { kind, span });
     Call {
-        target: Operand::Gate,
+        target: Operand::Limiter,
         message: Operand::Value(rule.clone()),
         then: Continuation { handle, command },
         timeout: None,
@@ -109,9 +109,9 @@ fn command(assembler: &mut Assembler<'_>, command: &Command) -> Result<(), Lower
         CommandKind::React { function } => simple::react(assembler, *function, span),
         CommandKind::Noop => Ok(()),
         CommandKind::Sequence { exit, body } => branches::sequence(assembler, *exit, body, span),
-        CommandKind::Break { label } => loops::leave(assembler, *label, span),
-        CommandKind::Continue { label } => loops::repeat(assembler, *label, span),
-        CommandKind::While { label, body } => loops::repeated(assembler, *label, body, span),
+        CommandKind::Break { label } => loops::break_block(assembler, *label, span),
+        CommandKind::Continue { label } => loops::continue_loop(assembler, *label, span),
+        CommandKind::While { label, body } => loops::while_loop(assembler, *label, body, span),
         CommandKind::Send { target, message } => simple::send(assembler, target, message, span),
         CommandKind::Kill { target } => simple::kill(assembler, target, span),
         CommandKind::Cancel { target, within } => {
@@ -160,8 +160,10 @@ fn command(assembler: &mut Assembler<'_>, command: &Command) -> Result<(), Lower
             handle,
             body,
         } => loops::for_each(assembler, items, (*handle, body), span),
-        CommandKind::AtOnce(each) => loops::at_once(assembler, each, span),
-        CommandKind::Give { label, result } => loops::give(assembler, *label, result, span),
+        CommandKind::ConcurrentEach(each) => loops::concurrent_each(assembler, each, span),
+        CommandKind::ItemDone { label, result } => {
+            loops::item_done(assembler, *label, result, span)
+        }
         CommandKind::Spawn(spawn) => state::spawn(assembler, spawn, span),
     }
 }

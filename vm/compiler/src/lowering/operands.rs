@@ -21,7 +21,7 @@ impl Assembler<'_> {
             Operand::Function(function) => Flat::Value(self.function(*function)),
             Operand::Myself => Flat::Myself,
             Operand::Outbox => Flat::Outbox,
-            Operand::Gate => Flat::Gate,
+            Operand::Limiter => Flat::Limiter,
             Operand::Config => Flat::Config,
             Operand::Child(handle) | Operand::Sender(handle) | Operand::Handle(handle) => {
                 self.check_handle(*handle, span)?;

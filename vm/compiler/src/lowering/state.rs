@@ -120,12 +120,12 @@ fn child_end(
         return Ok(());
     };
     let handle = failed.handle;
-    let late = assembler.begin(BlockKind::Failure { handle }, None);
+    let failure = assembler.begin(BlockKind::Failure { handle }, None);
     command(assembler, &failed.command)?;
-    assembler.close(Instruction::BlockBreak { block: late }, span);
+    assembler.close(Instruction::BlockBreak { block: failure }, span);
     assembler.exits_here(block);
     if let Instruction::BlockEnterResult { otherwise, .. } = &mut assembler.code.instructions[at] {
-        *otherwise = Some(late);
+        *otherwise = Some(failure);
     }
     Ok(())
 }

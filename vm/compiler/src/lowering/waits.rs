@@ -8,7 +8,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{Call, Others, Timeout, WaitFor, WaitForValue, When};
+use crate::tree::{Call, Timeout, UnmatchedPolicy, WaitFor, WaitForValue, When};
 
 pub(super) fn wait_for(
     assembler: &mut Assembler<'_>,
@@ -18,7 +18,7 @@ pub(super) fn wait_for(
     let predicate = assembler.operand(&wait.predicate, span)?;
     let handle = wait.then.handle;
     let timeout = wait.timeout.as_ref();
-    if wait.others == Others::Keep {
+    if wait.others == UnmatchedPolicy::Keep {
         assembler.emit(Instruction::AwaitKeeps, span);
     }
     let at = assembler.here() as usize;
@@ -31,12 +31,12 @@ pub(super) fn wait_for(
             timeout: flat,
         }
     });
-    if let Some(settle) = &wait.settle {
+    if let Some(settle) = &wait.debounce {
         command(assembler, settle)?;
     }
     command(assembler, &wait.then.command)?;
     assembler.close(Instruction::BlockBreak { block }, span);
-    late(assembler, at, block, timeout, span)
+    timeout_handler(assembler, at, block, timeout, span)
 }
 
 pub(super) fn call(
@@ -51,7 +51,7 @@ pub(super) fn call(
     let progress = call.progress.as_ref();
     let progress = progress.map(|progress| (progress, assembler.emit(Instruction::Noop, span)));
     let at = assembler.here() as usize;
-    let retry = call.retry.map(|tries| tries.retry);
+    let retry = call.retry.map(|policy| policy.retry);
     let handle = call.then.handle;
     let block = assembler.open(BlockKind::Message { handle }, None, span, |block| {
         Instruction::ActorCall {
@@ -73,7 +73,7 @@ pub(super) fn call(
         assembler.exits_here(block);
         assembler.code.instructions[before] = Instruction::CallProgress { block: inner };
     }
-    late(assembler, at, block, call.timeout.as_ref(), span)
+    timeout_handler(assembler, at, block, call.timeout.as_ref(), span)
 }
 
 pub(super) fn wait_for_value(
@@ -96,7 +96,7 @@ pub(super) fn wait_for_value(
     });
     command(assembler, &wait.then.command)?;
     assembler.close(Instruction::BlockBreak { block }, span);
-    late(assembler, at, block, wait.timeout.as_ref(), span)
+    timeout_handler(assembler, at, block, wait.timeout.as_ref(), span)
 }
 
 /// Lowers the duration of a timeout. `timeout_handler` adds its block later.
@@ -116,7 +116,7 @@ fn timeout_operand(
 }
 
 /// Lowers the timeout handler of the wait instruction at `at` and links the two.
-fn late(
+fn timeout_handler(
     assembler: &mut Assembler<'_>,
     at: usize,
     block: BlockIndex,
@@ -128,9 +128,14 @@ fn late(
     };
     let error = timeout.and_then(|timeout| timeout.error);
     let kind = error.map_or(BlockKind::Plain, |handle| BlockKind::Failure { handle });
-    let late = assembler.begin(kind, None);
+    let timeout_handler = assembler.begin(kind, None);
     command(assembler, otherwise)?;
-    assembler.close(Instruction::BlockBreak { block: late }, span);
+    assembler.close(
+        Instruction::BlockBreak {
+            block: timeout_handler,
+        },
+        span,
+    );
     assembler.exits_here(block);
     if let Instruction::BlockEnterAwait {
         timeout: Some(timeout),
@@ -145,7 +150,7 @@ fn late(
         ..
     } = &mut assembler.code.instructions[at]
     {
-        timeout.otherwise = Some(late);
+        timeout.otherwise = Some(timeout_handler);
     }
     Ok(())
 }

@@ -10,8 +10,8 @@ use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Sources, Span};
 
-use super::{FileError, Files, Rejected, path, refusals};
-use crate::syntax::{Request, requests};
+use super::{FileError, Files, Rejected, errors, path};
+use crate::syntax::{ModuleRequest, requests};
 
 /// All files of a program.
 #[derive(Debug, Default)]
@@ -25,9 +25,9 @@ pub(crate) struct Graph {
 }
 
 /// A file whose imports are being followed.
-struct Open {
+struct OpenFile {
     file: usize,
-    requests: std::vec::IntoIter<Request>,
+    requests: std::vec::IntoIter<ModuleRequest>,
 }
 
 struct Loader<'f> {
@@ -36,7 +36,7 @@ struct Loader<'f> {
     graph: Graph,
     numbers: BTreeMap<String, usize>,
     bytes: u64,
-    open: Vec<Open>,
+    open: Vec<OpenFile>,
     diagnostics: Vec<Diagnostic>,
     full: bool,
 }
@@ -77,8 +77,8 @@ impl Graph {
 }
 
 /// Renames the files to be relative to their common directory.
-pub(crate) fn named(mut sources: Sources) -> Sources {
-    let shared = path::shared_folder(sources.iter().map(|source| source.name.as_str()));
+pub(crate) fn with_relative_names(mut sources: Sources) -> Sources {
+    let shared = path::common_directory_len(sources.iter().map(|source| source.name.as_str()));
     sources.rename(|name| name[shared..].to_owned());
     sources
 }
@@ -92,15 +92,15 @@ impl Loader<'_> {
         let base = self.graph.sources.add(source);
         self.graph.imports.push(BTreeMap::new());
         self.numbers.insert(path, file);
-        let requests: Vec<Request> = requests
+        let requests: Vec<ModuleRequest> = requests
             .into_iter()
-            .map(|request| Request {
+            .map(|request| ModuleRequest {
                 span: request.span.shifted(base),
                 ..request
             })
             .collect();
         let requests = requests.into_iter();
-        self.open.push(Open { file, requests });
+        self.open.push(OpenFile { file, requests });
         file
     }
 
@@ -126,24 +126,24 @@ impl Loader<'_> {
     fn resolve(
         &mut self,
         from: usize,
-        request: &Request,
+        request: &ModuleRequest,
     ) -> Result<usize, Option<Box<Diagnostic>>> {
         let some = |diagnostic| Some(Box::new(diagnostic));
         let from = self.path(from).to_owned();
         let specifier = &request.specifier;
         if specifier.starts_with('/') {
-            return Err(some(refusals::outside(request)));
+            return Err(some(errors::outside(request)));
         }
         if !specifier.starts_with("./") && !specifier.starts_with("../") {
-            return Err(some(refusals::bare(request, &from, self.files)));
+            return Err(some(errors::bare(request, &from, self.files)));
         }
         let Some(path) = path::join(&from, specifier) else {
-            return Err(some(refusals::outside(request)));
+            return Err(some(errors::outside(request)));
         };
         if let Some(known) = self.known(&path) {
-            return self.unless_open(known, request);
+            return self.check_cycle(known, request);
         }
-        let has_other_ending = path
+        let has_extension = path
             .rsplit('/')
             .next()
             .and_then(|name| name.rsplit_once('.'))
@@ -151,18 +151,18 @@ impl Loader<'_> {
         let (path, text) = match self.read(&path) {
             Ok(found) => found,
             Err(error) => {
-                let found = refusals::unread(request, &error, &from, &path, self.files);
+                let found = errors::unreadable(request, &error, &from, &path, self.files);
                 return Err(some(found));
             }
         };
-        let is_script = refusals::ENDINGS.iter().any(|end| path.ends_with(end));
-        if has_other_ending && !is_script {
-            return Err(some(refusals::no_script(request)));
+        let is_script = errors::EXTENSIONS.iter().any(|end| path.ends_with(end));
+        if has_extension && !is_script {
+            return Err(some(errors::not_a_script(request)));
         }
         if let Some(known) = self.known(&path) {
-            return self.unless_open(known, request);
+            return self.check_cycle(known, request);
         }
-        self.check_room(text.len(), request)?;
+        self.check_limits(text.len(), request)?;
         Ok(self.add(path, text))
     }
 
@@ -177,7 +177,7 @@ impl Loader<'_> {
             Err(error) => error,
         };
         if error == FileError::Missing {
-            for other in path::meant(path) {
+            for other in path::fallbacks(path) {
                 if let Ok(text) = self.files.read(&other) {
                     return Ok((other, text));
                 }
@@ -187,28 +187,28 @@ impl Loader<'_> {
     }
 
     /// Fails if the file's imports are still being followed, which indicates a cycle.
-    fn unless_open(
+    fn check_cycle(
         &self,
         file: usize,
-        request: &Request,
+        request: &ModuleRequest,
     ) -> Result<usize, Option<Box<Diagnostic>>> {
         let Some(at) = self.open.iter().position(|open| open.file == file) else {
             return Ok(file);
         };
-        let circle: Vec<&str> = self.open[at..]
+        let cycle: Vec<&str> = self.open[at..]
             .iter()
             .map(|open| open.file)
             .chain([file])
             .map(|file| self.path(file))
             .collect();
-        Err(Some(Box::new(refusals::cycle(request, &circle))))
+        Err(Some(Box::new(errors::cycle(request, &cycle))))
     }
 
     /// Fails if another file would exceed a limit. The diagnostic is produced only once.
-    fn check_room(
+    fn check_limits(
         &mut self,
         bytes: usize,
-        request: &Request,
+        request: &ModuleRequest,
     ) -> Result<(), Option<Box<Diagnostic>>> {
         let count = self.graph.imports.len() as u64;
         let (code, limit) = if count >= u64::from(self.limits.modules) {
@@ -249,8 +249,8 @@ mod tests {
     }
 
     #[test]
-    fn files_run_behind_what_they_import() {
-        let (graph, wrong) = load(
+    fn files_run_after_their_imports() {
+        let (graph, errors) = load(
             &[
                 (
                     "flows/a.js",
@@ -262,8 +262,8 @@ mod tests {
             ],
             &BuildLimits::default(),
         );
-        assert_eq!(codes_of(&wrong), ["E0101"; 0]);
-        let sources = named(graph.sources);
+        assert_eq!(codes_of(&errors), ["E0101"; 0]);
+        let sources = with_relative_names(graph.sources);
         let names: Vec<&str> = graph
             .order
             .iter()
@@ -277,8 +277,8 @@ mod tests {
     }
 
     #[test]
-    fn endings_may_be_left_out() {
-        let (graph, wrong) = load(
+    fn extensions_are_optional() {
+        let (graph, errors) = load(
             &[
                 (
                     "a.ts",
@@ -292,7 +292,7 @@ mod tests {
             ],
             &BuildLimits::default(),
         );
-        assert_eq!(codes_of(&wrong), ["E0101"; 0]);
+        assert_eq!(codes_of(&errors), ["E0101"; 0]);
         let names: Vec<&str> = graph
             .sources
             .iter()
@@ -314,19 +314,19 @@ mod tests {
             .iter()
             .map(|(path, text)| (path.as_str(), text.as_str()))
             .collect();
-        let (graph, wrong) = load(&files, &limits);
+        let (graph, errors) = load(&files, &limits);
         assert_eq!(graph.order.len(), 3000);
-        assert_eq!(codes_of(&wrong), ["E0420"]);
+        assert_eq!(codes_of(&errors), ["E0420"]);
     }
 
     #[test]
-    fn all_source_together_has_a_limit() {
+    fn total_source_size_is_limited() {
         let limits = BuildLimits {
             all_source_bytes: 60,
             ..BuildLimits::default()
         };
         let long = "// 34567890123456789012345678901234567890";
-        let (_, wrong) = load(
+        let (_, errors) = load(
             &[
                 ("a.js", "import './b.js'; import './c.js'"),
                 ("b.js", long),
@@ -334,18 +334,18 @@ mod tests {
             ],
             &limits,
         );
-        assert_eq!(codes_of(&wrong), ["E0421"], "the limit is reported once");
+        assert_eq!(codes_of(&errors), ["E0421"], "the limit is reported once");
     }
 
     #[test]
-    fn a_file_that_imports_itself_is_a_circle() {
-        let (graph, wrong) = load(&[("a.js", "import './a.js'")], &BuildLimits::default());
-        assert_eq!(codes_of(&wrong), ["E0122"]);
+    fn a_self_import_is_a_cycle() {
+        let (graph, errors) = load(&[("a.js", "import './a.js'")], &BuildLimits::default());
+        assert_eq!(codes_of(&errors), ["E0122"]);
         assert_eq!(graph.order, [0]);
     }
 
     #[test]
-    fn what_cannot_be_read_says_why() {
+    fn read_errors_have_specific_codes() {
         struct Broken;
         impl Files for Broken {
             fn read(&self, path: &str) -> Result<String, FileError> {
@@ -364,8 +364,8 @@ mod tests {
             }
         }
         let limits = BuildLimits::default();
-        let (_, wrong) = Graph::load("a.js", &Broken, &limits).unwrap();
-        assert_eq!(codes_of(&wrong), ["E0123", "E0124", "E0120"]);
+        let (_, errors) = Graph::load("a.js", &Broken, &limits).unwrap();
+        assert_eq!(codes_of(&errors), ["E0123", "E0124", "E0120"]);
         let rejected = Graph::load("image.js", &Broken, &limits).unwrap_err();
         assert_eq!(codes_of(&rejected.diagnostics), ["E0124"]);
     }

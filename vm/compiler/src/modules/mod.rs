@@ -4,9 +4,9 @@
 //! in which it was built. Cyclic imports, imports outside the root and missing files are errors. The caller provides
 //! file access through `Files`.
 
+mod errors;
 mod graph;
 mod path;
-mod refusals;
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use vm::limits::BuildLimits;
 use vm::source::Sources;
 use vm::source::diagnostic::Diagnostic;
 
-pub(crate) use graph::{Graph, named};
-pub use path::normal;
+pub(crate) use graph::{Graph, with_relative_names};
+pub use path::normalize;
 
 /// The error message for a program that never calls `act`.
 pub(crate) const NO_WORKER: &str = "the module does not define a worker";
@@ -30,7 +30,7 @@ pub trait Files {
     fn read(&self, path: &str) -> Result<String, FileError>;
 
     /// Returns the paths of the files in a directory, for spelling suggestions. The empty string is the root.
-    fn list(&self, folder: &str) -> Vec<String>;
+    fn list(&self, directory: &str) -> Vec<String>;
 }
 
 /// An error reading an imported file.
@@ -55,8 +55,8 @@ impl Files for BTreeMap<String, String> {
         self.get(path).cloned().ok_or(FileError::Missing)
     }
 
-    fn list(&self, folder: &str) -> Vec<String> {
-        let within = |path: &&String| path::folder(path) == folder;
+    fn list(&self, directory: &str) -> Vec<String> {
+        let within = |path: &&String| path::directory(path) == directory;
         self.keys().filter(within).cloned().collect()
     }
 }

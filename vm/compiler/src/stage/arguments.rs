@@ -15,8 +15,8 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
 use super::examples;
-use super::refusals::{self, noun};
-use super::tables::{Kind, Recipe};
+use super::misuse::{self, noun};
+use super::tables::{Kind, OperandSpec};
 use crate::stage::Stage;
 
 /// The arguments of one call.
@@ -43,19 +43,23 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
     /// Returns a required argument. `what` describes it for the error message.
     pub(super) fn required(&self, index: usize, what: &str) -> Result<Value<'p>, Trap> {
         self.optional(index)
-            .ok_or_else(|| self.refuse(format!("`{}` requires {what}", self.name)))
+            .ok_or_else(|| self.error(format!("`{}` requires {what}", self.name)))
     }
 
     /// Returns an error for this call, with an example call as the hint.
-    pub(super) fn refuse(&self, message: impl Into<String>) -> Trap {
+    pub(super) fn error(&self, message: impl Into<String>) -> Trap {
         let mut diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, self.span, message);
         diagnostic.hint = examples::command(self.name);
-        Trap::refused(diagnostic)
+        Trap::rejected(diagnostic)
     }
 
     /// Returns an error for this call with a custom hint.
-    pub(super) fn refuse_with(&self, message: impl Into<String>, hint: impl Into<String>) -> Trap {
-        Trap::refused(Diagnostic::error(codes::BAD_ARGUMENT, self.span, message).with_hint(hint))
+    pub(super) fn error_with_hint(
+        &self,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Trap {
+        Trap::rejected(Diagnostic::error(codes::BAD_ARGUMENT, self.span, message).with_hint(hint))
     }
 
     /// Describes a value for an error message.
@@ -73,14 +77,14 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
     }
 
     /// Reads a run-time function, or a ref that resolves to one.
-    pub(super) fn function(&mut self, index: usize, what: &str) -> Result<Recipe, Trap> {
+    pub(super) fn function(&mut self, index: usize, what: &str) -> Result<OperandSpec, Trap> {
         let value = self.required(index, what)?;
         match &value {
-            Value::Host(host) if Kind::of(*host) == Some(Kind::Ref) => Ok(Recipe::Host(*host)),
-            value if value.is_function() => Ok(Recipe::Function(
+            Value::Host(host) if Kind::of(*host) == Some(Kind::Ref) => Ok(OperandSpec::Host(*host)),
+            value if value.is_function() => Ok(OperandSpec::Function(
                 self.stage.tables.borrow_mut().function(*value, self.span),
             )),
-            other => Err(self.refuse(format!(
+            other => Err(self.error(format!(
                 "`{}` expects {what}, got {}",
                 self.name,
                 self.describe(other)
@@ -89,20 +93,20 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
     }
 
     /// Converts a constant, ref, address or literal to an operand.
-    pub(super) fn operand(&mut self, value: &Value<'p>) -> Result<Recipe, Trap> {
+    pub(super) fn operand(&mut self, value: &Value<'p>) -> Result<OperandSpec, Trap> {
         self.recipe(value, LITERAL_DEPTH_MAX)
     }
 
-    fn recipe(&mut self, value: &Value<'p>, depth: u32) -> Result<Recipe, Trap> {
+    fn recipe(&mut self, value: &Value<'p>, depth: u32) -> Result<OperandSpec, Trap> {
         let Some(depth) = depth.checked_sub(1) else {
-            return Err(self.refuse(format!(
+            return Err(self.error(format!(
                 "a value passed to `{}` is cyclic or too deeply nested",
                 self.name
             )));
         };
         match value {
             Value::Frozen(Data::Function(_)) | Value::Closure(_) | Value::Native(_) => Ok(
-                Recipe::Function(self.stage.tables.borrow_mut().function(*value, self.span)),
+                OperandSpec::Function(self.stage.tables.borrow_mut().function(*value, self.span)),
             ),
             Value::Host(host) => self.host_operand(*host),
             Value::Array(id) => {
@@ -116,10 +120,10 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
                 constant_array(items, self)
             }
             Value::Object(id) => {
-                self.machine.settle_properties(*id)?;
+                self.machine.flatten_properties(*id)?;
                 let object = self.machine.heap.object(*id);
                 if !matches!(object.kind, ObjectKind::Plain) {
-                    return Ok(Recipe::Constant(
+                    return Ok(OperandSpec::Constant(
                         self.machine.freeze(value, Purpose::Capture)?,
                     ));
                 }
@@ -137,8 +141,8 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
                 constant_object(pairs, self)
             }
             other => match other.as_data() {
-                Some(data) => Ok(Recipe::Constant(data)),
-                None => Err(self.refuse(format!(
+                Some(data) => Ok(OperandSpec::Constant(data)),
+                None => Err(self.error(format!(
                     "`{}` does not accept {}",
                     self.name,
                     self.describe(other)
@@ -147,20 +151,20 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         }
     }
 
-    fn host_operand(&self, host: HostRef) -> Result<Recipe, Trap> {
+    fn host_operand(&self, host: HostRef) -> Result<OperandSpec, Trap> {
         match Kind::of(host) {
-            Some(Kind::Ref | Kind::Place | Kind::Worker) => Ok(Recipe::Host(host)),
-            Some(Kind::Command) => Err(self.refuse_with(
+            Some(Kind::Ref | Kind::Address | Kind::Worker) => Ok(OperandSpec::Host(host)),
+            Some(Kind::Command) => Err(self.error_with_hint(
                 format!("`{}` expects a value, got a command", self.name),
                 "commands have no result; put it before this command in a sequence",
             )),
-            Some(Kind::Item) => Err(Trap::refused(refusals::misuse(
+            Some(Kind::Item) => Err(Trap::rejected(misuse::misuse(
                 self.stage,
                 host,
                 &Misuse::Argument(self.name),
                 self.span,
             ))),
-            _ => Err(self.refuse(format!(
+            _ => Err(self.error(format!(
                 "`{}` does not accept {}",
                 self.name,
                 noun(self.stage, host)
@@ -171,40 +175,43 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
 
 /// Folds an array of constants into one constant.
 fn constant_array<'p>(
-    items: Vec<Recipe>,
+    items: Vec<OperandSpec>,
     arguments: &Arguments<'_, '_, '_, 'p>,
-) -> Result<Recipe, Trap> {
-    if !items.iter().all(|item| matches!(item, Recipe::Constant(_))) {
-        return Ok(Recipe::Array(items));
+) -> Result<OperandSpec, Trap> {
+    if !items
+        .iter()
+        .all(|item| matches!(item, OperandSpec::Constant(_)))
+    {
+        return Ok(OperandSpec::Array(items));
     }
     let items = items.into_iter().filter_map(|item| {
-        if let Recipe::Constant(data) = item {
+        if let OperandSpec::Constant(data) = item {
             Some(data)
         } else {
             None
         }
     });
     Data::array(items.collect())
-        .map(Recipe::Constant)
-        .map_err(|error| arguments.refuse(error.to_string()))
+        .map(OperandSpec::Constant)
+        .map_err(|error| arguments.error(error.to_string()))
 }
 
 /// Folds an object of constants into one constant.
 fn constant_object<'p>(
-    pairs: Vec<(Text, Recipe)>,
+    pairs: Vec<(Text, OperandSpec)>,
     arguments: &Arguments<'_, '_, '_, 'p>,
-) -> Result<Recipe, Trap> {
+) -> Result<OperandSpec, Trap> {
     if !pairs
         .iter()
-        .all(|(_, value)| matches!(value, Recipe::Constant(_)))
+        .all(|(_, value)| matches!(value, OperandSpec::Constant(_)))
     {
-        return Ok(Recipe::Object(pairs));
+        return Ok(OperandSpec::Object(pairs));
     }
     let constants = pairs.into_iter().filter_map(|(key, value)| match value {
-        Recipe::Constant(data) => Some((key, data)),
+        OperandSpec::Constant(data) => Some((key, data)),
         _ => None,
     });
     Data::object(constants.collect())
-        .map(Recipe::Constant)
-        .map_err(|error| arguments.refuse(error.to_string()))
+        .map(OperandSpec::Constant)
+        .map_err(|error| arguments.error(error.to_string()))
 }

@@ -37,14 +37,14 @@ fn hint_of_limit(code: ErrorCode) -> Option<&'static str> {
 /// Converts a trap to a diagnostic.
 pub(super) fn diagnostic(machine: &mut Machine<'_>, trap: Trap) -> Diagnostic {
     let data = *trap.0;
-    let places = data
-        .places
+    let frames = data
+        .call_sites
         .iter()
-        .map(|(function, instruction)| machine.code.function(*function).place(*instruction));
-    let places: Vec<Span> = places.collect();
-    let span = places.first().copied().unwrap_or_default();
+        .map(|(function, instruction)| machine.code.function(*function).span_of(*instruction));
+    let frames: Vec<Span> = frames.collect();
+    let span = frames.first().copied().unwrap_or_default();
     let diagnostic = match data.kind {
-        TrapKind::Refused(diagnostic) => return *diagnostic,
+        TrapKind::Rejected(diagnostic) => return *diagnostic,
         TrapKind::Fatal { code, message } => {
             let mut limit = Diagnostic::error(code, span, for_build_stage(&message));
             limit.hint = hint_of_limit(code).map(str::to_owned);
@@ -56,7 +56,7 @@ pub(super) fn diagnostic(machine: &mut Machine<'_>, trap: Trap) -> Diagnostic {
                 .with_note("this code runs once, at deploy time")
         }
     };
-    let callers = places
+    let callers = frames
         .into_iter()
         .skip(1)
         .take(CALLERS_MAX)

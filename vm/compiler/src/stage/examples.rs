@@ -108,7 +108,7 @@ mod tests {
     use vm::{BuildLimits, Source};
 
     /// A script that defines the names used by the examples.
-    const AROUND: &str = "export const Exposure = reactive((get, who) => get(clock(1000)))
+    const WRAPPER: &str = "export const Exposure = reactive((get, who) => get(clock(1000)))
         const Worker = act(self => noop())
         export const Test = act((self, { fail }) => withState(() => ({ items: [1] }), state => withState(() => 0, count =>
           waitFor(m => true, message => waitFor(m => true, order => spawn(Worker, 1, child => withState(() => 1, id => EXAMPLE)))))))";
@@ -129,9 +129,9 @@ mod tests {
                 "clock" | "effect" => continue,
                 _ => example,
             };
-            let text = AROUND.replace("EXAMPLE", &example);
-            let made = compile(&Source::new("a.js", text), &BuildLimits::default());
-            assert!(made.is_ok(), "{name}: {made:?}");
+            let text = WRAPPER.replace("EXAMPLE", &example);
+            let result = compile(&Source::new("a.js", text), &BuildLimits::default());
+            assert!(result.is_ok(), "{name}: {result:?}");
         }
     }
 }

@@ -12,34 +12,34 @@ use vm::source::Span;
 use vm::text::Text;
 
 use super::commands;
+use super::misuse;
 use super::names::AMBIENT;
-use super::refusals;
-use super::tables::{Action, Kind, PlaceSpec, Recipe, RefSpec, WaitSpec, host};
-use super::{Stage, place};
-use crate::tree::Others;
+use super::tables::{Action, AddressSpec, Kind, OperandSpec, RefSpec, WaitSpec, host};
+use super::{Stage, current_span};
+use crate::tree::UnmatchedPolicy;
 
 impl<'p> Stage<'_, 'p> {
     /// Records a failed API call and returns a placeholder, so that the following code is checked too. Fatal errors are
     /// propagated.
-    fn stand_in(&self, name: &str, trap: Trap, span: Span) -> Result<Value<'p>, Trap> {
+    fn placeholder(&self, name: &str, trap: Trap, span: Span) -> Result<Value<'p>, Trap> {
         if matches!(name, "act" | "reactive") {
             return Err(trap);
         }
-        self.keep(trap)?;
+        self.record_error(trap)?;
         let mut tables = self.tables.borrow_mut();
         Ok(match name {
             "readState" | "computeState" | "stateOf" | "effect" | "clock" => {
                 tables.reference(RefSpec::Config)
             }
-            "worker" | "sender" => tables.place(PlaceSpec::Myself),
+            "worker" | "sender" => tables.address(AddressSpec::Myself),
             // Keep the message in scope for the following commands.
             "waitFor" => {
-                let predicate = Recipe::Constant(Data::Null);
+                let predicate = OperandSpec::Constant(Data::Null);
                 let wait = Action::WaitFor(WaitSpec {
                     predicate,
                     then: None,
                     timeout: None,
-                    others: Others::Unsaid,
+                    others: UnmatchedPolicy::Unspecified,
                     debounce: None,
                 });
                 tables.command(wait, span)
@@ -63,7 +63,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
     }
 
     fn shorthand(&self, machine: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
-        let span = place(machine);
+        let span = current_span(machine);
         Ok(self.tables.borrow_mut().reference(RefSpec::Closest {
             name: name.clone(),
             span,
@@ -76,17 +76,17 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         callee: HostRef,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
-        let span = place(machine);
+        let span = current_span(machine);
         let index = callee.index() as usize;
         match Kind::of(callee) {
             Some(Kind::Function) => {
                 let name = AMBIENT.get(index).copied();
-                let made = commands::call(self, machine, name, arguments, span);
-                made.or_else(|trap| self.stand_in(name.unwrap_or_default(), trap, span))
+                let result = commands::call(self, machine, name, arguments, span);
+                result.or_else(|trap| self.placeholder(name.unwrap_or_default(), trap, span))
             }
             Some(Kind::Helper) => {
-                let made = commands::call_helper(self, machine, callee.index(), arguments, span);
-                made.or_else(|trap| self.stand_in("", trap, span))
+                let result = commands::call_helper(self, machine, callee.index(), arguments, span);
+                result.or_else(|trap| self.placeholder("", trap, span))
             }
             Some(Kind::Jump) => commands::jump(self, machine, index, arguments, span),
             Some(Kind::Worker) => commands::reactive::apply(self, machine, callee, arguments, span),
@@ -123,7 +123,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
     }
 
     fn misuse(&self, machine: &mut Machine<'p>, value: HostRef, misuse: Misuse) -> Trap {
-        Trap::refused(refusals::misuse(self, value, &misuse, place(machine)))
+        Trap::rejected(misuse::misuse(self, value, &misuse, current_span(machine)))
     }
 
     fn keep(&self, value: HostRef) -> Option<Data> {
@@ -136,15 +136,15 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
                     .exported
                     .then(|| Data::from(Address::bare(worker.name.clone())))
             }
-            Kind::Place => match tables.places.get(index)? {
-                PlaceSpec::Myself => Some(Data::Symbolic(Symbolic::Itself)),
-                PlaceSpec::Outbox => Some(Data::Symbolic(Symbolic::Outbox)),
-                PlaceSpec::Child(handle) => Some(Data::Symbolic(Symbolic::Child(handle.0))),
-                PlaceSpec::Sender(message) => match tables.refs.get(message.index() as usize)? {
+            Kind::Address => match tables.addresses.get(index)? {
+                AddressSpec::Myself => Some(Data::Symbolic(Symbolic::Itself)),
+                AddressSpec::Outbox => Some(Data::Symbolic(Symbolic::Outbox)),
+                AddressSpec::Child(handle) => Some(Data::Symbolic(Symbolic::Child(handle.0))),
+                AddressSpec::Sender(message) => match tables.refs.get(message.index() as usize)? {
                     RefSpec::Message(handle) => Some(Data::Symbolic(Symbolic::Slot(handle.0))),
                     _ => None,
                 },
-                PlaceSpec::Keyed { .. } => None,
+                AddressSpec::Keyed { .. } => None,
             },
             _ => None,
         }

@@ -3,17 +3,17 @@
 //! Misuse of commands, refs and handles is reported here, with a source location and a suggested fix.
 
 mod arguments;
-mod collected;
+mod build_errors;
 mod commands;
 mod errors;
 mod examples;
 mod expand;
 mod host;
-mod later;
+mod misuse;
 mod names;
 mod options;
-mod places;
-mod refusals;
+mod runtime_functions;
+mod spans;
 mod tables;
 mod workers;
 
@@ -36,9 +36,9 @@ use crate::fixes;
 use crate::functions::{Module, compile_graph};
 use crate::lints::{self, ignores};
 use crate::lowering::{LowerError, lower};
-use crate::modules::{Files, Graph, Rejected, named};
+use crate::modules::{Files, Graph, Rejected, with_relative_names};
 use crate::tree::{Command, CommandKind, FunctionId};
-use collected::Collected;
+use build_errors::BuildErrors;
 use expand::Expander;
 use tables::{Tables, WorkerSpec};
 
@@ -59,7 +59,7 @@ struct Stage<'s, 'p> {
     tables: RefCell<Tables<'p>>,
     lints: RefCell<Vec<Diagnostic>>,
     /// Errors that the build has recovered from.
-    errors: RefCell<Collected>,
+    errors: RefCell<BuildErrors>,
     /// Set once the module has been evaluated. No workers can be added after that.
     sealed: Cell<bool>,
 }
@@ -70,7 +70,7 @@ impl<'s, 'p> Stage<'s, 'p> {
             sources,
             tables: RefCell::new(Tables::default()),
             lints: RefCell::new(Vec::new()),
-            errors: RefCell::new(Collected::default()),
+            errors: RefCell::new(BuildErrors::default()),
             sealed: Cell::new(false),
         }
     }
@@ -80,12 +80,12 @@ impl<'s, 'p> Stage<'s, 'p> {
     }
 
     /// Records a validation error so that the build can continue. Returns traps that abort the build.
-    fn keep(&self, trap: Trap) -> Result<(), Trap> {
+    fn record_error(&self, trap: Trap) -> Result<(), Trap> {
         let data = *trap.0;
         match data.kind {
-            TrapKind::Refused(diagnostic) => {
-                let kept = self.errors.borrow_mut().keep(diagnostic);
-                kept.map_err(|diagnostic| Trap::refused(*diagnostic))
+            TrapKind::Rejected(diagnostic) => {
+                let kept = self.errors.borrow_mut().record(diagnostic);
+                kept.map_err(|diagnostic| Trap::rejected(*diagnostic))
             }
             kind => Err(Trap(Box::new(TrapData { kind, ..data }))),
         }
@@ -98,22 +98,22 @@ impl<'s, 'p> Stage<'s, 'p> {
 }
 
 /// Returns the source span of the VM's current instruction.
-fn place<'p>(machine: &Machine<'p>) -> Span {
+fn current_span<'p>(machine: &Machine<'p>) -> Span {
     if let Some(focus) = machine.focus {
         return focus;
     }
-    let places = machine.places();
-    let Some((function, instruction)) = places.first() else {
+    let frames = machine.call_sites();
+    let Some((function, instruction)) = frames.first() else {
         return Span::default();
     };
-    machine.code.function(*function).place(*instruction)
+    machine.code.function(*function).span_of(*instruction)
 }
 
 /// Compiles a single file that imports no other files. No worker is run. Errors are returned in source order.
 pub fn compile(source: &Source, limits: &BuildLimits) -> Result<Compiled, Vec<Diagnostic>> {
     let alone = BTreeMap::from([(source.name.clone(), source.text.clone())]);
-    let made = compile_files(&source.name, &alone, limits);
-    made.map_err(|rejected| rejected.diagnostics)
+    let result = compile_files(&source.name, &alone, limits);
+    result.map_err(|rejected| rejected.diagnostics)
 }
 
 /// Compiles a file and its imports into one program that exports the entry file's workers. File names in the program
@@ -126,8 +126,8 @@ pub fn compile_files(
     files: &dyn Files,
     limits: &BuildLimits,
 ) -> Result<Compiled, Box<Rejected>> {
-    let (graph, refused) = Graph::load(entry, files, limits)?;
-    build(&graph, refused, limits).map_err(|mut diagnostics| {
+    let (graph, import_errors) = Graph::load(entry, files, limits)?;
+    build(&graph, import_errors, limits).map_err(|mut diagnostics| {
         fixes::attach(&mut diagnostics, &graph.sources);
         Box::new(Rejected {
             sources: graph.sources.clone(),
@@ -138,13 +138,14 @@ pub fn compile_files(
 
 fn build(
     graph: &Graph,
-    refused: Vec<Diagnostic>,
+    import_errors: Vec<Diagnostic>,
     limits: &BuildLimits,
 ) -> Result<Compiled, Vec<Diagnostic>> {
-    let module = compile_graph(graph, refused, &names::Language, limits)?;
+    let module = compile_graph(graph, import_errors, &names::ScriptApi, limits)?;
     let memory = Memory::default();
     let stage = Stage::new(&module.code.sources);
-    let (workers, cells) = evaluate(&module, &stage, limits, &memory).map_err(Collected::sorted)?;
+    let (workers, cells) =
+        evaluate(&module, &stage, limits, &memory).map_err(BuildErrors::sorted)?;
     let mut lints = stage.lints.take();
     lints.extend(unused_commands(&stage.tables.borrow()));
     lints.extend(module.lints);
@@ -160,7 +161,7 @@ fn build(
     let mut code = module.code;
     code.cells = cells;
     let sources = code.sources.clone();
-    code.sources = named(code.sources);
+    code.sources = with_relative_names(code.sources);
     let everything = Span::new(
         0,
         code.sources
@@ -180,7 +181,7 @@ fn build(
         },
         &program_limits,
     );
-    let program = program.map_err(|error| vec![refused_program(error, everything, limits)])?;
+    let program = program.map_err(|error| vec![program_diagnostic(error, everything, limits)])?;
     Ok(Compiled {
         program,
         lints,
@@ -188,7 +189,7 @@ fn build(
     })
 }
 
-type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>), Collected>;
+type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>), BuildErrors>;
 
 /// Evaluates the module, expands its workers, and freezes the values that their functions captured. Independent errors
 /// are all reported.
@@ -205,9 +206,9 @@ fn evaluate<'p>(
     if errors.is_empty() {
         let found = lint_trees(&machine, stage, &specs, &trees);
         let is_lint = |found: &Diagnostic| found.severity == Severity::Warning;
-        let (lints, wrong): (Vec<_>, Vec<_>) = found.into_iter().partition(is_lint);
+        let (lints, failures): (Vec<_>, Vec<_>) = found.into_iter().partition(is_lint);
         stage.lints.borrow_mut().extend(lints);
-        wrong.into_iter().for_each(|error| errors.add(error));
+        failures.into_iter().for_each(|error| errors.add(error));
     }
     let functions = freeze_functions(&mut machine, stage, &mut errors);
     // Trees refer to functions by index, so lowering needs all of them.
@@ -252,10 +253,10 @@ fn lint_trees<'p>(
         name: &spec.name,
         options: &spec.options,
         keyed: spec.key.is_some(),
-        says_reuse: spec.says_reuse,
-        queried: !spec.beginning.queries.is_empty(),
-        labelled: spec.beginning.labels.is_some(),
-        limit: spec.beginning.limit.as_ref().map(|(_, rule)| rule),
+        has_explicit_reuse: spec.has_explicit_reuse,
+        queried: !spec.prologue.queries.is_empty(),
+        labelled: spec.prologue.labels.is_some(),
+        limit: spec.prologue.limit.as_ref().map(|(_, rule)| rule),
         span: spec.span,
         tree,
     });
@@ -298,22 +299,22 @@ fn expand_all<'p>(
 fn freeze_functions<'p>(
     machine: &mut Machine<'p>,
     stage: &Stage<'_, 'p>,
-    errors: &mut Collected,
+    errors: &mut BuildErrors,
 ) -> Vec<Data> {
-    let (kept, reactive): (Vec<(Value<'p>, Span)>, Vec<FunctionId>) = {
+    let (pending, reactive): (Vec<(Value<'p>, Span)>, Vec<FunctionId>) = {
         let tables = stage.tables.borrow();
         let functions = tables.functions.iter();
-        let kept = functions.map(|function| (function.value, function.span));
+        let pending = functions.map(|function| (function.value, function.span));
         let reactive = tables.workers.iter().filter_map(|worker| worker.computes);
-        (kept.collect(), reactive.collect())
+        (pending.collect(), reactive.collect())
     };
-    let mut frozen = Vec::with_capacity(kept.len());
-    for (at, (value, span)) in kept.into_iter().enumerate() {
+    let mut frozen = Vec::with_capacity(pending.len());
+    for (at, (value, span)) in pending.into_iter().enumerate() {
         let reactive = reactive.contains(&FunctionId(at as u32));
         match freeze_function(machine, &value, span, reactive) {
             Ok(function) => frozen.push(function),
             Err(error) => {
-                let is_last = collected::ends(&error);
+                let is_last = build_errors::is_fatal(&error);
                 errors.add(*error);
                 if is_last {
                     break;
@@ -330,7 +331,7 @@ fn freeze_function<'p>(
     span: Span,
     reactive: bool,
 ) -> Result<Data, Box<Diagnostic>> {
-    later::check(machine, value, reactive)?;
+    runtime_functions::check(machine, value, reactive)?;
     machine.freeze(value, Purpose::Capture).map_err(|trap| {
         let mut diagnostic = errors::diagnostic(machine, trap);
         if diagnostic.span == Span::default() {
@@ -346,8 +347,8 @@ fn define<'p>(
     tree: &Command,
     functions: &[Data],
 ) -> Result<WorkerDefinition, Box<Diagnostic>> {
-    let code = lower((tree, &spec.beginning), functions, spec.span);
-    let code = code.map_err(|error| Box::new(refused_tree(stage, &error)))?;
+    let code = lower((tree, &spec.prologue), functions, spec.span);
+    let code = code.map_err(|error| Box::new(lowering_diagnostic(stage, &error)))?;
     let mut options = spec.options;
     options.key = spec
         .key
@@ -362,8 +363,8 @@ fn define<'p>(
     })
 }
 
-fn refused_tree<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {
-    let (span, what) = match error {
+fn lowering_diagnostic<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {
+    let (span, message) = match error {
         LowerError::HandleOutside { span, .. } => {
             (*span, "a handle is used outside the block that declares it")
         }
@@ -372,13 +373,13 @@ fn refused_tree<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {
             "cannot jump to a sequence or loop that does not enclose this command",
         ),
         LowerError::SagaOutside { span } => {
-            let what = "`compensate` is used outside a saga";
-            return Diagnostic::error(codes::OUTSIDE_BLOCK, *span, what)
+            let message = "`compensate` is used outside a saga";
+            return Diagnostic::error(codes::OUTSIDE_BLOCK, *span, message)
                 .with_hint("wrap it in `saga`; inside an undo, it needs its own saga");
         }
         LowerError::LeavesUndo { span } => {
-            let what = "an undo cannot jump to an enclosing sequence or loop";
-            return Diagnostic::error(codes::OUTSIDE_BLOCK, *span, what).with_hint(
+            let message = "an undo cannot jump to an enclosing sequence or loop";
+            return Diagnostic::error(codes::OUTSIDE_BLOCK, *span, message).with_hint(
                 "an undo runs after its saga has failed; to exit it early, use `done()` of a sequence inside the \
                  undo",
             );
@@ -389,10 +390,10 @@ fn refused_tree<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {
     } else {
         "move the command into the function that receives the handle or the loop"
     };
-    Diagnostic::error(codes::OUTSIDE_BLOCK, span, what).with_hint(hint)
+    Diagnostic::error(codes::OUTSIDE_BLOCK, span, message).with_hint(hint)
 }
 
-fn refused_program(error: ProgramError, everything: Span, limits: &BuildLimits) -> Diagnostic {
+fn program_diagnostic(error: ProgramError, everything: Span, limits: &BuildLimits) -> Diagnostic {
     let message = match error {
         ProgramError::TooLarge(_) => BuildLimit::ProgramBytes.message(limits),
         other => other.to_string(),

@@ -39,9 +39,9 @@ pub(super) const AMBIENT: &[&str] = &[
 ];
 
 /// Resolves script API names for the bytecode compiler.
-pub(super) struct Language;
+pub(super) struct ScriptApi;
 
-impl Names for Language {
+impl Names for ScriptApi {
     fn is_ambient(&self, name: &str) -> bool {
         AMBIENT.contains(&name)
     }

@@ -10,29 +10,29 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
 use super::arguments::Arguments;
-use super::{examples, places};
+use super::{examples, spans};
 
 /// Option names and their values.
-pub(super) type Given<'p> = Vec<(String, Value<'p>)>;
+pub(super) type OptionList<'p> = Vec<(String, Value<'p>)>;
 
 impl<'p> Arguments<'_, '_, '_, 'p> {
     /// Records a validation error and continues. Returns traps that abort the build.
-    pub(super) fn go_on(&self, read: Result<(), Trap>) -> Result<(), Trap> {
-        read.or_else(|trap| self.stage.keep(trap))
+    pub(super) fn recover(&self, read: Result<(), Trap>) -> Result<(), Trap> {
+        read.or_else(|trap| self.stage.record_error(trap))
     }
 
     /// Reports arguments beyond the first `max`. Arguments added by a built-in, as in `[100, 200].map(delay)`, are
     /// ignored.
-    pub(super) fn refuse_surplus(&self, taken: usize) -> Result<(), Trap> {
-        let given = self.values.iter().rposition(|value| !value.is_undefined());
-        if given.is_none_or(|last| last < taken) {
+    pub(super) fn reject_extra_arguments(&self, max: usize) -> Result<(), Trap> {
+        let last_defined = self.values.iter().rposition(|value| !value.is_undefined());
+        if last_defined.is_none_or(|last| last < max) {
             return Ok(());
         }
-        let place = places::argument(self.stage.sources, self.span, (self.name, taken));
-        let Some(span) = place else {
+        let location = spans::argument(self.stage.sources, self.span, (self.name, max));
+        let Some(span) = location else {
             return Ok(());
         };
-        let takes = match taken {
+        let takes = match max {
             0 => "no arguments".to_owned(),
             1 => "one argument".to_owned(),
             more => format!("at most {more} arguments"),
@@ -40,11 +40,15 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         let message = format!("unexpected argument: `{}` takes {takes}", self.name);
         let mut diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
         diagnostic.hint = examples::command(self.name);
-        self.stage.keep(Trap::refused(diagnostic))
+        self.stage.record_error(Trap::rejected(diagnostic))
     }
 
     /// Returns the known properties of an options object and reports the others.
-    pub(super) fn options(&mut self, value: &Value<'p>, known: &[&str]) -> Result<Given<'p>, Trap> {
+    pub(super) fn options(
+        &mut self,
+        value: &Value<'p>,
+        known: &[&str],
+    ) -> Result<OptionList<'p>, Trap> {
         let Some(pairs) = self.properties(value)? else {
             let message = format!(
                 "`{}` expects an options object, got {}",
@@ -53,7 +57,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             );
             let mut diagnostic = Diagnostic::error(codes::BAD_OPTION, self.span, message);
             diagnostic.hint = examples::command(self.name);
-            return Err(Trap::refused(diagnostic));
+            return Err(Trap::rejected(diagnostic));
         };
         self.known(pairs, known)
     }
@@ -64,7 +68,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         option: &str,
         value: &Value<'p>,
         known: &[&str],
-    ) -> Result<Given<'p>, Trap> {
+    ) -> Result<OptionList<'p>, Trap> {
         match self.properties(value)? {
             Some(pairs) => self.known(pairs, known),
             None => {
@@ -80,37 +84,37 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         option: &str,
         value: &Value<'p>,
         expected: &str,
-    ) -> Result<Given<'p>, Trap> {
+    ) -> Result<OptionList<'p>, Trap> {
         let pairs = self.properties(value)?;
         pairs.ok_or_else(|| self.bad_option(option, expected, value))
     }
 
-    fn known(&self, pairs: Given<'p>, known: &[&str]) -> Result<Given<'p>, Trap> {
-        let (fitting, others): (Given<'p>, Given<'p>) = pairs
+    fn known(&self, pairs: OptionList<'p>, known: &[&str]) -> Result<OptionList<'p>, Trap> {
+        let (fitting, others): (OptionList<'p>, OptionList<'p>) = pairs
             .into_iter()
             .partition(|(key, _)| known.contains(&key.as_str()));
         for (key, _) in &others {
-            self.stage.keep(self.unknown_option(key, known))?;
+            self.stage.record_error(self.unknown_option(key, known))?;
         }
         Ok(fitting)
     }
 
     fn unknown_option(&self, key: &str, known: &[&str]) -> Trap {
         let message = format!("`{}` has no option `{key}`", self.name);
-        let place = places::option(self.stage.sources, self.span, key);
-        let span = place.map_or(self.span, |place| place.name);
+        let location = spans::option(self.stage.sources, self.span, key);
+        let span = location.map_or(self.span, |location| location.name);
         let guess = closest(key, known.iter().copied())
             .map(|guess| format!("did you mean `{guess}`? "))
             .unwrap_or_default();
         let diagnostic = Diagnostic::error(codes::BAD_OPTION, span, message);
-        Trap::refused(diagnostic.with_hint(format!("{guess}valid options are {}", list(known))))
+        Trap::rejected(diagnostic.with_hint(format!("{guess}valid options are {}", list(known))))
     }
 
     /// Returns an object's properties in order, or `None` if the value is not an object.
-    fn properties(&mut self, value: &Value<'p>) -> Result<Option<Given<'p>>, Trap> {
+    fn properties(&mut self, value: &Value<'p>) -> Result<Option<OptionList<'p>>, Trap> {
         Ok(match value {
             Value::Object(id) => {
-                self.machine.settle_properties(*id)?;
+                self.machine.flatten_properties(*id)?;
                 let properties = &self.machine.heap.object(*id).properties;
                 let pairs = properties
                     .iter()
@@ -135,21 +139,21 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             "the option `{option}` must be {expected}, got {}",
             self.describe(got)
         );
-        self.refuse_option(option, message, examples::option(option))
+        self.option_error(option, message, examples::option(option))
     }
 
     /// Returns an error that points at an option's value.
-    pub(super) fn refuse_option(
+    pub(super) fn option_error(
         &self,
         option: &str,
         message: impl Into<String>,
         hint: Option<String>,
     ) -> Trap {
-        let place = places::option(self.stage.sources, self.span, option);
-        let span = place.map_or(self.span, |place| place.value);
+        let location = spans::option(self.stage.sources, self.span, option);
+        let span = location.map_or(self.span, |location| location.value);
         let mut diagnostic = Diagnostic::error(codes::BAD_OPTION, span, message);
         diagnostic.hint = hint;
-        Trap::refused(diagnostic)
+        Trap::rejected(diagnostic)
     }
 }
 

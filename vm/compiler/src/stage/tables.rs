@@ -9,7 +9,7 @@ use vm::data::value::{HostRef, Value};
 use vm::source::Span;
 use vm::text::Text;
 
-use crate::tree::{Beginning, FunctionId, Label, Others, Tries};
+use crate::tree::{FunctionId, Label, Prologue, RetryPolicy, UnmatchedPolicy};
 
 /// The kinds of build-stage values, numbered as in `HostRef::kind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(super) enum Kind {
     /// A value that exists only in a running worker.
     Ref = 2,
     /// An address that is known only in a running worker.
-    Place = 3,
+    Address = 3,
     /// The result of `act` or `reactive`.
     Worker = 4,
     /// The parameter of a `whileLoop` factory.
@@ -39,7 +39,7 @@ impl Kind {
         Kind::Function,
         Kind::Command,
         Kind::Ref,
-        Kind::Place,
+        Kind::Address,
         Kind::Worker,
         Kind::Loop,
         Kind::Jump,
@@ -61,7 +61,7 @@ pub(super) fn host<'p>(kind: Kind, index: usize) -> Value<'p> {
 pub(super) struct Tables<'p> {
     pub(super) commands: Vec<CommandSpec<'p>>,
     pub(super) refs: Vec<RefSpec>,
-    pub(super) places: Vec<PlaceSpec>,
+    pub(super) addresses: Vec<AddressSpec>,
     pub(super) workers: Vec<WorkerSpec<'p>>,
     pub(super) jumps: Vec<Jump>,
     /// Run-time functions, in the order in which they were passed to commands.
@@ -96,41 +96,41 @@ pub(super) enum Action<'p> {
     },
     Jump(Jump),
     /// `done(value)` of a `forEach`.
-    Give {
+    ItemDone {
         label: Label,
-        result: Recipe,
+        result: OperandSpec,
     },
     Send {
-        target: Recipe,
-        message: Recipe,
+        target: OperandSpec,
+        message: OperandSpec,
     },
     WaitFor(WaitSpec<'p>),
     Call(CallSpec<'p>),
     WaitForValue(ValueSpec<'p>),
     Reply {
         handle: HostRef,
-        message: Recipe,
+        message: OperandSpec,
     },
     When {
-        predicate: Recipe,
+        predicate: OperandSpec,
         matched: Value<'p>,
         otherwise: Option<Value<'p>>,
     },
     WhenState {
-        condition: Recipe,
+        condition: OperandSpec,
         then: Value<'p>,
         otherwise: Option<Value<'p>>,
     },
     WithState {
-        initial: Recipe,
+        initial: OperandSpec,
         body: Value<'p>,
         name: Option<String>,
         /// The state's version, and the function that migrates values of other versions.
-        version: Option<(u32, Option<Recipe>)>,
+        version: Option<(u32, Option<OperandSpec>)>,
     },
     ModifyState {
         handle: HostRef,
-        updater: Recipe,
+        updater: OperandSpec,
         two_steps: bool,
     },
     While {
@@ -142,10 +142,10 @@ pub(super) enum Action<'p> {
         branches: Value<'p>,
     },
     ForEach {
-        items: Recipe,
+        items: OperandSpec,
         body: Value<'p>,
         /// Set unless this is a plain sequential loop.
-        at_once: Option<AtOnceSpec<'p>>,
+        concurrent_each: Option<ConcurrentEachSpec<'p>>,
     },
     Saga {
         body: Value<'p>,
@@ -156,41 +156,41 @@ pub(super) enum Action<'p> {
     },
     Spawn(SpawnSpec<'p>),
     Kill {
-        target: Recipe,
+        target: OperandSpec,
     },
     Cancel {
-        target: Recipe,
-        within: Option<Recipe>,
+        target: OperandSpec,
+        within: Option<OperandSpec>,
     },
     Delay {
-        milliseconds: Recipe,
+        milliseconds: OperandSpec,
     },
     Complete {
-        result: Recipe,
+        result: OperandSpec,
     },
     Fail {
-        error: Recipe,
+        error: OperandSpec,
     },
 }
 
 /// The arguments of `call`.
 #[derive(Clone, Debug)]
 pub(super) struct CallSpec<'p> {
-    pub(super) target: Recipe,
-    pub(super) message: Recipe,
+    pub(super) target: OperandSpec,
+    pub(super) message: OperandSpec,
     pub(super) then: Option<Value<'p>>,
     pub(super) timeout: Option<TimeoutSpec<'p>>,
-    pub(super) retry: Option<Tries>,
+    pub(super) retry: Option<RetryPolicy>,
     pub(super) progress: Option<Value<'p>>,
 }
 
 /// The arguments of `waitFor`.
 #[derive(Clone, Debug)]
 pub(super) struct WaitSpec<'p> {
-    pub(super) predicate: Recipe,
+    pub(super) predicate: OperandSpec,
     pub(super) then: Option<Value<'p>>,
     pub(super) timeout: Option<TimeoutSpec<'p>>,
-    pub(super) others: Others,
+    pub(super) others: UnmatchedPolicy,
     pub(super) debounce: Option<Debounce>,
 }
 
@@ -199,14 +199,14 @@ pub(super) struct WaitSpec<'p> {
 pub(super) struct Debounce {
     pub(super) quiet_ms: u64,
     /// The time after which the wait continues even if messages keep arriving.
-    pub(super) most_ms: Option<u64>,
+    pub(super) max_ms: Option<u64>,
 }
 
 /// The arguments of `waitForValue`.
 #[derive(Clone, Debug)]
 pub(super) struct ValueSpec<'p> {
-    pub(super) source: Recipe,
-    pub(super) predicate: Recipe,
+    pub(super) source: OperandSpec,
+    pub(super) predicate: OperandSpec,
     pub(super) then: Option<Value<'p>>,
     pub(super) timeout: Option<TimeoutSpec<'p>>,
 }
@@ -215,7 +215,7 @@ pub(super) struct ValueSpec<'p> {
 #[derive(Clone, Debug)]
 pub(super) struct AttemptSpec<'p> {
     pub(super) body: Value<'p>,
-    pub(super) retry: Option<Tries>,
+    pub(super) retry: Option<RetryPolicy>,
     pub(super) otherwise: Option<Value<'p>>,
 }
 
@@ -223,7 +223,7 @@ pub(super) struct AttemptSpec<'p> {
 #[derive(Clone, Debug)]
 pub(super) struct SpawnSpec<'p> {
     pub(super) worker: u32,
-    pub(super) config: Recipe,
+    pub(super) config: OperandSpec,
     pub(super) then: Option<Value<'p>>,
     pub(super) watch: bool,
     /// The result handlers, if the parent waits for the child.
@@ -234,13 +234,13 @@ pub(super) struct SpawnSpec<'p> {
 #[derive(Clone, Debug)]
 pub(super) struct EndSpec<'p> {
     pub(super) result: Value<'p>,
-    pub(super) timeout: Option<Recipe>,
+    pub(super) timeout: Option<OperandSpec>,
     pub(super) otherwise: Option<Value<'p>>,
 }
 
 /// The options `concurrency` and `results` of `forEach`.
 #[derive(Clone, Debug)]
-pub(super) struct AtOnceSpec<'p> {
+pub(super) struct ConcurrentEachSpec<'p> {
     pub(super) at_most: u32,
     pub(super) results: Option<Value<'p>>,
 }
@@ -248,7 +248,7 @@ pub(super) struct AtOnceSpec<'p> {
 /// The options `timeout` and `otherwise` of a wait.
 #[derive(Clone, Debug)]
 pub(super) struct TimeoutSpec<'p> {
-    pub(super) milliseconds: Recipe,
+    pub(super) milliseconds: OperandSpec,
     pub(super) otherwise: Option<Value<'p>>,
 }
 
@@ -256,36 +256,36 @@ pub(super) struct TimeoutSpec<'p> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Jump {
     /// `done()` of a sequence, `loop.break()`.
-    Leave(Label),
+    Break(Label),
     /// `loop.continue()`
-    Repeat(Label),
+    Continue(Label),
     /// `done(value)` of a `forEach`.
-    Give(Label),
+    ItemDone(Label),
 }
 
 /// An operand before expansion.
 #[derive(Clone, Debug)]
-pub(super) enum Recipe {
+pub(super) enum OperandSpec {
     Constant(Data),
     Function(FunctionId),
     Host(HostRef),
-    Array(Vec<Recipe>),
-    Object(Vec<(Text, Recipe)>),
+    Array(Vec<OperandSpec>),
+    Object(Vec<(Text, OperandSpec)>),
     /// A message with the `key` option of its command.
-    Step(Box<(Recipe, Recipe)>),
+    Step(Box<(OperandSpec, OperandSpec)>),
     /// A message with the `as` option of its command.
-    Named(Box<Recipe>, String),
+    Named(Box<OperandSpec>, String),
 }
 
-impl Recipe {
+impl OperandSpec {
     /// Wraps a message with the `key` and `as` options of its command, if present.
-    pub(super) fn in_step(self, key: Option<Recipe>, name: Option<String>) -> Recipe {
+    pub(super) fn in_step(self, key: Option<OperandSpec>, name: Option<String>) -> OperandSpec {
         let message = match key {
-            Some(key) => Recipe::Step(Box::new((self, key))),
+            Some(key) => OperandSpec::Step(Box::new((self, key))),
             None => self,
         };
         match name {
-            Some(name) => Recipe::Named(Box::new(message), name),
+            Some(name) => OperandSpec::Named(Box::new(message), name),
             None => message,
         }
     }
@@ -302,11 +302,11 @@ pub(super) enum RefSpec {
     Item(Handle),
     Config,
     Read {
-        source: Recipe,
+        source: OperandSpec,
         selector: FunctionId,
     },
     Compute {
-        sources: Vec<Recipe>,
+        sources: Vec<OperandSpec>,
         combiner: FunctionId,
     },
     /// The `…Handle` shorthand: the most recent message in scope at the command that uses it.
@@ -318,7 +318,7 @@ pub(super) enum RefSpec {
 
 /// An address that is resolved at run time.
 #[derive(Clone, Debug)]
-pub(super) enum PlaceSpec {
+pub(super) enum AddressSpec {
     Myself,
     Outbox,
     Child(Handle),
@@ -327,7 +327,7 @@ pub(super) enum PlaceSpec {
     /// `worker("Name", ref)`
     Keyed {
         name: String,
-        key: Recipe,
+        key: OperandSpec,
     },
 }
 
@@ -341,15 +341,15 @@ pub(super) struct WorkerSpec<'p> {
     /// The `key` function.
     pub(super) key: Option<FunctionId>,
     /// The options that are compiled into the worker's prologue.
-    pub(super) beginning: Beginning,
+    pub(super) prologue: Prologue,
     pub(super) span: Span,
     /// Set after the module has been evaluated.
     pub(super) name: String,
     pub(super) exported: bool,
     /// The default `others` policy of the worker's waits.
-    pub(super) others: Others,
+    pub(super) others: UnmatchedPolicy,
     /// Whether the `reuse` option is set explicitly.
-    pub(super) says_reuse: bool,
+    pub(super) has_explicit_reuse: bool,
 }
 
 impl<'p> Tables<'p> {
@@ -370,9 +370,9 @@ impl<'p> Tables<'p> {
     }
 
     /// Adds an address and returns its script value.
-    pub(super) fn place(&mut self, spec: PlaceSpec) -> Value<'p> {
-        self.places.push(spec);
-        host(Kind::Place, self.places.len() - 1)
+    pub(super) fn address(&mut self, spec: AddressSpec) -> Value<'p> {
+        self.addresses.push(spec);
+        host(Kind::Address, self.addresses.len() - 1)
     }
 
     /// Adds a jump and returns the script function that creates its command.

@@ -17,7 +17,7 @@ use vm::text::Text;
 use super::commands::HELPERS;
 use super::errors::diagnostic;
 use super::expand::Expander;
-use super::tables::{Kind, PlaceSpec, RefSpec, WorkerSpec, host};
+use super::tables::{AddressSpec, Kind, RefSpec, WorkerSpec, host};
 use crate::functions::{ExportKind, Module};
 use crate::modules::NO_WORKER;
 use crate::stage::Stage;
@@ -93,19 +93,19 @@ pub(super) fn name_workers<'p>(
     if !tables.workers.iter().any(|worker| worker.exported) {
         return Err(Box::new(no_workers(stage, &tables.workers)));
     }
-    name_the_rest(stage, &mut tables.workers);
+    name_unexported_workers(stage, &mut tables.workers);
     Ok(())
 }
 
 /// Names each unexported worker after its variable, or else after its file and a number.
-fn name_the_rest<'p>(stage: &Stage<'_, 'p>, workers: &mut [WorkerSpec<'p>]) {
+fn name_unexported_workers<'p>(stage: &Stage<'_, 'p>, workers: &mut [WorkerSpec<'p>]) {
     let mut names: BTreeSet<String> = workers.iter().map(|worker| worker.name.clone()).collect();
     for (index, worker) in workers
         .iter_mut()
         .enumerate()
         .filter(|(_, worker)| !worker.exported)
     {
-        let file = stage.sources.around(worker.span.start);
+        let file = stage.sources.file_at(worker.span.start);
         let variable = file
             .and_then(|(source, base)| variable_before(source, worker.span.start - base))
             .filter(|name| !names.contains(*name));
@@ -165,8 +165,8 @@ pub(super) fn factory_arguments<'p>(
     let (myself, outbox, config) = {
         let mut tables = expander.stage.tables.borrow_mut();
         (
-            tables.place(PlaceSpec::Myself),
-            tables.place(PlaceSpec::Outbox),
+            tables.address(AddressSpec::Myself),
+            tables.address(AddressSpec::Outbox),
             tables.reference(RefSpec::Config),
         )
     };

@@ -16,7 +16,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 pub(crate) use parameters::{HELPERS, parameter_for};
-pub(crate) use requests::{Request, requests};
+pub(crate) use requests::{ModuleRequest, requests};
 
 /// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";
@@ -55,12 +55,12 @@ pub(crate) fn check_nesting(source: &Source, limits: &BuildLimits) -> Result<(),
 pub(crate) fn syntax_error(error: &OxcDiagnostic, text: &str) -> Diagnostic {
     let inner = error.clone().inner_owned();
     let mut labels = inner.labels.iter();
-    let place = |label: &oxc_diagnostics::LabeledSpan| {
+    let span_of = |label: &oxc_diagnostics::LabeledSpan| {
         let (start, end) = (label.offset(), label.offset() + label.len());
         Span::of_characters(text, start, end)
     };
     let first = labels.next();
-    let span = first.map_or(Span::new(0, 0), place);
+    let span = first.map_or(Span::new(0, 0), span_of);
     let message = inner.message.to_string();
     let is_redeclaration = message.contains("has already been declared");
     let is_jump = ["break", "continue", "label"]
@@ -76,7 +76,7 @@ pub(crate) fn syntax_error(error: &OxcDiagnostic, text: &str) -> Diagnostic {
         diagnostic = diagnostic.with_label(label);
     }
     for label in labels {
-        diagnostic = diagnostic.with_related(place(label), label.label().unwrap_or("here"));
+        diagnostic = diagnostic.with_related(span_of(label), label.label().unwrap_or("here"));
     }
     match inner.help {
         Some(help) => diagnostic.with_hint(help.to_string()),

@@ -17,7 +17,7 @@ const BRACKET_WEIGHT: u32 = 5;
 
 /// The class of the previous token, which determines the meaning of `/` and where a statement ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Before {
+enum PreviousToken {
     /// The end of an operand.
     Operand,
     /// The end of a block, or of an object literal.
@@ -53,7 +53,7 @@ struct Level {
 struct Scanner<'t> {
     bytes: &'t [u8],
     at: usize,
-    before: Before,
+    previous: PreviousToken,
     newline: bool,
     /// The last word was `if`, `while`, `for` or `with`.
     header: bool,
@@ -74,7 +74,7 @@ pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnost
     let mut scanner = Scanner {
         bytes: text.as_bytes(),
         at: 0,
-        before: Before::Operator,
+        previous: PreviousToken::Operator,
         newline: false,
         header: false,
         levels: vec![base],
@@ -202,7 +202,7 @@ impl Scanner<'_> {
             }
             _ if self.unicode_space() => return true,
             b'/' => return self.slash(),
-            byte @ (b'\'' | b'"') => self.text(byte),
+            byte @ (b'\'' | b'"') => self.string(byte),
             b'`' => self.template_start(),
             b'0'..=b'9' => self.number(),
             b'.' if self.peek(1).is_ascii_digit() => self.number(),
@@ -239,18 +239,18 @@ impl Scanner<'_> {
     }
 
     /// Called before a token that starts an operand or a statement.
-    fn begin_operand(&mut self, goes_on: bool) {
+    fn start_operand(&mut self, continues_statement: bool) {
         let ended = self.level().ended;
-        let boundary =
-            self.before == Before::Block || (self.before == Before::Operand && self.newline);
-        if (ended || boundary) && !goes_on {
+        let boundary = self.previous == PreviousToken::Block
+            || (self.previous == PreviousToken::Operand && self.newline);
+        if (ended || boundary) && !continues_statement {
             self.end_statement();
         }
         self.level().ended = false;
     }
 
-    fn text(&mut self, quote: u8) {
-        self.begin_operand(false);
+    fn string(&mut self, quote: u8) {
+        self.start_operand(false);
         self.at += 1;
         while self.at < self.bytes.len() && !matches!(self.bytes[self.at], b'\n' | b'\r') {
             let byte = self.bytes[self.at];
@@ -259,14 +259,14 @@ impl Scanner<'_> {
                 break;
             }
         }
-        self.before = Before::Operand;
+        self.previous = PreviousToken::Operand;
     }
 
     fn template_start(&mut self) {
-        if self.before == Before::Operand {
+        if self.previous == PreviousToken::Operand {
             self.count_operator();
         }
-        self.begin_operand(false);
+        self.start_operand(false);
         self.at += 1;
         self.template_text();
     }
@@ -276,14 +276,14 @@ impl Scanner<'_> {
             match self.bytes[self.at] {
                 b'`' => {
                     self.at += 1;
-                    self.before = Before::Operand;
+                    self.previous = PreviousToken::Operand;
                     return;
                 }
                 b'\\' => self.at += 2,
                 b'$' if self.peek(1) == b'{' => {
                     self.at += 2;
                     self.open(Bracket::Template);
-                    self.before = Before::Operator;
+                    self.previous = PreviousToken::Operator;
                     return;
                 }
                 _ => self.at += 1,
@@ -292,11 +292,11 @@ impl Scanner<'_> {
     }
 
     fn number(&mut self) {
-        self.begin_operand(false);
+        self.start_operand(false);
         while matches!(self.peek(0), b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' | b'_' | b'.') {
             self.at += 1;
         }
-        self.before = Before::Operand;
+        self.previous = PreviousToken::Operand;
     }
 
     fn word(&mut self) {
@@ -311,11 +311,11 @@ impl Scanner<'_> {
             self.at += 1;
         }
         let word = self.bytes[start..self.at.min(self.bytes.len())].to_vec();
-        if self.before == Before::Dot {
-            self.before = Before::Operand;
+        if self.previous == PreviousToken::Dot {
+            self.previous = PreviousToken::Operand;
             return;
         }
-        let goes_on = matches!(
+        let continues_statement = matches!(
             &word[..],
             b"else"
                 | b"catch"
@@ -328,54 +328,54 @@ impl Scanner<'_> {
                 | b"extends"
         );
         let of = self.of();
-        self.begin_operand(goes_on);
+        self.start_operand(continues_statement);
         self.header = matches!(&word[..], b"if" | b"while" | b"for" | b"with");
         match &word[..] {
             b"if" | b"else" | b"while" | b"for" | b"do" | b"with" => {
                 self.count_head();
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
             b"case" | b"default" => {
                 self.level().in_case = true;
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
             b"typeof" | b"void" | b"delete" | b"new" | b"in" | b"instanceof" | b"await"
             | b"yield" | b"extends" => {
                 self.count_operator();
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
-            b"return" | b"throw" => self.before = Before::Operator,
+            b"return" | b"throw" => self.previous = PreviousToken::Operator,
             b"of" => {
                 self.count_operator();
-                self.before = of;
+                self.previous = of;
             }
             b"as" | b"satisfies" | b"keyof" | b"infer" | b"readonly" | b"unique" | b"is"
             | b"asserts" => {
                 self.count_operator();
-                self.before = Before::Operand;
+                self.previous = PreviousToken::Operand;
             }
-            _ => self.before = Before::Operand,
+            _ => self.previous = PreviousToken::Operand,
         }
     }
 
     /// Classifies `of`: an operator after a loop variable, otherwise a name.
-    fn of(&self) -> Before {
-        match self.before {
-            Before::Operand | Before::Block if self.newline => Before::Either,
-            Before::Operand | Before::Block => Before::Operator,
-            _ => Before::Operand,
+    fn of(&self) -> PreviousToken {
+        match self.previous {
+            PreviousToken::Operand | PreviousToken::Block if self.newline => PreviousToken::Either,
+            PreviousToken::Operand | PreviousToken::Block => PreviousToken::Operator,
+            _ => PreviousToken::Operand,
         }
     }
 
     fn slash(&mut self) -> bool {
-        match self.before {
-            Before::Block | Before::Either => return false,
-            Before::Operand | Before::Dot => {
+        match self.previous {
+            PreviousToken::Block | PreviousToken::Either => return false,
+            PreviousToken::Operand | PreviousToken::Dot => {
                 self.at += 1;
                 self.operator();
             }
-            Before::Operator => {
-                self.begin_operand(false);
+            PreviousToken::Operator => {
+                self.start_operand(false);
                 self.regular_expression();
             }
         }
@@ -399,13 +399,13 @@ impl Scanner<'_> {
         while is_name(self.peek(0)) && self.at < self.bytes.len() {
             self.at += 1;
         }
-        self.before = Before::Operand;
+        self.previous = PreviousToken::Operand;
     }
 
     fn operator(&mut self) {
         self.level().ended = false;
         self.count_operator();
-        self.before = Before::Operator;
+        self.previous = PreviousToken::Operator;
     }
 
     fn punctuation(&mut self) {
@@ -414,36 +414,36 @@ impl Scanner<'_> {
         match byte {
             b'(' | b'[' => self.opening(byte),
             b'{' => {
-                self.begin_operand(false);
+                self.start_operand(false);
                 self.open(Bracket::Other);
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
             b')' | b']' => {
                 let closed = self.close();
                 let is_header = closed == Some(Bracket::Round { is_header: true });
-                self.before = if is_header {
-                    Before::Operator
+                self.previous = if is_header {
+                    PreviousToken::Operator
                 } else {
-                    Before::Operand
+                    PreviousToken::Operand
                 };
             }
             b'}' => match self.close() {
                 Some(Bracket::Template) => self.template_text(),
-                _ => self.before = Before::Block,
+                _ => self.previous = PreviousToken::Block,
             },
             b',' => {
                 self.end_expression();
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
             b';' => {
                 self.level().ended = true;
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
             b':' => {
                 if !std::mem::take(&mut self.level().in_case) {
                     self.count_operator();
                 }
-                self.before = Before::Operator;
+                self.previous = PreviousToken::Operator;
             }
             b'+' | b'-' => self.plus_or_minus(byte),
             b'!' => self.exclamation(),
@@ -463,48 +463,49 @@ impl Scanner<'_> {
 
     fn opening(&mut self, byte: u8) {
         let is_header = std::mem::take(&mut self.header) && byte == b'(';
-        if matches!(self.before, Before::Operand | Before::Block) {
+        if matches!(self.previous, PreviousToken::Operand | PreviousToken::Block) {
             self.count_operator();
         } else {
-            self.begin_operand(false);
+            self.start_operand(false);
         }
         self.open(if byte == b'(' {
             Bracket::Round { is_header }
         } else {
             Bracket::Other
         });
-        self.before = Before::Operator;
+        self.previous = PreviousToken::Operator;
     }
 
     fn plus_or_minus(&mut self, byte: u8) {
         let is_step = self.peek(0) == byte;
         self.at += usize::from(is_step);
-        let is_postfix = is_step && self.before == Before::Operand && !self.newline;
+        let is_postfix = is_step && self.previous == PreviousToken::Operand && !self.newline;
         self.operator();
         if is_postfix {
-            self.before = Before::Operand;
+            self.previous = PreviousToken::Operand;
         }
     }
 
     fn exclamation(&mut self) {
-        let is_postfix = self.before == Before::Operand && !self.newline && self.peek(0) != b'=';
+        let is_postfix =
+            self.previous == PreviousToken::Operand && !self.newline && self.peek(0) != b'=';
         while self.peek(0) == b'=' {
             self.at += 1;
         }
         self.operator();
         if is_postfix {
-            self.before = Before::Operand;
+            self.previous = PreviousToken::Operand;
         }
     }
 
     fn dot(&mut self) {
         if self.peek(0) == b'.' && self.peek(1) == b'.' {
             self.at += 2;
-            self.before = Before::Operator;
+            self.previous = PreviousToken::Operator;
             return;
         }
         self.operator();
-        self.before = Before::Dot;
+        self.previous = PreviousToken::Dot;
     }
 }
 

@@ -47,7 +47,7 @@ impl<'a> File<'_, 'a> {
     }
 
     /// Returns a node's ancestors, innermost first.
-    pub(crate) fn around(&self, node: NodeId) -> impl Iterator<Item = AstKind<'a>> {
+    pub(crate) fn ancestors(&self, node: NodeId) -> impl Iterator<Item = AstKind<'a>> {
         self.semantic.nodes().ancestor_kinds(node)
     }
 

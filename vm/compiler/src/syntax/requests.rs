@@ -12,7 +12,7 @@ use super::{nesting, parse_options, source_type};
 
 /// An import of another file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Request {
+pub(crate) struct ModuleRequest {
     /// The specifier, such as `./formatting.js`.
     pub(crate) specifier: String,
     /// The span of the specifier.
@@ -20,7 +20,7 @@ pub(crate) struct Request {
 }
 
 /// Returns a file's imports other than `troupe`, or an empty list if the file cannot be parsed.
-pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Vec<Request> {
+pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Vec<ModuleRequest> {
     let is_too_large = source.text.len() > limits.source_bytes as usize;
     if is_too_large || nesting::check(&source.text, limits).is_err() {
         return Vec::new();
@@ -35,7 +35,7 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Vec<Request> {
     let specifiers = parsed.program.body.iter().filter_map(specifier);
     let files = specifiers.filter(|specifier| specifier.value != "troupe");
     files
-        .map(|specifier| Request {
+        .map(|specifier| ModuleRequest {
             specifier: specifier.value.to_string(),
             span: specifier.span.into(),
         })

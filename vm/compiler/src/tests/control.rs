@@ -18,7 +18,7 @@ fn code_of(command: &str) -> ControlCode {
     compiled.program.workers().next().unwrap().code.clone()
 }
 
-fn refused(command: &str, change: impl FnOnce(&mut ControlCode)) -> String {
+fn verify_error(command: &str, change: impl FnOnce(&mut ControlCode)) -> String {
     let mut code = code_of(command);
     verify(&code, 1).unwrap();
     change(&mut code);
@@ -26,52 +26,52 @@ fn refused(command: &str, change: impl FnOnce(&mut ControlCode)) -> String {
 }
 
 #[test]
-fn branches_stand_in_their_parallel() {
+fn branches_must_be_inside_their_parallel() {
     const PARALLEL: &str = "parallel([send(outbox, 1), send(outbox, 2)])";
-    let missing = refused(PARALLEL, |code| {
+    let missing = verify_error(PARALLEL, |code| {
         let Instruction::ParallelEnter { branches, .. } = &mut code.instructions[0] else {
             panic!("expected `ParallelEnter` as the first instruction");
         };
         branches.pop();
     });
     assert!(missing.contains("other branches"), "{missing}");
-    let outside = refused(PARALLEL, |code| code.instructions[1] = Instruction::Noop);
+    let outside = verify_error(PARALLEL, |code| code.instructions[1] = Instruction::Noop);
     assert!(
         outside.contains("join") || outside.contains("branches"),
         "{outside}"
     );
-    let wrong = refused(PARALLEL, |code| {
+    let wrong = verify_error(PARALLEL, |code| {
         code.instructions[3] = Instruction::BranchEnd {
             block: BlockIndex(2),
         };
     });
     assert!(wrong.contains("not its own"), "{wrong}");
-    let left = refused(PARALLEL, |code| {
+    let left = verify_error(PARALLEL, |code| {
         code.instructions[3] = Instruction::BlockBreak {
             block: BlockIndex(1),
         };
     });
     assert!(left.contains("another kind"), "{left}");
-    let plain = refused(PARALLEL, |code| code.blocks[1].kind = BlockKind::Plain);
+    let plain = verify_error(PARALLEL, |code| code.blocks[1].kind = BlockKind::Plain);
     assert!(plain.contains("branch"), "{plain}");
 }
 
 #[test]
-fn attempts_begin_with_their_first_try() {
+fn attempts_must_start_with_attempt_begin() {
     const ATTEMPT: &str = "attempt(fail(1), { otherwise: error => send(outbox, error) })";
-    let skipped = refused(ATTEMPT, |code| code.instructions[1] = Instruction::Noop);
+    let skipped = verify_error(ATTEMPT, |code| code.instructions[1] = Instruction::Noop);
     assert!(skipped.contains("first try"), "{skipped}");
-    let elsewhere = refused(ATTEMPT, |code| {
+    let elsewhere = verify_error(ATTEMPT, |code| {
         code.instructions[2] = Instruction::AttemptBegin { block: B0 };
     });
     assert!(elsewhere.contains("elsewhere"), "{elsewhere}");
-    let itself = refused(ATTEMPT, |code| {
+    let itself = verify_error(ATTEMPT, |code| {
         if let BlockKind::Attempt { otherwise, .. } = &mut code.blocks[0].kind {
             *otherwise = Some(B0);
         }
     });
     assert!(itself.contains("another kind"), "{itself}");
-    let read = refused(ATTEMPT, |code| {
+    let read = verify_error(ATTEMPT, |code| {
         let BlockKind::Attempt { handle, .. } = code.blocks[0].kind else {
             panic!("the first block is the attempt");
         };
@@ -83,45 +83,45 @@ fn attempts_begin_with_their_first_try() {
 }
 
 #[test]
-fn undos_stand_in_their_saga_and_leave_nothing() {
+fn undos_must_be_inside_their_saga_and_not_jump_out() {
     const SAGA: &str =
         "sequence(({ done }) => [saga(compensate(send(outbox, 1), send(outbox, 2))), done()])";
     let undo = BlockIndex(2);
-    let other = refused(SAGA, |code| {
+    let other = verify_error(SAGA, |code| {
         code.blocks[2].kind = BlockKind::Undo { saga: B0 }
     });
     assert!(other.contains("saga"), "{other}");
-    let endless = refused(SAGA, |code| {
+    let endless = verify_error(SAGA, |code| {
         code.instructions[5] = Instruction::BlockBreak { block: B0 };
     });
     assert!(
         endless.contains("not open") || endless.contains("does not end"),
         "{endless}"
     );
-    let leaves = refused(SAGA, |code| {
+    let leaves = verify_error(SAGA, |code| {
         code.instructions[4] = Instruction::BlockBreak {
             block: BlockIndex(1),
         };
     });
     assert!(leaves.contains("not open"), "{leaves}");
-    let left = refused(SAGA, |code| {
+    let left = verify_error(SAGA, |code| {
         code.instructions[4] = Instruction::BlockBreak { block: undo };
     });
     assert!(left.contains("another kind"), "{left}");
-    let early = refused(SAGA, |code| {
+    let early = verify_error(SAGA, |code| {
         code.instructions[4] = Instruction::UndoEnd { undo };
     });
     assert!(early.contains("not its own"), "{early}");
 }
 
 #[test]
-fn loops_over_items_are_loops_over_items() {
+fn for_each_instructions_require_a_for_each_block() {
     const EACH: &str = "forEach([1], item => send(outbox, item))";
-    let endless = refused(EACH, |code| {
+    let endless = verify_error(EACH, |code| {
         code.instructions[2] = Instruction::LoopContinue { block: B0 };
     });
     assert!(endless.contains("another kind"), "{endless}");
-    let other = refused(EACH, |code| {
+    let other = verify_error(EACH, |code| {
         code.blocks[0].kind = BlockKind::State {
             handle: Handle(0),
             name: None,
@@ -131,10 +131,10 @@ fn loops_over_items_are_loops_over_items() {
 }
 
 #[test]
-fn timeouts_lead_to_a_block_beside_their_wait() {
+fn timeout_handlers_must_be_siblings_of_their_wait() {
     const WAIT: &str =
         "sequence(({ done }) => [waitFor(m => m, { timeout: 1, otherwise: done() }), noop()])";
-    let place = |code: &mut ControlCode| {
+    let find_timeout = |code: &mut ControlCode| {
         let mut instructions = code.instructions.iter_mut();
         let found = instructions.find_map(|instruction| match instruction {
             Instruction::BlockEnterAwait {
@@ -146,8 +146,8 @@ fn timeouts_lead_to_a_block_beside_their_wait() {
         *found.unwrap()
     };
     let mut code = code_of(WAIT);
-    let timeout = place(&mut code);
-    let elsewhere = refused(WAIT, |code| {
+    let timeout = find_timeout(&mut code);
+    let elsewhere = verify_error(WAIT, |code| {
         for instruction in &mut code.instructions {
             if let Instruction::BlockEnterAwait { timeout, .. } = instruction {
                 *timeout = Some(vm::commands::instruction::Timeout {
@@ -159,7 +159,7 @@ fn timeouts_lead_to_a_block_beside_their_wait() {
     });
     assert!(elsewhere.contains("stands elsewhere"), "{elsewhere}");
     assert!(timeout.otherwise.is_some());
-    let missing = refused(WAIT, |code| {
+    let missing = verify_error(WAIT, |code| {
         for instruction in &mut code.instructions {
             if let Instruction::BlockEnterAwait {
                 timeout: Some(timeout),

@@ -92,7 +92,7 @@ fn comparisons() {
 }
 
 #[test]
-fn texts_are_utf16() {
+fn strings_are_utf16() {
     check(&[
         ("'a😀b'.length", "4"),
         ("'a😀b'[1] === '\\ud83d'", "true"),
@@ -483,7 +483,7 @@ fn stacks_name_function_file_line_and_column() {
 
 /// Several reads and a comparison are fused into one step, but an error must name the read that failed.
 #[test]
-fn an_error_in_a_chain_names_its_part() {
+fn an_error_in_a_chain_names_the_failing_read() {
     for (reads, key) in [("m.a.b.c", "c"), ("m.z.b.c", "b"), ("m.a.b.c === 'x'", "c")] {
         let text = format!("const m = {{ a: {{}} }};\nexport default (() =>\n  {reads})()");
         let error = run(&compile(&text).unwrap(), &Limits::default()).unwrap_err();
@@ -519,8 +519,8 @@ fn steps_count_as_their_instructions() {
         let kept = default(&format!(
             "((a, b) => {{ const c = a {operator} b; return c }})(1, 2)"
         ));
-        let at_once = default(&format!("((a, b) => a {operator} b)(1, 2)"));
-        assert_eq!(used(&kept) - used(&at_once), 2);
+        let direct = default(&format!("((a, b) => a {operator} b)(1, 2)"));
+        assert_eq!(used(&kept) - used(&direct), 2);
     }
 }
 
@@ -530,7 +530,7 @@ fn default(text: &str) -> String {
 
 /// A loop condition is duplicated in the register steps, but metered as in the stack instructions.
 #[test]
-fn rounds_count_as_their_instructions() {
+fn loop_iterations_count_as_their_instructions() {
     for (text, rounds) in [
         ("let i = 3; while (i) i--; export default i", 3),
         ("let i = 3; while (!i) i--; export default i", 0),

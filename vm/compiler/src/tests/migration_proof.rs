@@ -1,8 +1,8 @@
 //! Tests the migration safety check with edits that it must reject and similar edits that it must accept.
 
-use vm::migration::{Accepted, Plan, Stays};
+use vm::migration::{AcceptedRisks, Blocker, Plan};
 
-use super::migration::{Played, program, stays};
+use super::migration::{TestRun, program, rejection};
 use super::migration_steps::fired;
 
 const PACKED: &str = r#"waitFor(m => m === "packed")"#;
@@ -20,7 +20,7 @@ fn retried(commands: &[&str]) -> String {
 }
 
 #[test]
-fn a_step_that_may_have_been_edited_and_moved_is_refused() {
+fn a_step_that_may_have_been_edited_and_moved_is_rejected() {
     let old = lines(&[r#"send(Bank, { op: "charge" })"#, PACKED]);
     for after in [
         r#"send(Bank, { op: "charge", capture: true })"#,
@@ -32,10 +32,11 @@ fn a_step_that_may_have_been_edited_and_moved_is_refused() {
             false => r#"send(Bank, { op: "authorize" })"#,
         };
         let new = lines(&[before, PACKED, after]);
-        let why = stays(Played::start(&old), &new);
-        assert!(matches!(why, Stays::Ambiguous { .. }), "{after}: {why}");
-        assert_eq!(why.word(), Some("order"));
-        let placed = Played::start(&old).moved_as(&new, Accepted::default(), &["2=2"]);
+        let why = rejection(TestRun::start(&old), &new);
+        assert!(matches!(why, Blocker::Ambiguous { .. }), "{after}: {why}");
+        assert_eq!(why.accept_value(), Some("order"));
+        let placed =
+            TestRun::start(&old).migrated_with_mappings(&new, AcceptedRisks::default(), &["2=2"]);
         assert!(
             placed.is_ok(),
             "the mapping declares that the first step was only edited"
@@ -44,7 +45,7 @@ fn a_step_that_may_have_been_edited_and_moved_is_refused() {
 }
 
 #[test]
-fn edits_on_both_sides_of_a_wait_move() {
+fn edits_on_both_sides_of_a_wait_migrate() {
     let script = |before: &str, after: &str| {
         lines(&[
             &format!("send(Bank, {before})"),
@@ -64,12 +65,12 @@ fn edits_on_both_sides_of_a_wait_move() {
             r#"{ op: "mail" }), send(Bank, { op: "survey" }"#,
         ),
     ] {
-        assert!(Played::start(&old).moved(&new).is_ok(), "{new}");
+        assert!(TestRun::start(&old).migrated(&new).is_ok(), "{new}");
     }
     let exchanged = script(r#"{ op: "mail", v: 2 }"#, r#"{ op: "charge", cents: 6 }"#);
     assert!(matches!(
-        stays(Played::start(&old), &exchanged),
-        Stays::Ambiguous { .. }
+        rejection(TestRun::start(&old), &exchanged),
+        Blocker::Ambiguous { .. }
     ));
 }
 
@@ -77,20 +78,20 @@ fn edits_on_both_sides_of_a_wait_move() {
 fn a_named_step_is_recognised_whatever_it_sends() {
     let unnamed = lines(&[r#"send(Bank, "charge")"#, PACKED]);
     let old = lines(&[r#"send(Bank, "charge", { as: "pay" })"#, PACKED]);
-    let named = || Played::start(&unnamed).moved(&old).unwrap();
+    let named = || TestRun::start(&unnamed).migrated(&old).unwrap();
     let added = lines(&[
         r#"send(Bank, "debit", { as: "pay" })"#,
         PACKED,
         r#"send(Bank, "charge", { as: "tip" })"#,
     ]);
-    assert!(named().moved(&added).is_ok());
+    assert!(named().migrated(&added).is_ok());
     let moved = lines(&[
         r#"send(Bank, "check")"#,
         PACKED,
         r#"send(Card, "debit", { as: "pay" })"#,
     ]);
-    assert!(matches!(stays(named(), &moved), Stays::Again(_)));
-    assert_eq!(Played::start(&unnamed).keys, Played::start(&old).keys);
+    assert!(matches!(rejection(named(), &moved), Blocker::Repeated(_)));
+    assert_eq!(TestRun::start(&unnamed).keys, TestRun::start(&old).keys);
 }
 
 #[test]
@@ -117,18 +118,21 @@ fn a_request_that_a_retry_repeats_must_keep_its_key() {
         ),
         (&outside, old.clone()),
     ] {
-        let why = stays(Played::start(old), &new);
-        assert_eq!(why.word(), Some("keys"), "{new}: {why}");
-        let keys = Accepted {
+        let why = rejection(TestRun::start(old), &new);
+        assert_eq!(why.accept_value(), Some("keys"), "{new}: {why}");
+        let keys = AcceptedRisks {
             keys: true,
-            ..Accepted::default()
+            ..AcceptedRisks::default()
         };
-        assert!(Played::start(old).moved_by(&new, keys).is_ok(), "{new}");
+        assert!(
+            TestRun::start(old).migrated_accepting(&new, keys).is_ok(),
+            "{new}"
+        );
     }
 }
 
 #[test]
-fn edits_that_keep_the_key_move() {
+fn edits_that_keep_the_key_migrate() {
     let http = |headers: &str| {
         format!(r#"send(Http, {{ url: "https://bank.example", headers: {headers} }})"#)
     };
@@ -146,7 +150,7 @@ fn edits_that_keep_the_key_move() {
         ),
         (retried(&[&compensated("1")]), retried(&[&compensated("2")])),
     ] {
-        assert!(Played::start(&old).moved(&new).is_ok(), "{new}");
+        assert!(TestRun::start(&old).migrated(&new).is_ok(), "{new}");
     }
 }
 
@@ -155,17 +159,20 @@ fn a_pending_request_may_change_only_until_its_attempt_has_failed() {
     let script =
         |request: &str| retried(&["delay(5)", &format!("send(Bank, {request})"), "fail(1)"]);
     let (old, new) = (script("{ cents: 5 }"), script("{ cents: 6 }"));
-    assert!(Played::start(&old).moved(&new).is_ok());
-    let in_backoff = || fired(Played::start(&old));
-    assert!(matches!(stays(in_backoff(), &new), Stays::NewKey { .. }));
+    assert!(TestRun::start(&old).migrated(&new).is_ok());
+    let in_backoff = || fired(TestRun::start(&old));
     assert!(matches!(
-        stays(fired(in_backoff()), &new),
-        Stays::NewKey { .. }
+        rejection(in_backoff(), &new),
+        Blocker::NewKey { .. }
+    ));
+    assert!(matches!(
+        rejection(fired(in_backoff()), &new),
+        Blocker::NewKey { .. }
     ));
 }
 
 #[test]
-fn an_undo_for_a_performed_step_is_refused() {
+fn a_new_undo_for_a_performed_step_is_rejected() {
     let saga = |commands: &[&str]| format!("saga({})", lines(commands));
     let (charge, undone) = (
         "send(Bank, 'charge')",
@@ -177,15 +184,15 @@ fn an_undo_for_a_performed_step_is_refused() {
         saga(&["compensate(noop(), send(Bank, 'refund'))", charge, PACKED]),
     ] {
         assert_eq!(
-            stays(Played::start(&old), &new).word(),
+            rejection(TestRun::start(&old), &new).accept_value(),
             Some("undo"),
             "{new}"
         );
     }
     let pending = saga(&[PACKED, charge]);
     assert!(
-        Played::start(&pending)
-            .moved(&saga(&[PACKED, undone]))
+        TestRun::start(&pending)
+            .migrated(&saga(&[PACKED, undone]))
             .is_ok()
     );
     let both_new = saga(&[
@@ -193,7 +200,7 @@ fn an_undo_for_a_performed_step_is_refused() {
         charge,
         PACKED,
     ]);
-    assert!(Played::start(&old).moved(&both_new).is_ok());
+    assert!(TestRun::start(&old).migrated(&both_new).is_ok());
 }
 
 #[test]
@@ -201,8 +208,9 @@ fn a_remedy_suggests_only_pairs_that_help() {
     let old = program(&lines(&["delay(0)", PACKED, "delay(1)"]));
     let remedy = |new: &str| {
         let new = program(new);
-        let plan = Plan::new(&old, &new, "W", Accepted::default()).unwrap();
-        plan.remedy(&old, &new, "test.js:3", &Stays::Gone).unwrap()
+        let plan = Plan::new(&old, &new, "W", AcceptedRisks::default()).unwrap();
+        plan.remedy(&old, &new, "test.js:3", &Blocker::NoMatch)
+            .unwrap()
     };
     let raced = remedy(&lines(&[
         "delay(0)",
@@ -221,20 +229,26 @@ fn a_request_keeps_its_key_only_if_the_waits_after_it_remain() {
     let charge = "send(Bank, { cents: 5 })";
     let old = lines(&[charge, "waitFor(m => m === 1)", PACKED]);
     let new = retried(&[charge, PACKED]);
-    let plan = Plan::new(&program(&old), &program(&new), "W", Accepted::default()).unwrap();
+    let plan = Plan::new(
+        &program(&old),
+        &program(&new),
+        "W",
+        AcceptedRisks::default(),
+    )
+    .unwrap();
     let waits = plan.waits(&program(&old), &program(&new));
-    assert_eq!(waits.last().unwrap().1, Err(Stays::Attempt));
+    assert_eq!(waits.last().unwrap().1, Err(Blocker::Attempt));
 }
 
 #[test]
 fn a_plan_for_semantics_3_has_only_reasons_that_those_nodes_can_decode() {
     let old = program(&retried(&["send(Bank, { cents: 5 })", PACKED]));
     let new = program(&retried(&["send(Bank, { cents: 6 })", PACKED]));
-    let plan = Plan::new(&old, &new, "W", Accepted::default()).unwrap();
+    let plan = Plan::new(&old, &new, "W", AcceptedRisks::default()).unwrap();
     let reason = |semantics| {
         let waits = plan.clone().for_semantics(semantics).waits(&old, &new);
         waits.last().unwrap().1.clone().unwrap_err()
     };
-    assert!(matches!(reason(4), Stays::NewKey { .. }));
-    assert_eq!(reason(3), Stays::Failed(reason(4).to_string()));
+    assert!(matches!(reason(4), Blocker::NewKey { .. }));
+    assert_eq!(reason(3), Blocker::Failed(reason(4).to_string()));
 }

@@ -2,11 +2,11 @@
 
 mod builtins;
 mod control;
+mod effect_locations;
 mod machine;
 mod migration;
 mod migration_proof;
 mod migration_steps;
 mod random_migration;
 mod resume;
-mod shown;
 mod verify;

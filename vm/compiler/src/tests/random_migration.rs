@@ -5,7 +5,7 @@
 
 use vm::data::{Address, Data};
 use vm::limits::{BuildLimits, Limits};
-use vm::migration::{Accepted, Plan, Stays, migrate};
+use vm::migration::{AcceptedRisks, Blocker, Plan, migrate};
 use vm::program::Program;
 use vm::source::Source;
 use vm::turn::{Input, Outcome, TurnContext, turn};
@@ -20,15 +20,15 @@ fn program(script: String) -> Program {
     compiled.unwrap().program
 }
 
-fn moved(
+fn migrated(
     old: &Program,
     new: &Program,
     worker: &Worker,
     context: &TurnContext<'_>,
-) -> Result<Worker, Stays> {
-    let plan = Plan::new(old, new, "Random", Accepted::default()).unwrap();
-    let moved = migrate((old, new), &plan, worker, None, context)?;
-    Ok(moved.worker)
+) -> Result<Worker, Blocker> {
+    let plan = Plan::new(old, new, "Random", AcceptedRisks::default()).unwrap();
+    let migrated = migrate((old, new), &plan, worker, None, context)?;
+    Ok(migrated.worker)
 }
 
 /// Returns the worker after an encode and decode round trip.
@@ -39,7 +39,7 @@ fn stored(worker: &Worker, program: &Program, limits: &Limits) -> Worker {
 }
 
 #[test]
-fn random_workers_move_soundly_or_not_at_all() {
+fn random_workers_migrate_soundly_or_not_at_all() {
     let mut random = Random::from_environment();
     let messages: Vec<Data> = (0..4)
         .map(|number| Data::Number(f64::from(number)))
@@ -77,23 +77,23 @@ fn random_workers_move_soundly_or_not_at_all() {
                 break;
             }
             input = next_input(&mut random, &worker, &messages);
-            match moved(&script, &alike, &worker, &context) {
+            match migrated(&script, &alike, &worker, &context) {
                 Ok(moved) => {
                     let mut moved = stored(&moved, &alike, &limits);
                     same += 1;
-                    let mut stays = worker.clone();
-                    let expected = turn(&script, &mut stays, input.clone(), &context);
+                    let mut unmigrated = worker.clone();
+                    let expected = turn(&script, &mut unmigrated, input.clone(), &context);
                     let actual = turn(&alike, &mut moved, input.clone(), &context);
                     let text = &script.source().text;
                     // A wait for a value subscribes again, so it ignores updates for the old subscription.
                     if worker.watches().next().is_none() {
                         assert_eq!(expected.effects, actual.effects, "{text}");
-                        assert_eq!(stays.open_states(), moved.open_states(), "{text}");
+                        assert_eq!(unmigrated.open_states(), moved.open_states(), "{text}");
                     }
                 }
                 Err(_) => stayed += 1,
             }
-            if let Ok(moved) = moved(&script, &before, &worker, &context) {
+            if let Ok(moved) = migrated(&script, &before, &worker, &context) {
                 let mut moved = stored(&moved, &before, &limits);
                 others += 1;
                 turn(&before, &mut moved, input.clone(), &context);
@@ -139,7 +139,7 @@ fn edited(random: &mut Random, old: &[String]) -> Vec<String> {
 }
 
 /// Delivers the awaited message up to `turns` times, and logs accepted and sent messages in `performed`.
-fn finish(program: &Program, worker: &mut Worker, did: &mut Vec<String>, turns: usize) {
+fn finish(program: &Program, worker: &mut Worker, performed: &mut Vec<String>, turns: usize) {
     let limits = Limits::default();
     let waited = ["A", "B", "C"].map(str::to_owned).into_iter();
     let messages: Vec<String> = waited
@@ -164,16 +164,16 @@ fn finish(program: &Program, worker: &mut Worker, did: &mut Vec<String>, turns: 
                 .notes
                 .iter()
                 .any(|note| matches!(note, vm::turn::Note::Dropped));
-            did.extend(done.effects.iter().filter_map(said));
+            performed.extend(done.effects.iter().filter_map(sent_string));
             if is_taken {
-                did.push(message.clone());
+                performed.push(message.clone());
                 break;
             }
         }
     }
 }
 
-fn said(effect: &vm::turn::Effect) -> Option<String> {
+fn sent_string(effect: &vm::turn::Effect) -> Option<String> {
     match effect {
         vm::turn::Effect::Send { message, .. } => message.as_text().map(ToString::to_string),
         _ => None,
@@ -184,7 +184,7 @@ fn said(effect: &vm::turn::Effect) -> Option<String> {
 const LONGEST: usize = 10;
 
 #[test]
-fn no_step_is_repeated_or_left_out_by_a_move() {
+fn migration_never_repeats_or_skips_a_step() {
     let mut random = Random::from_environment();
     let limits = Limits::default();
     let (mut count, mut all) = (0, 0);
@@ -217,22 +217,22 @@ fn no_step_is_repeated_or_left_out_by_a_move() {
             outbox: None,
         };
         let started = turn(&before, &mut worker, start, &context);
-        let mut did: Vec<String> = started.effects.iter().filter_map(said).collect();
-        finish(&before, &mut worker, &mut did, random.below(4));
+        let mut performed: Vec<String> = started.effects.iter().filter_map(sent_string).collect();
+        finish(&before, &mut worker, &mut performed, random.below(4));
         all += 1;
-        let Ok(mut moved) = moved(&before, &after, &worker, &context) else {
+        let Ok(mut moved) = migrated(&before, &after, &worker, &context) else {
             continue;
         };
         count += 1;
-        finish(&after, &mut moved, &mut did, 12);
+        finish(&after, &mut moved, &mut performed, 12);
         let state = moved.open_states()[0].to_json();
-        did.extend(old.iter().filter(|step| state.contains(*step)).cloned());
+        performed.extend(old.iter().filter(|step| state.contains(*step)).cloned());
         let is_kept =
             |step: &&String| !matches!(step.as_str(), "A" | "B" | "C") && new.contains(step);
         for step in old.iter().filter(is_kept) {
-            let times = did.iter().filter(|done| *done == step).count()
+            let times = performed.iter().filter(|done| *done == step).count()
                 + state.matches(step.as_str()).count().saturating_sub(1);
-            assert_eq!(times, 1, "{step} of {old:?}, now {new:?}: {did:?}");
+            assert_eq!(times, 1, "{step} of {old:?}, now {new:?}: {performed:?}");
         }
     }
     println!("{count} of {all} migrated");

@@ -15,7 +15,7 @@ use vm::worker::{CallId, Identity, Worker};
 use crate::test_support::{Random, manual, worker_script};
 
 /// Returns a random update from a source.
-fn told(random: &mut Random, watch: CallId) -> Input {
+fn source_update(random: &mut Random, watch: CallId) -> Input {
     let known = [
         r#"{"value":3}"#,
         r#"{"value":{"apples":2,"pears":1}}"#,
@@ -25,7 +25,7 @@ fn told(random: &mut Random, watch: CallId) -> Input {
         "{}",
     ];
     let text = known[random.below(known.len())];
-    Input::Told {
+    Input::SourceUpdate {
         watch,
         body: Data::from_json(text, &Limits::default()).unwrap(),
         version: random.below(9) as u64,
@@ -40,7 +40,7 @@ pub(crate) fn next_input(random: &mut Random, worker: &Worker, messages: &[Data]
     }
     let watches: Vec<CallId> = worker.watches().collect();
     if let Some(watch) = watches.get(random.below(watches.len() * 2)) {
-        return told(random, *watch);
+        return source_update(random, *watch);
     }
     let timers: Vec<u64> = worker.timers().collect();
     let calls: Vec<CallId> = worker.calls().collect();
@@ -109,7 +109,7 @@ fn compare(random: &mut Random, program: &Program, name: &str, messages: &[Data]
         assert_eq!(whole, pieces, "{source}");
         if !matches!(
             expected.outcome,
-            Outcome::Waiting | Outcome::Kept | Outcome::Trapped { .. }
+            Outcome::Waiting | Outcome::Deferred | Outcome::Trapped { .. }
         ) {
             break;
         }
@@ -121,7 +121,7 @@ fn compare(random: &mut Random, program: &Program, name: &str, messages: &[Data]
 }
 
 #[test]
-fn random_trees_of_commands_can_be_taken_apart_at_any_instruction() {
+fn random_command_trees_can_be_suspended_at_any_instruction() {
     let mut random = Random::from_environment();
     let messages: Vec<Data> = (0..4)
         .map(|number| Data::Number(f64::from(number)))
@@ -142,7 +142,7 @@ fn random_trees_of_commands_can_be_taken_apart_at_any_instruction() {
 }
 
 #[test]
-fn turns_can_be_taken_apart_at_any_instruction() {
+fn turns_can_be_suspended_at_any_instruction() {
     let mut random = Random::from_environment();
     let mut found = BTreeSet::new();
     for (program, messages) in manual() {

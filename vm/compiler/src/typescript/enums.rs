@@ -7,11 +7,11 @@ use oxc_span::GetSpan;
 ///
 /// Each member is declared as a constant, so that later initializers can refer to it. A member without an initializer
 /// is the previous value plus one.
-pub(super) fn as_object(text: &str, known: &TSEnumDeclaration<'_>) -> String {
-    let name = known.id.name.as_str();
+pub(super) fn as_object(text: &str, declaration: &TSEnumDeclaration<'_>) -> String {
+    let name = declaration.id.name.as_str();
     let mut members = String::new();
     let mut before: Option<String> = None;
-    for (at, member) in known.body.members.iter().enumerate() {
+    for (at, member) in declaration.body.members.iter().enumerate() {
         let value = match (&member.initializer, &before) {
             (Some(value), _) => {
                 let span = value.span();

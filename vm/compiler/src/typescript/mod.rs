@@ -4,14 +4,14 @@
 //! properties become single-line JavaScript. Worker scripts do not use this module: `functions` skips their types
 //! directly.
 
-mod blanks;
 mod classes;
 mod edits;
 mod enums;
-mod finder;
+mod eraser;
 mod modules;
 #[cfg(test)]
 mod tests;
+mod visitor;
 
 use oxc_allocator::Allocator;
 use oxc_parser::Parser;
@@ -25,7 +25,7 @@ use crate::syntax::syntax_error;
 
 /// A module with its types erased, and its imports and exports.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Plain {
+pub struct ErasedModule {
     /// The JavaScript source.
     pub text: String,
     /// The modules that it imports or re-exports, in source order, excluding type-only imports.
@@ -33,9 +33,9 @@ pub struct Plain {
     /// The exported value names, including `default`.
     pub exports: Vec<String>,
     /// Whether it re-exports all of another module, so that `exports` may be incomplete.
-    pub exports_more: bool,
+    pub has_star_export: bool,
     /// Whether it defines workers, meaning that it uses the global `act` or imports it from `troupe`.
-    pub makes_workers: bool,
+    pub defines_workers: bool,
 }
 
 /// An import of a module.
@@ -53,7 +53,7 @@ pub struct Import {
 ///
 /// # Errors
 /// Fails on a syntax error, or on syntax that cannot be erased: `namespace`, `import … =` and `export =`.
-pub fn erase(source: &Source, limits: &BuildLimits) -> Result<Plain, Vec<Diagnostic>> {
+pub fn erase(source: &Source, limits: &BuildLimits) -> Result<ErasedModule, Vec<Diagnostic>> {
     crate::syntax::check_nesting(source, limits)?;
     let allocator = Allocator::default();
     let source_type = if source.is_typescript() {
@@ -89,15 +89,15 @@ pub fn erase(source: &Source, limits: &BuildLimits) -> Result<Plain, Vec<Diagnos
     let scoping = built.semantic.scoping();
     let unresolved = scoping.root_unresolved_references();
     let reads_act = unresolved.keys().any(|name| *name == "act");
-    let mut plain = Plain {
+    let mut plain = ErasedModule {
         text: String::new(),
         imports: modules::imports(&parsed.program, scoping, source.is_typescript()),
         exports: modules::exports(&parsed.program),
-        exports_more: modules::exports_more(&parsed.program),
-        makes_workers: reads_act || modules::imports_act(&parsed.program),
+        has_star_export: modules::has_star_export(&parsed.program),
+        defines_workers: reads_act || modules::imports_act(&parsed.program),
     };
     plain.text = if source.is_typescript() {
-        blanks::without_types(&source.text, &parsed.program, scoping)?
+        visitor::without_types(&source.text, &parsed.program, scoping)?
     } else {
         source.text.clone()
     };

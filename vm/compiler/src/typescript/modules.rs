@@ -5,7 +5,7 @@ use oxc_semantic::Scoping;
 use oxc_span::{GetSpan, Span};
 
 use super::Import;
-use super::finder::Finder;
+use super::eraser::Eraser;
 
 /// Returns the modules that are imported or re-exported. In TypeScript, names used only as types are omitted.
 pub(super) fn imports(
@@ -66,7 +66,7 @@ fn is_value(scoping: &Scoping, binding: &BindingIdentifier<'_>) -> bool {
 }
 
 /// Returns whether the module contains `export *`.
-pub(super) fn exports_more(program: &Program<'_>) -> bool {
+pub(super) fn has_star_export(program: &Program<'_>) -> bool {
     let mut statements = program.body.iter();
     statements.any(|statement| {
         matches!(statement, Statement::ExportAllDeclaration(found) if !found.export_kind.is_type())
@@ -123,8 +123,8 @@ fn declared(declaration: &Declaration<'_>, names: &mut Vec<String>) {
         Declaration::ClassDeclaration(class) if !class.declare => {
             names.extend(class.id.iter().map(|id| id.name.to_string()));
         }
-        Declaration::TSEnumDeclaration(known) if !known.declare => {
-            names.push(known.id.name.to_string());
+        Declaration::TSEnumDeclaration(enumeration) if !enumeration.declare => {
+            names.push(enumeration.id.name.to_string());
         }
         _ => {}
     }
@@ -147,13 +147,13 @@ pub(super) fn is_default_type(declaration: &ExportDefaultDeclarationKind<'_>) ->
 }
 
 /// Removes the specifiers that are not used as values, as TypeScript does. Side-effect imports are kept.
-pub(super) fn import(finder: &mut Finder<'_>, import: &ImportDeclaration<'_>) {
+pub(super) fn import(eraser: &mut Eraser<'_>, import: &ImportDeclaration<'_>) {
     let Some(specifiers) = &import.specifiers else {
         return;
     };
     let (mut whole, mut named) = (Vec::new(), Vec::new());
     for specifier in specifiers {
-        if !is_value(finder.scoping, specifier.local()) {
+        if !is_value(eraser.scoping, specifier.local()) {
             continue;
         }
         match specifier {
@@ -164,7 +164,7 @@ pub(super) fn import(finder: &mut Finder<'_>, import: &ImportDeclaration<'_>) {
                 whole.push(format!("* as {}", namespace.local.name));
             }
             ImportDeclarationSpecifier::ImportSpecifier(one) if !one.import_kind.is_type() => {
-                named.push(slice(finder.text, one.span).to_owned());
+                named.push(slice(eraser.text, one.span).to_owned());
             }
             ImportDeclarationSpecifier::ImportSpecifier(_) => {}
         }
@@ -172,20 +172,20 @@ pub(super) fn import(finder: &mut Finder<'_>, import: &ImportDeclaration<'_>) {
     let is_type = import.import_kind.is_type();
     let kept = whole.len() + named.len();
     if is_type || (kept == 0 && !specifiers.is_empty()) {
-        finder.edits.blank_statement(import.span);
+        eraser.edits.blank_statement(import.span);
     } else if kept < specifiers.len() {
         if !named.is_empty() {
             whole.push(format!("{{ {} }}", named.join(", ")));
         }
         let start = import.span.start;
         let text = format!("import {} from ", whole.join(", "));
-        finder.edits.replace(start, import.source.span.start, text);
+        eraser.edits.replace(start, import.source.span.start, text);
     }
 }
 
 /// Removes the types from `export { … }`.
 pub(super) fn export_list(
-    finder: &mut Finder<'_>,
+    eraser: &mut Eraser<'_>,
     span: Span,
     kind: ImportOrExportKind,
     specifiers: &[ExportSpecifier<'_>],
@@ -194,18 +194,18 @@ pub(super) fn export_list(
     let values: Vec<&str> = specifiers
         .iter()
         .filter(|specifier| !specifier.export_kind.is_type())
-        .map(|specifier| slice(finder.text, specifier.span))
+        .map(|specifier| slice(eraser.text, specifier.span))
         .collect();
     if kind.is_type() || (values.is_empty() && !specifiers.is_empty()) {
-        finder.edits.blank_statement(span);
+        eraser.edits.blank_statement(span);
     } else if values.len() < specifiers.len() {
         let list = format!("export {{ {} }}", values.join(", "));
         match from {
             Some(source) => {
                 let text = format!("{list} from ");
-                finder.edits.replace(span.start, source.span().start, text);
+                eraser.edits.replace(span.start, source.span().start, text);
             }
-            None => finder
+            None => eraser
                 .edits
                 .replace(span.start, span.end, format!("{list};")),
         }

@@ -4,16 +4,16 @@ use vm::limits::BuildLimits;
 use vm::source::Source;
 use vm::source::diagnostic::Diagnostic;
 
-use super::{Plain, erase};
+use super::{ErasedModule, erase};
 
-fn plain(text: &str) -> Result<Plain, Vec<Diagnostic>> {
+fn plain(text: &str) -> Result<ErasedModule, Vec<Diagnostic>> {
     erase(&Source::new("test.ts", text), &BuildLimits::default())
 }
 
 /// Asserts the output, ignoring whitespace, and that the line count is unchanged.
 fn check(cases: &[(&str, &str)]) {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for (text, expected) in cases {
         let found = match plain(text) {
             Ok(plain) => plain.text,
@@ -21,10 +21,10 @@ fn check(cases: &[(&str, &str)]) {
         };
         let same_lines = found.matches('\n').count() == text.matches('\n').count();
         if words(&found) != words(expected) || !same_lines {
-            wrong.push(format!("{text}\n  expected {expected}\n  found    {found}"));
+            mismatches.push(format!("{text}\n  expected {expected}\n  found    {found}"));
         }
     }
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "\n{}", mismatches.join("\n"));
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn imports_that_are_only_types_are_left_out() {
 }
 
 #[test]
-fn what_a_module_imports_and_exports_is_known() {
+fn imports_and_exports_are_listed() {
     let plain = plain("import type { T } from './t';\nimport { f } from './f.js';\nexport * from './all';\nexport { g as h } from './g';\nexport const { a, b } = f(), c = 1;\nexport default class {}\nexport interface I {}\nexport enum E { A }").unwrap();
     let imports: Vec<&str> = plain
         .imports
@@ -153,7 +153,7 @@ fn what_a_module_imports_and_exports_is_known() {
         .collect();
     assert_eq!(imports, ["./f.js", "./all", "./g"]);
     assert_eq!(plain.exports, ["h", "a", "b", "c", "default", "E"]);
-    assert!(plain.exports_more && !plain.makes_workers);
+    assert!(plain.has_star_export && !plain.defines_workers);
     let names = |at: usize| {
         plain.imports[at]
             .names
@@ -165,8 +165,8 @@ fn what_a_module_imports_and_exports_is_known() {
 }
 
 #[test]
-fn scripts_are_told_from_other_modules() {
-    let makes = |text: &str| plain(text).unwrap().makes_workers;
+fn worker_scripts_are_detected() {
+    let makes = |text: &str| plain(text).unwrap().defines_workers;
     assert!(makes("export const A = act(() => noop())"));
     assert!(makes(
         "import { act as a, noop } from 'troupe'; export const A = a(() => noop())"
@@ -176,7 +176,7 @@ fn scripts_are_told_from_other_modules() {
 }
 
 #[test]
-fn columns_stay_where_they_are() {
+fn columns_are_preserved() {
     let text = "const f = (a: number, b?: string): void => { g(a as any, b!); };\n";
     let found = plain(text).unwrap().text;
     assert_eq!(found.find("g(a"), text.find("g(a"));
@@ -190,7 +190,7 @@ fn columns_stay_where_they_are() {
 }
 
 #[test]
-fn what_cannot_be_erased_is_refused_with_its_place() {
+fn non_erasable_syntax_is_rejected() {
     let error = |text: &str| plain(text).unwrap_err().remove(0);
     assert_eq!(
         error("namespace A { export const b = 1 }").message,

@@ -39,7 +39,7 @@ impl Host<'_> {
     }
 
     /// Delivers an input. Returns false if the run has ended.
-    fn give(&mut self, input: &Input) -> bool {
+    fn deliver(&mut self, input: &Input) -> bool {
         let before = self.worker.clone();
         let bytes = before.encode(self.program);
         let stored = Worker::decode(&bytes, self.program, &self.limits);
@@ -67,7 +67,7 @@ impl Host<'_> {
         }
         match &done.outcome {
             Outcome::Waiting => {}
-            Outcome::Kept => assert_eq!(worker, before, "{}", self.script),
+            Outcome::Deferred => assert_eq!(worker, before, "{}", self.script),
             Outcome::Failed { error } | Outcome::Trapped { error } => {
                 assert_ne!(error.code, "E0315", "{error}\n{}", self.script);
                 if matches!(input, Input::Start { .. }) || error.code == "E-cancelled" {
@@ -99,10 +99,10 @@ impl Host<'_> {
         match random.below(3) {
             _ if random.below(30) == 0 => Input::Cancel,
             _ if !watches.is_empty() && random.below(2) == 0 => {
-                let said = ["value", "error"][usize::from(random.below(8) == 0)];
-                Input::Told {
+                let field = ["value", "error"][usize::from(random.below(8) == 0)];
+                Input::SourceUpdate {
                     watch: *random.pick(&watches),
-                    body: Data::object_from([(said, body)]).unwrap(),
+                    body: Data::object_from([(field, body)]).unwrap(),
                     version: 1,
                     source: sender,
                 }
@@ -134,7 +134,7 @@ impl Host<'_> {
 }
 
 #[test]
-fn combinations_of_commands_keep_what_they_say() {
+fn random_command_trees_preserve_invariants() {
     let scripts = std::env::var("TROUPE_SCRIPTS").ok();
     let scripts = scripts.and_then(|text| text.parse().ok()).unwrap_or(400);
     let mut random = Random::from_environment();
@@ -167,15 +167,15 @@ fn combinations_of_commands_keep_what_they_say() {
                 config: Data::Null,
                 outbox: None,
             };
-            let mut goes_on = host.give(&start);
+            let mut is_running = host.deliver(&start);
             for _ in 0..40 {
-                if !goes_on {
+                if !is_running {
                     break;
                 }
                 turns += 1;
                 host.now_ms += 7;
                 let input = host.next_input(&mut random);
-                goes_on = host.give(&input);
+                is_running = host.deliver(&input);
             }
         }
     }

@@ -10,7 +10,7 @@ use vm::{
 };
 
 /// Returns the first compile error of a script, if any.
-fn refusal(language: &str, text: String) -> Option<String> {
+fn first_error(language: &str, text: String) -> Option<String> {
     let source = Source::new(format!("large.{language}"), text);
     let diagnostics = compile(&source, &BuildLimits::default()).err()?;
     let first = &diagnostics[0];
@@ -20,7 +20,7 @@ fn refusal(language: &str, text: String) -> Option<String> {
 
 /// Returns the compile error of a script unless its code is in `allowed`.
 fn unexpected(language: &str, name: &str, value: &str, allowed: &[&str]) -> Option<String> {
-    let error = refusal(language, worker(value))?;
+    let error = first_error(language, worker(value))?;
     (!allowed.contains(&&error[..5])).then(|| format!("{name}: {error}"))
 }
 
@@ -114,21 +114,21 @@ fn types() -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn large_sources_are_compiled_or_refused() {
+fn large_sources_are_compiled_or_rejected() {
     let allowed = ["E0101", "E0108", "E0402", "E0405", "E0406", "E0407"];
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for (name, value) in operands().into_iter().chain(functions()) {
-        wrong.extend(unexpected("js", name, &value, &allowed));
+        failures.extend(unexpected("js", name, &value, &allowed));
     }
     for (name, value) in types() {
-        wrong.extend(unexpected("ts", name, &value, &allowed));
+        failures.extend(unexpected("ts", name, &value, &allowed));
     }
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
 #[test]
-fn large_trees_of_commands_are_refused() {
-    let mut wrong = Vec::new();
+fn large_command_trees_are_rejected() {
+    let mut failures = Vec::new();
     let act = |body: &str| format!("export const Large = act((self, {{ outbox }}) => {body})");
     for (name, body) in [
         ("many", "sequence(Array.from({ length: 300_000 }, (_, i) => send(outbox, i)))".to_owned()),
@@ -146,18 +146,18 @@ fn large_trees_of_commands_are_refused() {
         ("loop", "{ for (;;); }".to_owned()),
         ("texts", "send(outbox, Array(60).fill(0).reduce(v => v + v, 'ab'))".to_owned()),
     ] {
-        let error = refusal("js", act(&body)).expect(name);
+        let error = first_error("js", act(&body)).expect(name);
         // A literal this deep is reported as possibly cyclic.
         let is_expected = error.starts_with("E04") || error.starts_with("E0206 a value passed");
         if !is_expected {
-            wrong.push(format!("{name}: {error}"));
+            failures.push(format!("{name}: {error}"));
         }
     }
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
 /// Runs a function in one turn and returns its error, or its result as JSON.
-fn ran(function: &str, limits: &Limits) -> String {
+fn run_function(function: &str, limits: &Limits) -> String {
     let script = format!(
         "export const Large = act((self, {{ complete }}) => complete(computeState([], {function})))"
     );
@@ -274,21 +274,21 @@ const ENDS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn values_beyond_measure_end_with_a_limit() {
+fn unbounded_values_exceed_a_limit() {
     let limits = Limits {
         turn_instructions: 400_000,
         turn_regex_steps: 200_000,
         turn_allocated_bytes: 32 << 20,
         ..Limits::default()
     };
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for (function, expected) in ENDS {
-        let found = ran(function, &limits);
+        let found = run_function(function, &limits);
         if !found.starts_with(expected) {
-            wrong.push(format!("{function}\n  expected {expected}, found {found}"));
+            failures.push(format!("{function}\n  expected {expected}, found {found}"));
         }
     }
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
 /// Operations on two distinct but equal strings `a` and `b` of 300,000 code units, and on a list of 1,000 of them.
@@ -372,7 +372,7 @@ fn work_on_long_values_is_counted() {
         let function = format!(
             "() => {{ const a = 'x'.repeat(3e5) + 'é', b = 'x'.repeat(3e5) + 'é', l = Array(1e3).fill(a), m = new Map([[a, 1]]), o = {{ [a]: 1 }}; let n = 0; for (;;) {body} }}"
         );
-        let found = ran(&function, &limits);
+        let found = run_function(&function, &limits);
         assert!(found.starts_with("E04"), "{body}: {found}");
     }
 }

@@ -6,4 +6,4 @@
 mod combinations;
 mod commands;
 mod limits;
-mod offers;
+mod redelivery;

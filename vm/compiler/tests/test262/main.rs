@@ -5,17 +5,17 @@
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
-mod judge;
 mod list;
+mod runner;
 mod suite;
 
-use judge::Verdict;
-use list::{format_list, here, parse_list, run};
+use list::{format_list, list_directory, parse_list, run};
+use runner::Verdict;
 
 /// The sample has a test for each verdict, and files that must be skipped.
 #[test]
-fn the_runner_tells_what_passes_from_what_does_not() {
-    let verdicts = run(&here().join("sample"), "");
+fn the_runner_reports_each_verdict() {
+    let verdicts = run(&list_directory().join("sample"), "");
     let found: Vec<(&str, &Verdict)> = verdicts
         .iter()
         .map(|(name, verdict)| (name.as_str(), verdict))
@@ -31,7 +31,7 @@ fn the_runner_tells_what_passes_from_what_does_not() {
             ("built-ins/Array/passes.js", &Verdict::Passed),
             (
                 "language/refused.js",
-                &Verdict::Refused("classes are not supported".to_owned())
+                &Verdict::Unsupported("classes are not supported".to_owned())
             ),
             (
                 "language/syntax-fails.js",
@@ -44,8 +44,8 @@ fn the_runner_tells_what_passes_from_what_does_not() {
 }
 
 #[test]
-fn the_list_is_written_as_it_is_read() {
-    let text = std::fs::read_to_string(here().join("passed.txt")).unwrap();
+fn the_list_round_trips() {
+    let text = std::fs::read_to_string(list_directory().join("passed.txt")).unwrap();
     let listed = parse_list(&text);
     assert!(listed.len() > 1_000, "the list has {} tests", listed.len());
     assert_eq!(format_list(&listed), text);

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 /// The directories that test supported expressions, statements and built-ins.
-const FOLDERS: &[&str] = &[
+const DIRECTORIES: &[&str] = &[
     "annexB/built-ins",
     "annexB/language",
     "built-ins",
@@ -16,7 +16,7 @@ const FOLDERS: &[&str] = &[
 
 /// Path prefixes of features that are entirely unsupported. The generated property-escape tests are skipped because
 /// they depend on a different Unicode version.
-const LEFT_OUT: &[&str] = &[
+const EXCLUDED: &[&str] = &[
     "built-ins/Array/fromAsync",
     "built-ins/ArrayBuffer",
     "built-ins/Async",
@@ -84,20 +84,20 @@ pub(crate) fn files(checkout: &Path) -> Vec<(String, PathBuf)> {
     let nested = checkout.join("test");
     let root = if nested.is_dir() { &nested } else { checkout };
     let mut found = Vec::new();
-    for folder in FOLDERS {
-        collect(root, folder, &mut found);
+    for directory in DIRECTORIES {
+        collect(root, directory, &mut found);
     }
     found.sort();
     found
 }
 
-fn collect(root: &Path, folder: &str, found: &mut Vec<(String, PathBuf)>) {
-    let Ok(entries) = std::fs::read_dir(root.join(folder)) else {
+fn collect(root: &Path, directory: &str, found: &mut Vec<(String, PathBuf)>) {
+    let Ok(entries) = std::fs::read_dir(root.join(directory)) else {
         return;
     };
     for entry in entries.flatten() {
-        let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
-        if LEFT_OUT.iter().any(|left_out| name.starts_with(left_out)) {
+        let name = format!("{directory}/{}", entry.file_name().to_string_lossy());
+        if EXCLUDED.iter().any(|left_out| name.starts_with(left_out)) {
             continue;
         }
         let path = entry.path();
@@ -116,7 +116,7 @@ fn is_test(name: &str) -> bool {
 }
 
 /// Returns a test's upstream name. Browser engines rename strict-mode tests to `…-strict.js` and prepend the directive.
-pub(crate) fn own_name(name: String, text: &str) -> String {
+pub(crate) fn upstream_name(name: String, text: &str) -> String {
     let front = text.find("/*---").unwrap_or(0);
     let is_renamed = text[..front].lines().any(|line| line == "'use strict';");
     match name.strip_suffix("-strict.js") {
@@ -206,9 +206,9 @@ fn adapt(text: &str) -> String {
             // Pass the constructor's name as a string.
             let arguments = arguments.trim_start();
             let end = arguments.find(|unit: char| !unit.is_alphanumeric());
-            let (name, behind) = arguments.split_at(end.unwrap_or(0));
+            let (name, after) = arguments.split_at(end.unwrap_or(0));
             out.push_str(&format!("throws('{name}'"));
-            rest = behind;
+            rest = after;
         }
     }
     out.push_str(rest);
@@ -222,7 +222,7 @@ fn adapt(text: &str) -> String {
 }
 
 #[test]
-fn a_test_is_read_with_what_it_expects() {
+fn expectations_are_read_from_front_matter() {
     let text = "// x\n/*---\ndescription: d\nflags: [onlyStrict]\nnegative:\n  phase: runtime\n  type: RangeError\n---*/\nassert.throws(TypeError, f);\nthrow new Test262Error('x')\n";
     let test = read(text).unwrap();
     assert_eq!(test.expected, Expected::Throws("RangeError".to_owned()));

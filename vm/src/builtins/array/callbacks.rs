@@ -25,7 +25,7 @@ pub(super) static FAMILY: Family = Family {
 };
 
 /// Calls `callback(item, index, array)`.
-fn ask<'p>(
+fn invoke<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,
     callback: &Callback<'p>,
@@ -46,7 +46,7 @@ fn map<'p>(
     let mut items = Items::default();
     for at in 0..length {
         let mapped = match machine.array_item(receiver, at) {
-            Some(item) => ask(machine, receiver, &callback, &item, at)?,
+            Some(item) => invoke(machine, receiver, &callback, &item, at)?,
             None => Value::Undefined,
         };
         items.push(machine, mapped)?;
@@ -66,8 +66,8 @@ fn filter<'p>(
         let Some(item) = machine.array_item(receiver, at) else {
             break;
         };
-        let answer = ask(machine, receiver, &callback, &item, at)?;
-        if machine.condition(&answer)? {
+        let result = invoke(machine, receiver, &callback, &item, at)?;
+        if machine.condition(&result)? {
             items.push(machine, item)?;
         }
     }
@@ -85,7 +85,7 @@ fn for_each<'p>(
         let Some(item) = machine.array_item(receiver, at) else {
             break;
         };
-        ask(machine, receiver, &callback, &item, at)?;
+        invoke(machine, receiver, &callback, &item, at)?;
     }
     Ok(Value::Undefined)
 }
@@ -97,18 +97,18 @@ fn first<'p>(
     (receiver, arguments): (&Value<'p>, &[Value<'p>]),
     method: &str,
     wanted: bool,
-    gone_too: bool,
+    visits_removed: bool,
 ) -> Result<Option<(usize, Value<'p>)>, Trap> {
     let length = array_length(machine, receiver, method)?;
     let callback = callback(machine, arguments, 0)?;
     for at in 0..length {
         let item = match machine.array_item(receiver, at) {
             Some(item) => item,
-            None if gone_too => Value::Undefined,
+            None if visits_removed => Value::Undefined,
             None => break,
         };
-        let answer = ask(machine, receiver, &callback, &item, at)?;
-        if machine.condition(&answer)? == wanted {
+        let result = invoke(machine, receiver, &callback, &item, at)?;
+        if machine.condition(&result)? == wanted {
             return Ok(Some((at, item)));
         }
     }
@@ -125,15 +125,15 @@ fn last<'p>(
     let callback = callback(machine, arguments, 0)?;
     for at in (0..length).rev() {
         let item = machine.array_item(receiver, at).unwrap_or(Value::Undefined);
-        let answer = ask(machine, receiver, &callback, &item, at)?;
-        if machine.condition(&answer)? {
+        let result = invoke(machine, receiver, &callback, &item, at)?;
+        if machine.condition(&result)? {
             return Ok(Some((at, item)));
         }
     }
     Ok(None)
 }
 
-fn place<'p>(found: Option<(usize, Value<'p>)>) -> Value<'p> {
+fn index_value<'p>(found: Option<(usize, Value<'p>)>) -> Value<'p> {
     Value::number(found.map_or(-1.0, |(at, _)| at as f64))
 }
 
@@ -172,7 +172,7 @@ fn find_index<'p>(
     receiver: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    first(machine, (receiver, arguments), "findIndex", true, true).map(place)
+    first(machine, (receiver, arguments), "findIndex", true, true).map(index_value)
 }
 
 fn find_last<'p>(
@@ -188,7 +188,7 @@ fn find_last_index<'p>(
     receiver: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    last(machine, receiver, arguments, "findLastIndex").map(place)
+    last(machine, receiver, arguments, "findLastIndex").map(index_value)
 }
 
 fn flat_map<'p>(
@@ -203,7 +203,7 @@ fn flat_map<'p>(
         let Some(item) = machine.array_item(receiver, at) else {
             break;
         };
-        let mapped = ask(machine, receiver, &callback, &item, at)?;
+        let mapped = invoke(machine, receiver, &callback, &item, at)?;
         let Some(count) = machine.array_length(&mapped) else {
             items.push(machine, mapped)?;
             continue;

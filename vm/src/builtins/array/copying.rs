@@ -1,8 +1,8 @@
 //! Array methods that return a modified copy: `toReversed`, `toSpliced` and `with`.
 
-use super::changing::spliced_range;
+use super::mutating::spliced_range;
 use super::reading::copy;
-use crate::builtins::support::{Items, argument, array_length, natives, place_at};
+use crate::builtins::support::{Items, argument, array_length, natives, position_at};
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
@@ -54,12 +54,12 @@ fn with<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let length = array_length(machine, receiver, "with")?;
-    let Some(place) = place_at(machine, argument(arguments, 0), length)? else {
+    let Some(position) = position_at(machine, argument(arguments, 0), length)? else {
         return Err(machine.range_error("Invalid index of `with`: it is outside the array"));
     };
     let mut items = Items::default();
-    copy(machine, receiver, 0..place, &mut items)?;
+    copy(machine, receiver, 0..position, &mut items)?;
     items.push(machine, *argument(arguments, 1))?;
-    copy(machine, receiver, place + 1..length, &mut items)?;
+    copy(machine, receiver, position + 1..length, &mut items)?;
     items.finish(machine)
 }

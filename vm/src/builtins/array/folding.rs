@@ -40,19 +40,19 @@ fn fold<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
     arguments: &[Value<'p>],
-    mut places: impl Iterator<Item = usize>,
+    mut indices: impl Iterator<Item = usize>,
 ) -> Result<Value<'p>, Trap> {
     let callback = callback(machine, arguments, 0)?;
     let start = match arguments.get(1) {
         Some(start) => Some(*start),
-        None => places
+        None => indices
             .next()
             .and_then(|at| machine.array_item(receiver, at)),
     };
     let Some(mut folded) = start else {
         return Err(machine.type_error("Reduce of empty array with no initial value"));
     };
-    for at in places {
+    for at in indices {
         let Some(item) = machine.array_item(receiver, at) else {
             continue;
         };

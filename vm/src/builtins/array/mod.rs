@@ -3,9 +3,9 @@
 //! Unlike in ECMAScript, a hole is `undefined`, and the methods work only on arrays.
 
 mod callbacks;
-mod changing;
 mod copying;
 mod folding;
+mod mutating;
 mod reading;
 mod searching;
 mod sorting;
@@ -23,7 +23,7 @@ use crate::text::Text;
 pub(super) static FAMILIES: [&Family; 8] = [
     &FAMILY,
     &callbacks::FAMILY,
-    &changing::FAMILY,
+    &mutating::FAMILY,
     &copying::FAMILY,
     &folding::FAMILY,
     &reading::FAMILY,

@@ -1,6 +1,8 @@
 //! Array methods that only read: `at`, `slice`, `concat`, `flat` and the iterators.
 
-use crate::builtins::support::{Items, argument, array_length, natives, place_at, relative_index};
+use crate::builtins::support::{
+    Items, argument, array_length, natives, position_at, relative_index,
+};
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::heap::IteratorKind;
@@ -26,9 +28,9 @@ fn at<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let length = array_length(machine, receiver, "at")?;
-    let place = place_at(machine, argument(arguments, 0), length)?;
-    Ok(place
-        .and_then(|place| machine.array_item(receiver, place))
+    let position = position_at(machine, argument(arguments, 0), length)?;
+    Ok(position
+        .and_then(|position| machine.array_item(receiver, position))
         .unwrap_or(Value::Undefined))
 }
 

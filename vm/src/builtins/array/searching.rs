@@ -60,7 +60,7 @@ fn index_of<'p>(
         return Ok(Value::number(-1.0));
     }
     let start = relative_index(machine, argument(arguments, 1), length, 0)?;
-    first_place(machine, receiver, argument(arguments, 0), start..length)
+    first_index(machine, receiver, argument(arguments, 0), start..length)
 }
 
 fn last_index_of<'p>(
@@ -82,16 +82,16 @@ fn last_index_of<'p>(
             (last + 1.0).max(0.0) as usize
         }
     };
-    first_place(machine, receiver, argument(arguments, 0), (0..end).rev())
+    first_index(machine, receiver, argument(arguments, 0), (0..end).rev())
 }
 
-fn first_place<'p>(
+fn first_index<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,
     wanted: &Value<'p>,
-    places: impl Iterator<Item = usize>,
+    indices: impl Iterator<Item = usize>,
 ) -> Result<Value<'p>, Trap> {
-    for at in places {
+    for at in indices {
         let Some(item) = machine.array_item(array, at) else {
             continue;
         };

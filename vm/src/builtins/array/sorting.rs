@@ -66,8 +66,8 @@ fn comparator<'p, 'a>(
         return Ok(None);
     }
     if !comparator.is_function() {
-        let what = machine.describe(comparator);
-        return Err(machine.type_error(format!("the comparator must be a function, not {what}")));
+        let found = machine.describe(comparator);
+        return Err(machine.type_error(format!("the comparator must be a function, not {found}")));
     }
     Ok(Some(comparator))
 }
@@ -93,10 +93,10 @@ fn sorted<'p>(
     }
     let mut items = match comparator.map(|comparator| machine.callback(comparator)) {
         Some(comparator) => merge_sort(machine, items, |machine, left, right| {
-            let answer = machine.call_back(&comparator, [*left, *right])?;
-            match answer.as_number() {
+            let result = machine.call_back(&comparator, [*left, *right])?;
+            match result.as_number() {
                 Some(number) => Ok(number),
-                None => machine.to_number(&answer),
+                None => machine.to_number(&result),
             }
         })?,
         None => sorted_by_text(machine, items)?,

@@ -6,7 +6,7 @@ use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
-use crate::text::date::{Parts, date, iso_time, time, utc, whole};
+use crate::text::date::{Parts, date, date_and_time, iso_time, time, utc};
 
 macro_rules! written {
     ($write:expr) => {
@@ -23,8 +23,8 @@ pub(super) static FAMILY: Family = Family {
     natives: natives! {
         "Date.prototype.toISOString" / 0 => to_iso_string;
         "Date.prototype.toJSON" / 1 => to_json;
-        "Date.prototype.toString" / 0 => written!(whole);
-        "Date.prototype.toLocaleString" / 0 => written!(whole);
+        "Date.prototype.toString" / 0 => written!(date_and_time);
+        "Date.prototype.toLocaleString" / 0 => written!(date_and_time);
         "Date.prototype.toDateString" / 0 => written!(date);
         "Date.prototype.toLocaleDateString" / 0 => written!(date);
         "Date.prototype.toTimeString" / 0 => written!(time);

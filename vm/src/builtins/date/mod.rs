@@ -36,8 +36,8 @@ fn receiver_time<'p>(machine: &mut Machine<'p>, receiver: &Value<'p>) -> Result<
     match time_of(machine, receiver) {
         Some(time) => Ok(time),
         None => {
-            let what = machine.describe(receiver);
-            Err(machine.type_error(format!("the method needs a Date, not {what}")))
+            let found = machine.describe(receiver);
+            Err(machine.type_error(format!("the method needs a Date, not {found}")))
         }
     }
 }
@@ -112,9 +112,9 @@ fn from_parts<'p>(machine: &mut Machine<'p>, parts: &[Value<'p>]) -> Result<f64,
         *number = machine.to_number(part)?;
     }
     let [year, month, day, hour, minute, second, millisecond] = numbers;
-    let whole = year.trunc();
-    let year = if (0.0..=99.0).contains(&whole) {
-        1900.0 + whole
+    let integer = year.trunc();
+    let year = if (0.0..=99.0).contains(&integer) {
+        1900.0 + integer
     } else {
         year
     };

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::builtins::support::argument;
 use crate::data::value::Value;
-use crate::data::{Data, ErrorKind, Make, PropertyTable, read_json};
+use crate::data::{Build, Data, ErrorKind, PropertyTable, read_json};
 use crate::error::Trap;
 use crate::heap::HeapObject;
 use crate::machine::Machine;
@@ -32,13 +32,13 @@ pub(super) fn parse<'p>(
 
 fn read<'p>(machine: &mut Machine<'p>, text: &str) -> Result<Value<'p>, Trap> {
     let (limits, semantics, mark) = (machine.limits, machine.semantics, machine.heap.mark());
-    let mut made = Made {
+    let mut builder = HeapBuilder {
         machine,
         instructions: 0,
         bytes: 0,
     };
-    let read = read_json(text, limits, &mut made, semantics);
-    let (instructions, bytes) = (made.instructions, made.bytes);
+    let read = read_json(text, limits, &mut builder, semantics);
+    let (instructions, bytes) = (builder.instructions, builder.bytes);
     match read {
         Ok(value) => {
             machine.spend(instructions)?;
@@ -46,7 +46,7 @@ fn read<'p>(machine: &mut Machine<'p>, text: &str) -> Result<Value<'p>, Trap> {
             Ok(value)
         }
         Err(error) => {
-            machine.heap.forget_since(mark);
+            machine.heap.truncate(mark);
             Err(machine.error(ErrorKind::SyntaxError, format!("JSON: {error}")))
         }
     }
@@ -54,13 +54,13 @@ fn read<'p>(machine: &mut Machine<'p>, text: &str) -> Result<Value<'p>, Trap> {
 
 /// Builds heap values and sums their cost, which is charged only after a successful parse. Invalid JSON is charged only
 /// for its length.
-struct Made<'m, 'p> {
+struct HeapBuilder<'m, 'p> {
     machine: &'m mut Machine<'p>,
     instructions: u64,
     bytes: usize,
 }
 
-impl<'p> Make for &mut Made<'_, 'p> {
+impl<'p> Build for &mut HeapBuilder<'_, 'p> {
     type Value = Value<'p>;
 
     fn scalar(&mut self, data: Data) -> Value<'p> {
@@ -146,7 +146,7 @@ fn revive_one<'p>(
         && let Value::Object(id) = holder
         && !key.is_empty()
     {
-        machine.settle_properties(*id)?;
+        machine.flatten_properties(*id)?;
         machine.heap.object_mut(*id).properties.remove(key);
         return Ok(());
     }

@@ -96,7 +96,7 @@ struct Writer<'p> {
 }
 
 /// The number of open containers that the cycle check searches linearly.
-const LOOKED_AT: usize = 16;
+const LINEAR_DEPTH: usize = 16;
 
 impl<'p> Writer<'p> {
     fn write(mut self, machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Value<'p>, Trap> {
@@ -109,7 +109,7 @@ impl<'p> Writer<'p> {
             if open.next == open.count {
                 let (closing, is_empty) = (open.keys.is_none(), open.is_empty);
                 let closed = self.open.pop();
-                if self.open.len() >= LOOKED_AT
+                if self.open.len() >= LINEAR_DEPTH
                     && let Some(identity) = closed.and_then(|closed| identity(&closed.value))
                 {
                     self.deep.remove(&identity);
@@ -175,8 +175,8 @@ impl<'p> Writer<'p> {
                 .host
                 .misuse(machine, host, Misuse::Argument("JSON.stringify")));
         }
-        let left_out = value.is_undefined() || value.is_function();
-        Ok((!left_out).then_some(value))
+        let is_omitted = value.is_undefined() || value.is_function();
+        Ok((!is_omitted).then_some(value))
     }
 
     /// Writes a scalar, or opens an array or object.
@@ -279,7 +279,7 @@ impl<'p> Writer<'p> {
         count: usize,
     ) -> Result<(), Trap> {
         machine.charge(96)?;
-        if identity(&value).is_some_and(|identity| !self.notice(identity)) {
+        if identity(&value).is_some_and(|identity| !self.register(identity)) {
             return Err(machine.type_error("Converting circular structure to JSON"));
         }
         let bracket = if keys.is_some() { "{" } else { "[" };
@@ -295,12 +295,12 @@ impl<'p> Writer<'p> {
     }
 
     /// Registers a container. Returns false if it is already open, which means a cycle.
-    fn notice(&mut self, new: (bool, u64)) -> bool {
-        let mut outermost = self.open.iter().take(LOOKED_AT);
+    fn register(&mut self, new: (bool, u64)) -> bool {
+        let mut outermost = self.open.iter().take(LINEAR_DEPTH);
         if outermost.any(|open| identity(&open.value) == Some(new)) {
             return false;
         }
-        self.open.len() < LOOKED_AT || self.deep.insert(new)
+        self.open.len() < LINEAR_DEPTH || self.deep.insert(new)
     }
 
     /// Writes the comma and the line break before a member or item.
@@ -349,7 +349,7 @@ fn plain_properties<'p>(
     Ok(match value {
         Value::Frozen(Data::Object(object)) => Some(object.properties().keys().cloned().collect()),
         Value::Object(id) if matches!(machine.heap.object(*id).kind, ObjectKind::Plain) => {
-            machine.settle_properties(*id)?;
+            machine.flatten_properties(*id)?;
             let properties = &machine.heap.object(*id).properties;
             Some(properties.keys().cloned().collect())
         }

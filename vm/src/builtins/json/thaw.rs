@@ -22,7 +22,7 @@ pub(in crate::builtins) fn thaw<'p>(
             if let (Some(named), Value::Array(id)) = (array.named(), &copy) {
                 machine.charge(64 + named.len() * 40)?;
                 let named = thaw_properties(machine, named)?;
-                machine.heap.name_parts(*id, named);
+                machine.heap.set_named_properties(*id, named);
             }
             Ok(copy)
         }

@@ -41,9 +41,9 @@ fn new_map<'p>(
     {
         while let Some(pair) = machine.iterator_next(pairs)? {
             if pair.is_scalar() && !matches!(pair, Value::Frozen(Data::Address(_))) {
-                let what = machine.describe(&pair);
+                let found = machine.describe(&pair);
                 return Err(
-                    machine.type_error(format!("iterator value {what} is not an entry object"))
+                    machine.type_error(format!("iterator value {found} is not an entry object"))
                 );
             }
             let key = machine.element(&pair, &Value::number(0.0))?;

@@ -114,8 +114,8 @@ fn wrong_receiver<'p>(
     class: Class,
     method: &str,
 ) -> Trap {
-    let what = machine.describe(receiver);
-    machine.type_error(format!("`{method}` needs a {}, not {what}", class.name()))
+    let found = machine.describe(receiver);
+    machine.type_error(format!("`{method}` needs a {}, not {found}", class.name()))
 }
 
 /// Returns the entries of a heap map or set.
@@ -189,7 +189,7 @@ fn clear<'p>(machine: &mut Machine<'p>, id: ObjectId, class: Class) -> Result<Va
     let Some(entries) = entries_mut(machine, id, class) else {
         return Ok(Value::Undefined);
     };
-    let count = entries.places();
+    let count = entries.position_count();
     entries.clear();
     machine.spend(count as u64 / 8)?;
     Ok(Value::Undefined)

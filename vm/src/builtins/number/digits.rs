@@ -14,8 +14,8 @@ impl Digits {
     /// Returns all digits of a number.
     pub(super) fn exact(number: f64) -> Digits {
         // A double has at most 1074 fractional digits, and Rust formats them exactly.
-        let behind = if number.fract() == 0.0 { 0 } else { 1074 };
-        Digits::of_plain(&format!("{number:.behind$}"))
+        let fraction = if number.fract() == 0.0 { 0 } else { 1074 };
+        Digits::of_plain(&format!("{number:.fraction$}"))
     }
 
     /// Returns the shortest digits that round-trip.
@@ -28,8 +28,8 @@ impl Digits {
     }
 
     fn of_plain(text: &str) -> Digits {
-        let (whole, behind) = text.split_once('.').unwrap_or((text, ""));
-        let all: Vec<u8> = whole.bytes().chain(behind.bytes()).collect();
+        let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
+        let all: Vec<u8> = integer.bytes().chain(fraction.bytes()).collect();
         let zeros = all.iter().take_while(|digit| **digit == b'0').count();
         let mut digits: Vec<u8> = all[zeros..].iter().map(|digit| digit - b'0').collect();
         while digits.last() == Some(&0) {
@@ -39,7 +39,7 @@ impl Digits {
             point: if digits.is_empty() {
                 0
             } else {
-                whole.len() as i32 - zeros as i32
+                integer.len() as i32 - zeros as i32
             },
             digits,
         }
@@ -78,8 +78,8 @@ impl Digits {
     }
 
     /// Returns a range of digits as a string.
-    pub(super) fn text(&self, places: std::ops::Range<i32>) -> String {
-        places.map(|at| self.digit(at)).collect()
+    pub(super) fn text(&self, range: std::ops::Range<i32>) -> String {
+        range.map(|at| self.digit(at)).collect()
     }
 }
 

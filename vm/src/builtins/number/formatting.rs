@@ -33,8 +33,8 @@ fn receiver_number<'p>(
     match receiver.as_number() {
         Some(number) => Ok(number),
         None => {
-            let what = machine.describe(receiver);
-            Err(machine.type_error(format!("`{method}` needs a number, not {what}")))
+            let found = machine.describe(receiver);
+            Err(machine.type_error(format!("`{method}` needs a number, not {found}")))
         }
     }
 }
@@ -90,21 +90,21 @@ fn character(digit: f64) -> u8 {
 /// to the next double, and rounds the last one.
 fn in_radix(number: f64, radix: f64) -> String {
     let value = number.abs();
-    let mut whole = value.floor();
-    let mut fraction = value - whole;
+    let mut integer = value.floor();
+    let mut fraction = value - integer;
     let next = f64::from_bits(value.to_bits() + 1);
     let mut delta = (0.5 * (next - value)).max(f64::from_bits(1));
-    let mut behind: Vec<u8> = Vec::new();
+    let mut decimals: Vec<u8> = Vec::new();
     if fraction >= delta {
         loop {
             fraction *= radix;
             delta *= radix;
             let digit = fraction.floor();
-            behind.push(digit as u8);
+            decimals.push(digit as u8);
             fraction -= digit;
             if (fraction > 0.5 || (fraction == 0.5 && digit % 2.0 == 1.0)) && fraction + delta > 1.0
             {
-                whole += round_up(&mut behind, radix as u8);
+                integer += round_up(&mut decimals, radix as u8);
                 break;
             }
             if fraction < delta {
@@ -112,14 +112,14 @@ fn in_radix(number: f64, radix: f64) -> String {
             }
         }
     }
-    let mut before = whole_digits(whole, radix);
+    let mut before = integer_digits(integer, radix);
     if number < 0.0 {
         before.push(b'-');
     }
     before.reverse();
-    if !behind.is_empty() {
+    if !decimals.is_empty() {
         before.push(b'.');
-        before.extend(behind.iter().map(|digit| character(f64::from(*digit))));
+        before.extend(decimals.iter().map(|digit| character(f64::from(*digit))));
     }
     before.into_iter().map(char::from).collect()
 }
@@ -136,17 +136,17 @@ fn round_up(digits: &mut Vec<u8>, radix: u8) -> f64 {
 }
 
 /// Returns the digits of an integer, least significant first. Digits beyond a double's precision are zeros.
-fn whole_digits(mut whole: f64, radix: f64) -> Vec<u8> {
+fn integer_digits(mut integer: f64, radix: f64) -> Vec<u8> {
     let mut digits = Vec::new();
-    while whole / radix >= 9_007_199_254_740_992.0 {
-        whole /= radix;
+    while integer / radix >= 9_007_199_254_740_992.0 {
+        integer /= radix;
         digits.push(b'0');
     }
     loop {
-        let rest = whole % radix;
+        let rest = integer % radix;
         digits.push(character(rest));
-        whole = (whole - rest) / radix;
-        if whole <= 0.0 {
+        integer = (integer - rest) / radix;
+        if integer <= 0.0 {
             return digits;
         }
     }
@@ -181,25 +181,25 @@ fn to_fixed<'p>(
     let mut digits = Digits::exact(number.abs());
     digits.round(digits.point + count);
     let sign = if number < 0.0 { "-" } else { "" };
-    let whole = if digits.point > 0 {
+    let integer = if digits.point > 0 {
         digits.text(0..digits.point)
     } else {
         "0".to_owned()
     };
-    let behind = digits.text(digits.point..digits.point + count);
+    let decimals = digits.text(digits.point..digits.point + count);
     let point = if count > 0 { "." } else { "" };
-    machine.new_text(format!("{sign}{whole}{point}{behind}"))
+    machine.new_text(format!("{sign}{integer}{point}{decimals}"))
 }
 
 /// Formats `d.ddde±x` with the given number of fraction digits.
-fn exponential(digits: &Digits, behind: i32, sign: &str) -> String {
+fn exponential(digits: &Digits, decimals: i32, sign: &str) -> String {
     let exponent = if digits.digits.is_empty() {
         0
     } else {
         digits.point - 1
     };
-    let point = if behind > 0 { "." } else { "" };
-    let (first, rest) = (digits.digit(0), digits.text(1..behind + 1));
+    let point = if decimals > 0 { "." } else { "" };
+    let (first, rest) = (digits.digit(0), digits.text(1..decimals + 1));
     format!("{sign}{first}{point}{rest}e{exponent:+}")
 }
 
@@ -209,17 +209,17 @@ fn to_exponential<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let number = receiver_number(machine, receiver, "toExponential")?;
-    let asked = argument(arguments, 0);
-    let count = machine.to_integer(asked)?;
+    let requested = argument(arguments, 0);
+    let count = machine.to_integer(requested)?;
     if !number.is_finite() {
         return machine.new_text(number_to_text(number));
     }
     let count = digit_count(machine, &Value::number(count), "toExponential", 0.0)?;
     let sign = if number < 0.0 { "-" } else { "" };
-    if asked.is_undefined() {
+    if requested.is_undefined() {
         let digits = Digits::shortest(number.abs());
-        let behind = digits.digits.len().saturating_sub(1) as i32;
-        return machine.new_text(exponential(&digits, behind, sign));
+        let decimals = digits.digits.len().saturating_sub(1) as i32;
+        return machine.new_text(exponential(&digits, decimals, sign));
     }
     let mut digits = Digits::exact(number.abs());
     digits.round(count + 1);
@@ -232,11 +232,11 @@ fn to_precision<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let number = receiver_number(machine, receiver, "toPrecision")?;
-    let asked = argument(arguments, 0);
-    if asked.is_undefined() {
+    let requested = argument(arguments, 0);
+    if requested.is_undefined() {
         return machine.new_text(number_to_text(number));
     }
-    let count = machine.to_integer(asked)?;
+    let count = machine.to_integer(requested)?;
     if !number.is_finite() {
         return machine.new_text(number_to_text(number));
     }
@@ -253,9 +253,9 @@ fn to_precision<'p>(
         return machine.new_text(exponential(&digits, count - 1, sign));
     }
     let all = if exponent >= 0 {
-        let behind = digits.text(exponent + 1..count);
-        let point = if behind.is_empty() { "" } else { "." };
-        format!("{}{point}{behind}", digits.text(0..exponent + 1))
+        let decimals = digits.text(exponent + 1..count);
+        let point = if decimals.is_empty() { "" } else { "." };
+        format!("{}{point}{decimals}", digits.text(0..exponent + 1))
     } else {
         let zeros = "0".repeat((-exponent - 1) as usize);
         format!("0.{zeros}{}", digits.text(0..count))

@@ -77,7 +77,7 @@ fn holds<'p>(arguments: &[Value<'p>], test: impl Fn(f64) -> bool) -> Result<Valu
     ))
 }
 
-fn is_whole(number: f64) -> bool {
+fn is_integral(number: f64) -> bool {
     number.is_finite() && number.trunc() == number
 }
 
@@ -86,7 +86,7 @@ fn is_integer<'p>(
     _: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    holds(arguments, is_whole)
+    holds(arguments, is_integral)
 }
 
 fn is_safe_integer<'p>(
@@ -95,7 +95,7 @@ fn is_safe_integer<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     holds(arguments, |number| {
-        is_whole(number) && number.abs() <= MAX_SAFE_INTEGER
+        is_integral(number) && number.abs() <= MAX_SAFE_INTEGER
     })
 }
 

@@ -88,13 +88,13 @@ fn decimal_prefix(bytes: &[u8]) -> usize {
             .count()
     };
     let signed = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
-    let whole = digits_from(signed);
-    let mut end = signed + whole;
-    let mut digits = whole;
+    let integer_digits = digits_from(signed);
+    let mut end = signed + integer_digits;
+    let mut digits = integer_digits;
     if bytes.get(end) == Some(&b'.') {
-        let behind = digits_from(end + 1);
-        digits += behind;
-        end += 1 + behind;
+        let decimals = digits_from(end + 1);
+        digits += decimals;
+        end += 1 + decimals;
     }
     if digits == 0 {
         return 0;

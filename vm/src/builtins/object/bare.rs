@@ -10,10 +10,10 @@ use crate::machine::Machine;
 use crate::machine::natives::{Family, Native};
 
 /// The name of the built-in that removes a prototype. Scripts cannot refer to it.
-pub const TAKES_PROTOTYPE: &str = "object of groups";
+pub const REMOVE_PROTOTYPE: &str = "object of groups";
 
 /// The functions that create such objects. The compiler lists the built-in if a program names one of them.
-pub const MAKERS: [&str; 6] = [
+pub const BARE_OBJECT_SOURCES: [&str; 6] = [
     "exec",
     "match",
     "matchAll",
@@ -24,21 +24,21 @@ pub const MAKERS: [&str; 6] = [
 
 pub(super) static FAMILY: Family = Family {
     natives: &[Native {
-        name: TAKES_PROTOTYPE,
+        name: REMOVE_PROTOTYPE,
         length: 0,
-        run: take_prototype,
+        run: remove_prototype,
         takes_host: false,
     }],
     constants: &[],
 };
 
-fn take_prototype<'p>(
+fn remove_prototype<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     machine.charge(32)?;
-    machine.heap.take_prototype(receiver);
+    machine.heap.remove_prototype(receiver);
     Ok(*receiver)
 }
 
@@ -49,7 +49,7 @@ pub(in crate::builtins) fn of_groups<'p>(
 ) -> Result<Value<'p>, Trap> {
     let object = machine.new_object(groups)?;
     if machine.code.links.has_bare_objects {
-        take_prototype(machine, &object, &[])
+        remove_prototype(machine, &object, &[])
     } else {
         Ok(object)
     }

@@ -14,7 +14,7 @@ use crate::text::Text;
 pub(super) static FAMILIES: [&Family; 3] = [&FAMILY, &bare::FAMILY, &methods::FAMILY];
 
 pub(super) use bare::of_groups;
-pub use bare::{MAKERS, TAKES_PROTOTYPE};
+pub use bare::{BARE_OBJECT_SOURCES, REMOVE_PROTOTYPE};
 
 static FAMILY: Family = Family {
     natives: natives! {
@@ -55,8 +55,8 @@ fn entries_of<'p>(
 ) -> Result<Vec<(Text, Value<'p>)>, Trap> {
     let object = argument(arguments, 0);
     if object.is_nullish() {
-        let what = machine.describe(object);
-        return Err(machine.type_error(format!("`{method}` needs an object, not {what}")));
+        let found = machine.describe(object);
+        return Err(machine.type_error(format!("`{method}` needs an object, not {found}")));
     }
     machine.own_entries(object)
 }
@@ -127,8 +127,10 @@ fn from_entries<'p>(
     while let Some(pair) = machine.iterator_next(pairs)? {
         machine.spend(2)?;
         if pair.is_scalar() {
-            let what = machine.describe(&pair);
-            return Err(machine.type_error(format!("iterator value {what} is not an entry object")));
+            let found = machine.describe(&pair);
+            return Err(
+                machine.type_error(format!("iterator value {found} is not an entry object"))
+            );
         }
         let key = machine.element(&pair, &Value::number(0.0))?;
         let value = machine.element(&pair, &Value::number(1.0))?;

@@ -8,38 +8,45 @@ use crate::data::PropertyTable;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
-use crate::regex::{Captures, Flags, From, RegExpData};
+use crate::regex::{Captures, Flags, RegExpData, SearchStart};
 use crate::text::Text;
 
 /// The start and end of a match and of each group.
-pub(in crate::builtins) type Found = Captures;
+pub(in crate::builtins) type Match = Captures;
 
 /// Returns the position at which to continue after an empty match.
-pub(in crate::builtins) fn advanced(expression: &RegExpData, text: &Text, place: usize) -> usize {
-    let width = match text.code_point_at(place) {
+pub(in crate::builtins) fn advanced(
+    expression: &RegExpData,
+    text: &Text,
+    position: usize,
+) -> usize {
+    let width = match text.code_point_at(position) {
         Some((_, width)) if expression.flags().by_code_points() => width,
         _ => 1,
     };
-    place + width
+    position + width
 }
 
 /// Returns all matches from a position, and charges for them.
-pub(in crate::builtins) fn found_from<'p>(
+pub(in crate::builtins) fn matches_from<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,
     text: &Text,
-    mut place: usize,
-) -> Result<Vec<Found>, Trap> {
-    let only_there = expression.flags().has(Flags::STICKY);
+    mut position: usize,
+) -> Result<Vec<Match>, Trap> {
+    let is_anchored = expression.flags().has(Flags::STICKY);
     let mut all = Vec::new();
-    while place <= text.len() {
-        let from = From { place, only_there };
+    while position <= text.len() {
+        let from = SearchStart {
+            position,
+            is_anchored,
+        };
         let Some(found) = machine.search(expression, text, from)? else {
             break;
         };
         machine.charge(24 + found.len() * 24)?;
-        let (start, end) = found[0].unwrap_or((place, place));
-        place = if start == end {
+        let (start, end) = found[0].unwrap_or((position, position));
+        position = if start == end {
             advanced(expression, text, end)
         } else {
             end
@@ -50,14 +57,14 @@ pub(in crate::builtins) fn found_from<'p>(
 }
 
 /// Returns all matches of a global regular expression, and resets its `lastIndex` to 0.
-pub(in crate::builtins) fn all_found<'p>(
+pub(in crate::builtins) fn all_matches<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
     expression: &RegExpData,
     text: &Text,
-) -> Result<Vec<Found>, Trap> {
+) -> Result<Vec<Match>, Trap> {
     set_last_index(machine, value, 0)?;
-    let found = found_from(machine, expression, text, 0)?;
+    let found = matches_from(machine, expression, text, 0)?;
     if last_index(machine, value)? != 0.0 {
         set_last_index(machine, value, 0)?;
     }
@@ -77,11 +84,11 @@ pub(in crate::builtins) fn group_text<'p>(
 }
 
 /// Builds the array for a match.
-pub(in crate::builtins) fn found_array<'p>(
+pub(in crate::builtins) fn match_array<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,
     text: &Text,
-    found: &Found,
+    found: &Match,
 ) -> Result<Value<'p>, Trap> {
     let mut items = Items::default();
     for group in found {
@@ -102,18 +109,18 @@ pub(in crate::builtins) fn found_array<'p>(
         let indices = indices(machine, expression, found)?;
         named.insert(Text::from("indices"), indices);
     }
-    name_parts(machine, &array, named)?;
+    set_named_properties(machine, &array, named)?;
     Ok(array)
 }
 
-fn name_parts<'p>(
+fn set_named_properties<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,
     named: PropertyTable<Value<'p>>,
 ) -> Result<(), Trap> {
     machine.charge(96 + named.len() * 40)?;
     if let Value::Array(id) = array {
-        machine.heap.name_parts(*id, named);
+        machine.heap.set_named_properties(*id, named);
     }
     Ok(())
 }
@@ -146,13 +153,13 @@ pub(in crate::builtins) fn named_groups<'p>(
 fn indices<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,
-    found: &Found,
+    found: &Match,
 ) -> Result<Value<'p>, Trap> {
     let mut items = Items::default();
     for group in found {
         let pair = match group {
             Some((start, end)) => {
-                let pair = [start, end].map(|place| Value::number(*place as f64));
+                let pair = [start, end].map(|position| Value::number(*position as f64));
                 machine.new_array(pair.to_vec())?
             }
             None => Value::Undefined,
@@ -162,6 +169,6 @@ fn indices<'p>(
     let groups = named_groups(machine, expression, items.values())?;
     let array = items.finish(machine)?;
     let named = [(Text::from("groups"), groups)].into_iter().collect();
-    name_parts(machine, &array, named)?;
+    set_named_properties(machine, &array, named)?;
     Ok(array)
 }

@@ -2,7 +2,7 @@
 //!
 //! Only the `g` and `y` flags use `lastIndex`. A failed search resets it to 0.
 
-use super::matches::{Found, found_array};
+use super::matches::{Match, match_array};
 use super::receiver;
 use super::{last_index, set_last_index};
 use crate::builtins::support::{argument, natives};
@@ -10,7 +10,7 @@ use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
-use crate::regex::{Flags, From, RegExpData};
+use crate::regex::{Flags, RegExpData, SearchStart};
 use crate::text::Text;
 
 pub(super) static FAMILY: Family = Family {
@@ -27,21 +27,21 @@ pub(in crate::builtins) fn search_once<'p>(
     value: &Value<'p>,
     expression: &RegExpData,
     text: &Text,
-) -> Result<Option<Found>, Trap> {
+) -> Result<Option<Match>, Trap> {
     let flags = expression.flags();
-    let only_there = flags.has(Flags::STICKY);
-    let keeps_place = only_there || flags.has(Flags::GLOBAL);
+    let is_anchored = flags.has(Flags::STICKY);
+    let uses_last_index = is_anchored || flags.has(Flags::GLOBAL);
     let last_index = last_index(machine, value)?;
-    let start = if keeps_place { last_index } else { 0.0 };
+    let start = if uses_last_index { last_index } else { 0.0 };
     let mut found = None;
     if start <= text.len() as f64 {
-        let from = From {
-            place: start as usize,
-            only_there,
+        let from = SearchStart {
+            position: start as usize,
+            is_anchored,
         };
         found = machine.search(expression, text, from)?;
     }
-    if keeps_place {
+    if uses_last_index {
         let whole = found.as_ref().and_then(|found| found[0]);
         set_last_index(machine, value, whole.map_or(0, |(_, end)| end))?;
     }
@@ -56,7 +56,7 @@ fn exec<'p>(
     let expression = receiver(machine, value, "exec")?;
     let text = machine.to_text(argument(arguments, 0))?;
     match search_once(machine, value, &expression, &text)? {
-        Some(found) => found_array(machine, &expression, &text, &found),
+        Some(found) => match_array(machine, &expression, &text, &found),
         None => Ok(Value::Null),
     }
 }

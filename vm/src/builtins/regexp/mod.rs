@@ -4,7 +4,7 @@ mod matches;
 mod methods;
 
 pub(super) use matches::{
-    Found, advanced, all_found, found_array, found_from, group_text, named_groups,
+    Match, advanced, all_matches, group_text, match_array, matches_from, named_groups,
 };
 pub(super) use methods::search_once;
 
@@ -58,8 +58,10 @@ fn receiver<'p>(
     match expression_of(machine, value) {
         Some(expression) => Ok(expression),
         None => {
-            let what = machine.describe(value);
-            Err(machine.type_error(format!("`{method}` needs a regular expression, not {what}")))
+            let found = machine.describe(value);
+            Err(machine.type_error(format!(
+                "`{method}` needs a regular expression, not {found}"
+            )))
         }
     }
 }
@@ -97,7 +99,7 @@ fn new_expression<'p>(
         (Some(expression), true) => expression,
         (Some(expression), false) => {
             let flags = machine.to_text(flags)?;
-            made(machine, expression.source().clone(), &flags)?
+            compile(machine, expression.source().clone(), &flags)?
         }
         (None, no_flags) => {
             let pattern = text_or_empty(machine, pattern)?;
@@ -106,7 +108,7 @@ fn new_expression<'p>(
             } else {
                 machine.to_text(flags)?
             };
-            made(machine, pattern, &flags)?
+            compile(machine, pattern, &flags)?
         }
     };
     new_value(machine, data)
@@ -120,7 +122,7 @@ fn text_or_empty<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Tex
 }
 
 /// Compiles a pattern with flags, and charges for it.
-pub(super) fn made<'p>(
+pub(super) fn compile<'p>(
     machine: &mut Machine<'p>,
     pattern: Text,
     flags: &Text,
@@ -149,7 +151,7 @@ pub(super) fn from_argument<'p>(
     flags: &str,
 ) -> Result<Value<'p>, Trap> {
     let pattern = text_or_empty(machine, value)?;
-    let data = made(machine, pattern, &Text::from(flags))?;
+    let data = compile(machine, pattern, &Text::from(flags))?;
     new_value(machine, data)
 }
 
@@ -166,19 +168,19 @@ pub(super) fn last_index<'p>(
     machine: &mut Machine<'p>,
     expression: &Value<'p>,
 ) -> Result<f64, Trap> {
-    let place = match expression {
-        Value::Frozen(Data::RegExp(expression)) => machine.frozen_place(expression),
+    let index = match expression {
+        Value::Frozen(Data::RegExp(expression)) => machine.frozen_last_index(expression),
         expression => machine.property(expression, &Text::from("lastIndex"))?,
     };
-    Ok(machine.to_integer(&place)?.clamp(0.0, LENGTH_MAX))
+    Ok(machine.to_integer(&index)?.clamp(0.0, LENGTH_MAX))
 }
 
 /// Sets `lastIndex`. Throws if the script has called `Object.freeze` on the regular expression.
 fn set_last_index<'p>(
     machine: &mut Machine<'p>,
     expression: &Value<'p>,
-    place: usize,
+    index: usize,
 ) -> Result<(), Trap> {
-    let place = Value::number(place as f64);
-    machine.set_property(expression, &Text::from("lastIndex"), place)
+    let index = Value::number(index as f64);
+    machine.set_property(expression, &Text::from("lastIndex"), index)
 }

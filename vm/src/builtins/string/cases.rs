@@ -152,16 +152,16 @@ fn trimmed<'p>(
     } else {
         0
     };
-    let behind = if at_end {
+    let trailing = if at_end {
         spaces(&mut text.iter_units().rev())
     } else {
         0
     };
-    machine.spend((start + behind) as u64 / 16)?;
-    if start == 0 && behind == 0 {
+    machine.spend((start + trailing) as u64 / 16)?;
+    if start == 0 && trailing == 0 {
         return Ok(Value::Text(text));
     }
-    slice_value(machine, text, start, text.len().saturating_sub(behind))
+    slice_value(machine, text, start, text.len().saturating_sub(trailing))
 }
 
 fn trim<'p>(

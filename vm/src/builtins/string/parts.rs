@@ -4,7 +4,9 @@ use super::patterns::split_by;
 use super::receiver_text;
 use super::searching::find;
 use crate::builtins::regexp::expression_of;
-use crate::builtins::support::{Items, argument, natives, place_at, relative_index, slice_value};
+use crate::builtins::support::{
+    Items, argument, natives, position_at, relative_index, slice_value,
+};
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
@@ -32,14 +34,14 @@ fn at<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "at")?;
-    let place = place_at(machine, argument(arguments, 0), text.len())?;
-    Ok(place
-        .and_then(|place| text.unit_at(place))
+    let position = position_at(machine, argument(arguments, 0), text.len())?;
+    Ok(position
+        .and_then(|position| text.unit_at(position))
         .map_or(Value::Undefined, |unit| machine.text(Text::from_unit(unit))))
 }
 
 /// Returns the index argument if it is in range. Negative indices do not count from the end.
-fn plain_place<'p>(
+fn absolute_index<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     arguments: &[Value<'p>],
@@ -54,8 +56,8 @@ fn char_at<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "charAt")?;
-    let place = plain_place(machine, text, arguments)?;
-    let unit = place.and_then(|place| text.unit_at(place));
+    let position = absolute_index(machine, text, arguments)?;
+    let unit = position.and_then(|position| text.unit_at(position));
     Ok(machine.text(unit.map_or_else(Text::empty, Text::from_unit)))
 }
 
@@ -65,8 +67,8 @@ fn char_code_at<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "charCodeAt")?;
-    let place = plain_place(machine, text, arguments)?;
-    let unit = place.and_then(|place| text.unit_at(place));
+    let position = absolute_index(machine, text, arguments)?;
+    let unit = position.and_then(|position| text.unit_at(position));
     Ok(Value::number(unit.map_or(f64::NAN, f64::from)))
 }
 
@@ -76,8 +78,8 @@ fn code_point_at<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "codePointAt")?;
-    let place = plain_place(machine, text, arguments)?;
-    let code_point = place.and_then(|place| text.code_point_at(place));
+    let position = absolute_index(machine, text, arguments)?;
+    let code_point = position.and_then(|position| text.code_point_at(position));
     Ok(code_point.map_or(Value::Undefined, |(code_point, _)| {
         Value::number(f64::from(code_point))
     }))

@@ -4,8 +4,8 @@
 
 use super::receiver_text;
 use crate::builtins::regexp::{
-    advanced, all_found, expression_of, found_array, found_from, from_argument, group_text,
-    last_index, search_once,
+    advanced, all_matches, expression_of, from_argument, group_text, last_index, match_array,
+    matches_from, search_once,
 };
 use crate::builtins::support::{Items, argument, natives, slice_value};
 use crate::data::value::Value;
@@ -13,7 +13,7 @@ use crate::error::Trap;
 use crate::heap::IteratorKind;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
-use crate::regex::{Flags, From, RegExpData};
+use crate::regex::{Flags, RegExpData, SearchStart};
 use crate::text::Text;
 
 pub(super) static FAMILY: Family = Family {
@@ -50,11 +50,11 @@ fn match_text<'p>(
     let (value, expression) = expression_argument(machine, arguments, "")?;
     if !expression.flags().has(Flags::GLOBAL) {
         return match search_once(machine, &value, &expression, text)? {
-            Some(found) => found_array(machine, &expression, text, &found),
+            Some(found) => match_array(machine, &expression, text, &found),
             None => Ok(Value::Null),
         };
     }
-    let all = all_found(machine, &value, &expression, text)?;
+    let all = all_matches(machine, &value, &expression, text)?;
     if all.is_empty() {
         return Ok(Value::Null);
     }
@@ -80,8 +80,8 @@ fn match_all<'p>(
     }
     let start = last_index(machine, &value)?.min(text.len() as f64 + 1.0) as usize;
     let mut items = Items::default();
-    for found in found_from(machine, &expression, text, start)? {
-        let item = found_array(machine, &expression, text, &found)?;
+    for found in matches_from(machine, &expression, text, start)? {
+        let item = match_array(machine, &expression, text, &found)?;
         items.push(machine, item)?;
     }
     let items = items.finish(machine)?;
@@ -95,9 +95,9 @@ fn search<'p>(
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "search")?;
     let (_, expression) = expression_argument(machine, arguments, "")?;
-    let from = From {
-        place: 0,
-        only_there: expression.flags().has(Flags::STICKY),
+    let from = SearchStart {
+        position: 0,
+        is_anchored: expression.flags().has(Flags::STICKY),
     };
     let found = machine.search(&expression, text, from)?;
     let start = found.and_then(|found| found[0]);
@@ -113,16 +113,16 @@ pub(super) fn split_by<'p>(
 ) -> Result<Value<'p>, Trap> {
     let mut items = Items::default();
     let mut count = 0;
-    let (mut part, mut place) = (0, 0);
-    while place < text.len() || text.is_empty() {
-        let from = From {
-            place,
-            only_there: text.is_empty(),
+    let (mut part, mut position) = (0, 0);
+    while position < text.len() || text.is_empty() {
+        let from = SearchStart {
+            position,
+            is_anchored: text.is_empty(),
         };
         let Some(found) = machine.search(expression, text, from)? else {
             break;
         };
-        let (start, end) = found[0].unwrap_or((place, place));
+        let (start, end) = found[0].unwrap_or((position, position));
         if text.is_empty() {
             return items.finish(machine);
         }
@@ -130,7 +130,7 @@ pub(super) fn split_by<'p>(
             break;
         }
         if end == part {
-            place = advanced(expression, text, start);
+            position = advanced(expression, text, start);
             continue;
         }
         let before = slice_value(machine, text, part, start)?;
@@ -146,7 +146,7 @@ pub(super) fn split_by<'p>(
         if count >= limit {
             return items.finish(machine);
         }
-        (part, place) = (end, end);
+        (part, position) = (end, end);
     }
     let rest = slice_value(machine, text, part, text.len())?;
     items.push(machine, rest)?;

@@ -6,7 +6,7 @@
 use super::searching::find;
 use super::{receiver_text, text_argument};
 use crate::builtins::regexp::{
-    Found, all_found, expression_of, group_text, named_groups, search_once,
+    Match, all_matches, expression_of, group_text, named_groups, search_once,
 };
 use crate::builtins::support::{TextBuilder, argument, natives, slice_value};
 use crate::data::value::Value;
@@ -31,7 +31,7 @@ enum Replacement<'p> {
 }
 
 /// A match to be replaced.
-struct Place<'p> {
+struct Occurrence<'p> {
     start: usize,
     end: usize,
     /// The captured strings. The first is the whole match.
@@ -52,9 +52,9 @@ fn replace<'p>(
     }
     let wanted = text_argument(machine, arguments, 0)?;
     let replacement = replacement(machine, arguments)?;
-    let place = find(machine, text, &wanted, 0)?;
-    let places = place.map(|at| text_place(machine, at, &wanted));
-    replaced(machine, text, &replacement, places.as_slice())
+    let occurrence = find(machine, text, &wanted, 0)?;
+    let occurrences = occurrence.map(|at| string_occurrence(machine, at, &wanted));
+    replaced(machine, text, &replacement, occurrences.as_slice())
 }
 
 fn replace_all<'p>(
@@ -74,19 +74,19 @@ fn replace_all<'p>(
     }
     let wanted = text_argument(machine, arguments, 0)?;
     let replacement = replacement(machine, arguments)?;
-    let mut places = Vec::new();
+    let mut occurrences = Vec::new();
     let mut from = 0;
     while let Some(at) = find(machine, text, &wanted, from)? {
         machine.spend(1)?;
         machine.charge(64)?;
-        places.push(text_place(machine, at, &wanted));
+        occurrences.push(string_occurrence(machine, at, &wanted));
         from = at + wanted.len().max(1);
     }
-    replaced(machine, text, &replacement, &places)
+    replaced(machine, text, &replacement, &occurrences)
 }
 
-fn text_place<'p>(machine: &Machine<'p>, at: usize, wanted: &Text) -> Place<'p> {
-    Place {
+fn string_occurrence<'p>(machine: &Machine<'p>, at: usize, wanted: &Text) -> Occurrence<'p> {
+    Occurrence {
         start: at,
         end: at + wanted.len(),
         groups: vec![machine.text(wanted.clone())],
@@ -113,30 +113,30 @@ fn replace_by<'p>(
 ) -> Result<Value<'p>, Trap> {
     let replacement = replacement(machine, arguments)?;
     let all = if expression.flags().has(Flags::GLOBAL) {
-        all_found(machine, value, expression, text)?
+        all_matches(machine, value, expression, text)?
     } else {
         Vec::from_iter(search_once(machine, value, expression, text)?)
     };
-    let mut places = Vec::with_capacity(all.len());
+    let mut occurrences = Vec::with_capacity(all.len());
     for found in all {
-        places.push(found_place(machine, text, expression, &found)?);
+        occurrences.push(regexp_occurrence(machine, text, expression, &found)?);
     }
-    replaced(machine, text, &replacement, &places)
+    replaced(machine, text, &replacement, &occurrences)
 }
 
-fn found_place<'p>(
+fn regexp_occurrence<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     expression: &RegExpData,
-    found: &Found,
-) -> Result<Place<'p>, Trap> {
+    found: &Match,
+) -> Result<Occurrence<'p>, Trap> {
     machine.charge(64 + found.len() * 16)?;
     machine.spend(found.len() as u64)?;
     let groups = found.iter().map(|group| group_text(machine, text, *group));
     let groups = groups.collect::<Result<Vec<Value<'p>>, Trap>>()?;
     let named = named_groups(machine, expression, &groups)?;
     let (start, end) = found[0].unwrap_or((0, 0));
-    Ok(Place {
+    Ok(Occurrence {
         start,
         end,
         groups,
@@ -148,30 +148,32 @@ fn replaced<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     replacement: &Replacement<'p>,
-    places: &[Place<'p>],
+    occurrences: &[Occurrence<'p>],
 ) -> Result<Value<'p>, Trap> {
     let mut builder = TextBuilder::default();
-    let mut behind = 0;
-    for place in places {
-        machine.charge((place.start - behind) * 2)?;
-        builder.push_text(machine, &text.slice(behind, place.start))?;
-        behind = place.end;
+    let mut previous_end = 0;
+    for occurrence in occurrences {
+        machine.charge((occurrence.start - previous_end) * 2)?;
+        builder.push_text(machine, &text.slice(previous_end, occurrence.start))?;
+        previous_end = occurrence.end;
         match replacement {
             Replacement::Function(function) => {
-                let mut arguments = place.groups.clone();
-                arguments.push(Value::number(place.start as f64));
+                let mut arguments = occurrence.groups.clone();
+                arguments.push(Value::number(occurrence.start as f64));
                 arguments.push(machine.text(text.clone()));
-                if !place.named.is_undefined() {
-                    arguments.push(place.named);
+                if !occurrence.named.is_undefined() {
+                    arguments.push(occurrence.named);
                 }
                 let result = machine.call(function, &arguments)?;
                 let result = machine.to_text(&result)?;
                 builder.push_text(machine, &result)?;
             }
-            Replacement::Text(template) => expand(machine, &mut builder, template, (text, place))?,
+            Replacement::Text(template) => {
+                expand(machine, &mut builder, template, (text, occurrence))?
+            }
         }
     }
-    builder.push_text(machine, &text.slice(behind, text.len()))?;
+    builder.push_text(machine, &text.slice(previous_end, text.len()))?;
     builder.finish_value(machine)
 }
 
@@ -180,14 +182,14 @@ fn expand<'p>(
     machine: &mut Machine<'p>,
     builder: &mut TextBuilder,
     template: &Text,
-    (text, place): (&Text, &Place<'p>),
+    (text, occurrence): (&Text, &Occurrence<'p>),
 ) -> Result<(), Trap> {
     let dollar = Text::from("$");
     let mut from = 0;
     while let Some(sign) = find(machine, template, &dollar, from)? {
         builder.push_text(machine, &template.slice(from, sign))?;
         machine.spend(1)?;
-        let (part, width) = sequence(machine, template, sign, (text, place))?;
+        let (part, width) = sequence(machine, template, sign, (text, occurrence))?;
         builder.push_text(machine, &part)?;
         from = sign + width;
     }
@@ -199,7 +201,7 @@ fn sequence<'p>(
     machine: &mut Machine<'p>,
     template: &Text,
     sign: usize,
-    (text, place): (&Text, &Place<'p>),
+    (text, occurrence): (&Text, &Occurrence<'p>),
 ) -> Result<(Text, usize), Trap> {
     let unit = |at: usize| {
         template
@@ -208,16 +210,16 @@ fn sequence<'p>(
     };
     let digit = |at: usize| unit(at).filter(u8::is_ascii_digit).map(|unit| unit - b'0');
     let part = match unit(1) {
-        Some(b'&') => text_of(machine, &place.groups[0])?,
-        Some(b'`') => part(machine, text, 0, place.start)?,
-        Some(b'\'') => part(machine, text, place.end, text.len())?,
-        Some(b'<') if !place.named.is_undefined() => {
-            return named_sequence(machine, template, sign, place);
+        Some(b'&') => text_of(machine, &occurrence.groups[0])?,
+        Some(b'`') => part(machine, text, 0, occurrence.start)?,
+        Some(b'\'') => part(machine, text, occurrence.end, text.len())?,
+        Some(b'<') if !occurrence.named.is_undefined() => {
+            return named_sequence(machine, template, sign, occurrence);
         }
         Some(b'0'..=b'9') => {
             let one = usize::from(digit(1).unwrap_or(0));
             let two = digit(2).map(|second| one * 10 + usize::from(second));
-            let is_group = |group: usize| (1..place.groups.len()).contains(&group);
+            let is_group = |group: usize| (1..occurrence.groups.len()).contains(&group);
             let (group, width) = match two.filter(|two| is_group(*two)) {
                 Some(two) => (two, 3),
                 None => (one, 2),
@@ -225,7 +227,7 @@ fn sequence<'p>(
             if !is_group(group) {
                 return Ok((Text::from("$"), 1));
             }
-            return Ok((text_of(machine, &place.groups[group])?, width));
+            return Ok((text_of(machine, &occurrence.groups[group])?, width));
         }
         Some(b'$') => Text::from("$"),
         _ => return Ok((Text::from("$"), 1)),
@@ -238,13 +240,13 @@ fn named_sequence<'p>(
     machine: &mut Machine<'p>,
     template: &Text,
     sign: usize,
-    place: &Place<'p>,
+    occurrence: &Occurrence<'p>,
 ) -> Result<(Text, usize), Trap> {
     let Some(close) = find(machine, template, &Text::from(">"), sign + 2)? else {
         return Ok((Text::from("$"), 1));
     };
     let name = template.slice(sign + 2, close);
-    let value = machine.property(&place.named, &name)?;
+    let value = machine.property(&occurrence.named, &name)?;
     Ok((text_of(machine, &value)?, close + 1 - sign))
 }
 

@@ -60,10 +60,10 @@ fn find_wide<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     wanted: &Text,
-    places: impl Iterator<Item = usize>,
+    positions: impl Iterator<Item = usize>,
 ) -> Result<Option<usize>, Trap> {
     let mut compared = 0;
-    for at in places {
+    for at in positions {
         compared += 1;
         let mut matched = 0;
         while matched < wanted.len() && text.unit_at(at + matched) == wanted.unit_at(matched) {
@@ -88,7 +88,7 @@ fn find_wide<'p>(
 }
 
 /// Throws if the argument is a regular expression, as the standard requires.
-fn refuse_expression<'p>(
+fn reject_regexp<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
     method: &str,
@@ -121,14 +121,14 @@ fn includes<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "includes")?;
-    refuse_expression(machine, arguments, "includes")?;
+    reject_regexp(machine, arguments, "includes")?;
     let (wanted, from) = wanted(machine, text, arguments)?;
     Ok(Value::boolean(
         find(machine, text, &wanted, from)?.is_some(),
     ))
 }
 
-fn place<'p>(found: Option<usize>) -> Value<'p> {
+fn index_value<'p>(found: Option<usize>) -> Value<'p> {
     Value::number(found.map_or(-1.0, |at| at as f64))
 }
 
@@ -139,7 +139,7 @@ fn index_of<'p>(
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "indexOf")?;
     let (wanted, from) = wanted(machine, text, arguments)?;
-    find(machine, text, &wanted, from).map(place)
+    find(machine, text, &wanted, from).map(index_value)
 }
 
 fn last_index_of<'p>(
@@ -156,14 +156,14 @@ fn last_index_of<'p>(
         from.trunc()
     };
     let Some(last) = text.len().checked_sub(wanted.len()) else {
-        return Ok(place(None));
+        return Ok(index_value(None));
     };
     let start = from.clamp(0.0, last as f64) as usize;
-    find_wide(machine, text, &wanted, (0..=start).rev()).map(place)
+    find_wide(machine, text, &wanted, (0..=start).rev()).map(index_value)
 }
 
 /// Returns whether a substring occurs at a position.
-fn stands_at<'p>(
+fn occurs_at<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     wanted: &Text,
@@ -182,9 +182,9 @@ fn starts_with<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "startsWith")?;
-    refuse_expression(machine, arguments, "startsWith")?;
+    reject_regexp(machine, arguments, "startsWith")?;
     let (wanted, from) = wanted(machine, text, arguments)?;
-    stands_at(machine, text, &wanted, Some(from))
+    occurs_at(machine, text, &wanted, Some(from))
 }
 
 fn ends_with<'p>(
@@ -193,12 +193,12 @@ fn ends_with<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "endsWith")?;
-    refuse_expression(machine, arguments, "endsWith")?;
+    reject_regexp(machine, arguments, "endsWith")?;
     let wanted = text_argument(machine, arguments, 0)?;
     let end = match argument(arguments, 1) {
         value if value.is_undefined() => text.len() as f64,
         value => machine.to_integer(value)?.clamp(0.0, text.len() as f64),
     };
     let at = (end as usize).checked_sub(wanted.len());
-    stands_at(machine, text, &wanted, at)
+    occurs_at(machine, text, &wanted, at)
 }

@@ -3,13 +3,13 @@
 //! Slots and constants are not copied to a register until they have to be: before the slot changes, and wherever
 //! control flow merges. At a merge, each operand is in the register for its stack height.
 
-use super::{Origin, Register, Step, Turn};
+use super::{Origin, Register, Step, Transfer};
 
 /// An entry of the simulated operand stack.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Symbol {
     /// A value in the register for its height.
-    Here,
+    Register,
     /// The current value of a slot.
     Slot(u16),
     Undefined,
@@ -23,7 +23,7 @@ pub(super) enum Symbol {
 pub(super) struct Builder {
     pub(super) steps: Vec<Step>,
     pub(super) origins: Vec<Origin>,
-    pub(super) turns: Vec<Turn>,
+    pub(super) transfers: Vec<Transfer>,
     pub(super) paths: Vec<Box<[u32]>>,
     /// The simulated operand stack.
     pub(super) symbols: Vec<Symbol>,
@@ -32,7 +32,7 @@ pub(super) struct Builder {
     /// The number of instructions that the emitted steps cover.
     covered: u32,
     /// The latest jump target. Earlier steps must not be fused with later ones.
-    landing: usize,
+    barrier: usize,
     slots: u16,
 }
 
@@ -41,12 +41,12 @@ impl Builder {
         Builder {
             steps: Vec::new(),
             origins: Vec::new(),
-            turns: Vec::new(),
+            transfers: Vec::new(),
             paths: Vec::new(),
             symbols: Vec::new(),
             at: 0,
             covered: 0,
-            landing: 0,
+            barrier: 0,
             slots,
         }
     }
@@ -66,24 +66,24 @@ impl Builder {
         self.origins.push(Origin {
             start: self.covered,
             end: self.at + 1,
-            place: self.at,
+            site: self.at,
         });
         self.covered = self.at + 1;
     }
 
     /// Emits a step that inlines instructions from elsewhere. It is metered up to `end`, and its errors point at
     /// `site`.
-    pub(super) fn emit_elsewhere(&mut self, step: Step, end: u32, place: u32) {
+    pub(super) fn emit_inlined(&mut self, step: Step, end: u32, site: u32) {
         self.emit(step);
         if let Some(origin) = self.origins.last_mut() {
-            (origin.end, origin.place) = (end, place);
+            (origin.end, origin.site) = (end, site);
         }
     }
 
     /// Records the instruction at which the last step transfers control, and the offset of its end.
-    pub(super) fn turns_at(&mut self, end: u32, place: u32) {
+    pub(super) fn transfers_at(&mut self, end: u32, site: u32) {
         let step = self.steps.len() as u32 - 1;
-        self.turns.push(Turn { step, end, place });
+        self.transfers.push(Transfer { step, end, site });
     }
 
     /// Replaces the last step.
@@ -102,24 +102,24 @@ impl Builder {
     /// Emits a step and pushes its result.
     pub(super) fn emit_operand(&mut self, step: Step) {
         self.emit(step);
-        self.symbols.push(Symbol::Here);
+        self.symbols.push(Symbol::Register);
     }
 
     /// Marks the current instruction as a jump target with the given stack height.
-    pub(super) fn land(&mut self, height: usize) {
+    pub(super) fn mark_target(&mut self, height: usize) {
         self.symbols.clear();
-        self.symbols.resize(height, Symbol::Here);
+        self.symbols.resize(height, Symbol::Register);
         self.covered = self.at;
-        self.landing = self.steps.len();
+        self.barrier = self.steps.len();
     }
 
     /// Returns the last step, unless a jump target follows it.
     pub(super) fn last(&self) -> Option<Step> {
-        self.steps[self.landing..].last().copied()
+        self.steps[self.barrier..].last().copied()
     }
 
     /// Removes the last step so that it can be fused with the next.
-    pub(super) fn take_back(&mut self) -> Option<Origin> {
+    pub(super) fn remove_last(&mut self) -> Option<Origin> {
         self.steps.pop();
         let origin = self.origins.pop()?;
         self.covered = origin.start;
@@ -127,16 +127,16 @@ impl Builder {
     }
 
     /// Sets the instruction that errors of the last step point at.
-    pub(super) fn about(&mut self, place: u32) {
+    pub(super) fn set_error_site(&mut self, site: u32) {
         if let Some(origin) = self.origins.last_mut() {
-            origin.place = place;
+            origin.site = site;
         }
     }
 
     /// Loads a symbol into a register.
     fn load(&mut self, to: Register, symbol: Symbol) {
         self.emit(match symbol {
-            Symbol::Here => return,
+            Symbol::Register => return,
             Symbol::Slot(from) => Step::Move { to, from },
             Symbol::Undefined => Step::Undefined { to },
             Symbol::Null => Step::Null { to },
@@ -147,21 +147,21 @@ impl Builder {
     }
 
     /// Loads the operand at a height into its register.
-    fn settle(&mut self, height: usize) {
-        let symbol = std::mem::replace(&mut self.symbols[height], Symbol::Here);
+    fn materialise(&mut self, height: usize) {
+        let symbol = std::mem::replace(&mut self.symbols[height], Symbol::Register);
         self.load(self.register(height), symbol);
     }
 
     /// Loads all operands into their registers.
-    pub(super) fn settle_all(&mut self) {
-        (0..self.symbols.len()).for_each(|height| self.settle(height));
+    pub(super) fn materialise_all(&mut self) {
+        (0..self.symbols.len()).for_each(|height| self.materialise(height));
     }
 
     /// Loads the operands that refer to a slot, which is about to change.
     fn release(&mut self, slot: u16) {
         for height in 0..self.symbols.len() {
             if self.symbols[height] == Symbol::Slot(slot) {
-                self.settle(height);
+                self.materialise(height);
             }
         }
     }
@@ -172,7 +172,7 @@ impl Builder {
         let register = match self.symbols[height] {
             Symbol::Slot(slot) => slot,
             _ => {
-                self.settle(height);
+                self.materialise(height);
                 self.register(height)
             }
         };
@@ -207,7 +207,7 @@ impl Builder {
         match symbol {
             None => {}
             Some(Symbol::Slot(from)) if from == slot => {}
-            Some(Symbol::Here) => {
+            Some(Symbol::Register) => {
                 let from = self.register(height);
                 let is_last = self.steps.len() == last_before && self.writes_last(from);
                 match self.steps.last_mut().and_then(Step::to_mut) {
@@ -227,7 +227,7 @@ impl Builder {
         let top = self.symbols.last().copied();
         self.store(slot);
         self.symbols.push(match top {
-            None | Some(Symbol::Here) => Symbol::Slot(slot),
+            None | Some(Symbol::Register) => Symbol::Slot(slot),
             Some(symbol) => symbol,
         });
     }

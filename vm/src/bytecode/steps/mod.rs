@@ -22,7 +22,7 @@ pub(crate) struct Steps {
     /// The instructions that each step covers.
     pub(crate) origins: Vec<Origin>,
     /// The control transfers of fused steps, sorted by step.
-    pub(crate) turns: Vec<Turn>,
+    pub(crate) transfers: Vec<Transfer>,
     /// The number of registers.
     pub(crate) registers: u32,
     /// The number of registers that are slots.
@@ -44,17 +44,17 @@ pub(crate) struct Origin {
     /// Exclusive.
     pub(crate) end: u32,
     /// The instruction that an error of the step points at.
-    pub(crate) place: u32,
+    pub(crate) site: u32,
 }
 
 /// The instruction at which a fused step transfers control. If the instruction limit is exceeded there, the error and
 /// the count refer to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Turn {
+pub(crate) struct Transfer {
     pub(crate) step: u32,
     /// The offset after the instruction.
     pub(crate) end: u32,
-    pub(crate) place: u32,
+    pub(crate) site: u32,
 }
 
 /// The target of a jump.
@@ -347,7 +347,7 @@ impl Steps {
     pub(crate) const NOTHING: Steps = Steps {
         steps: Vec::new(),
         origins: Vec::new(),
-        turns: Vec::new(),
+        transfers: Vec::new(),
         registers: 0,
         slots: 0,
         parameters: 0,

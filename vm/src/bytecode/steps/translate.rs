@@ -14,10 +14,10 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32
     let function = code.function(index);
     let instructions = &function.instructions;
     let mut builder = Builder::new(function.slots);
-    let mut lands = vec![false; instructions.len()];
+    let mut is_target = vec![false; instructions.len()];
     for (at, instruction) in instructions.iter().enumerate() {
         if let (Some(_), Some(target)) = (heights[at], instruction.target()) {
-            lands[target as usize] = true;
+            is_target[target as usize] = true;
         }
     }
     let mut step_of = vec![0; instructions.len()];
@@ -27,17 +27,17 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32
             flows = false;
             continue;
         };
-        if lands[at] && flows {
-            builder.settle_all();
+        if is_target[at] && flows {
+            builder.materialise_all();
         }
         builder.at = at as u32;
-        if lands[at] || !flows {
-            builder.land(height as usize);
+        if is_target[at] || !flows {
+            builder.mark_target(height as usize);
         }
         step_of[at] = builder.steps.len() as u32;
         match instruction {
             Instruction::Jump(to) => jump(&mut builder, function, &step_of, *to),
-            instruction => one(&mut builder, code, *instruction),
+            instruction => translate_one(&mut builder, code, *instruction),
         }
         flows = !matches!(
             instruction,
@@ -55,7 +55,7 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32
     Steps {
         steps: builder.steps,
         origins: builder.origins,
-        turns: builder.turns,
+        transfers: builder.transfers,
         registers: u32::from(function.slots) + u32::from(function.stack_max),
         slots: function.slots,
         parameters: function.parameters,
@@ -65,7 +65,7 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32
     }
 }
 
-fn one(builder: &mut Builder, code: &Code, instruction: Instruction) {
+fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {
     use Instruction::*;
     match instruction {
         Undefined => builder.symbols.push(Symbol::Undefined),
@@ -111,7 +111,7 @@ fn one(builder: &mut Builder, code: &Code, instruction: Instruction) {
             let object = builder.pop_register();
             let to = builder.register(height);
             let kept = if object == builder.register(height - 1) {
-                Symbol::Here
+                Symbol::Register
             } else {
                 Symbol::Slot(object)
             };
@@ -136,7 +136,7 @@ fn one(builder: &mut Builder, code: &Code, instruction: Instruction) {
 fn duplicate(builder: &mut Builder) {
     let top = builder.symbols.len() - 1;
     match builder.symbols[top] {
-        Symbol::Here => {
+        Symbol::Register => {
             let (from, to) = (builder.register(top), builder.next_register());
             builder.emit_operand(Step::Move { to, from });
         }
@@ -174,13 +174,13 @@ fn property(builder: &mut Builder, key: u32) {
             return;
         }
     };
-    let first = builder.take_back();
+    let first = builder.remove_last();
     keys.push(key);
     let path = builder.paths.len() as u32;
     builder.paths.push(keys.into_boxed_slice());
     builder.emit_operand(Step::GetPath { to, object, path });
     // The keys are consecutive instructions, so the first one locates the error of any key.
-    builder.about(first.map_or(builder.at, |origin| origin.place));
+    builder.set_error_site(first.map_or(builder.at, |origin| origin.site));
 }
 
 fn equal_constant(builder: &mut Builder, constant: u32, wanted: bool) {
@@ -192,11 +192,11 @@ fn equal_constant(builder: &mut Builder, constant: u32, wanted: bool) {
             object,
             key,
         }) if read == left && read == to => {
-            let place = builder
-                .take_back()
-                .map_or(builder.at, |origin| origin.place);
+            let site = builder
+                .remove_last()
+                .map_or(builder.at, |origin| origin.site);
             builder.emit_operand(Step::PropertyEqual(wanted, to, object, key, constant));
-            builder.about(place);
+            builder.set_error_site(site);
         }
         _ => builder.emit_operand(Step::EqualConstant(wanted, to, left, constant)),
     }
@@ -257,16 +257,16 @@ fn arithmetic(builder: &mut Builder, operator: Instruction) {
 
 /// Emits a return of the top operand. `counted` is the instruction offset for metering, and `site` the return
 /// instruction.
-fn return_step(builder: &mut Builder, counted: u32, place: u32) {
+fn return_step(builder: &mut Builder, counted: u32, site: u32) {
     let from = builder.pop_register();
     let last = builder.last().filter(|_| from == builder.next_register());
     match last.and_then(|step| step.returned(from, counted)) {
         // Errors point at the operation, and are metered up to it.
         Some(step) => {
             builder.replace_last(step);
-            builder.turns_at(counted, place);
+            builder.transfers_at(counted, site);
         }
-        None => builder.emit_elsewhere(Step::Return { from, counted }, counted, place),
+        None => builder.emit_inlined(Step::Return { from, counted }, counted, site),
     }
 }
 
@@ -279,7 +279,7 @@ fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
     if function.instructions[to as usize] == Instruction::Return {
         return return_step(builder, at + 2, to);
     }
-    builder.settle_all();
+    builder.materialise_all();
     let Some(steps) = (to < at)
         .then(|| condition(builder, step_of[to as usize], to))
         .flatten()
@@ -296,11 +296,11 @@ fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
             && let Some(target) = inverted.target_mut()
         {
             *target = Target::instruction(origin.end);
-            builder.emit_elsewhere(inverted, end, origin.place);
-            builder.turns_at(at + 1, at);
-            builder.emit_elsewhere(Step::Jump(exit), end, origin.place);
+            builder.emit_inlined(inverted, end, origin.site);
+            builder.transfers_at(at + 1, at);
+            builder.emit_inlined(Step::Jump(exit), end, origin.site);
         } else {
-            builder.emit_elsewhere(again, end, origin.place);
+            builder.emit_inlined(again, end, origin.site);
         }
     }
 }
@@ -345,12 +345,12 @@ fn flow(builder: &mut Builder, code: &Code, instruction: Instruction) {
             jump_and_keep(builder, |from| Step::JumpIfDefined(from, target));
         }
         JumpIfNullish(_) => {
-            builder.settle_all();
+            builder.materialise_all();
             let from = builder.register(builder.symbols.len() - 1);
             builder.emit(Step::JumpIfNullish(true, from, target));
         }
         IterateNext { slot, .. } => {
-            builder.settle_all();
+            builder.materialise_all();
             let to = builder.next_register();
             let when = false;
             builder.emit_operand(Step::IterateNext {
@@ -365,7 +365,7 @@ fn flow(builder: &mut Builder, code: &Code, instruction: Instruction) {
             return_step(builder, counted, builder.at);
         }
         PushHandler(_) => {
-            builder.settle_all();
+            builder.materialise_all();
             let register = builder.next_register();
             builder.emit(Step::PushHandler { register, target });
         }
@@ -395,7 +395,7 @@ fn calls(builder: &mut Builder, code: &Code, instruction: Instruction) {
         }
         CallNative { arguments, native } => {
             let at = call(builder, usize::from(arguments));
-            builder.emit_operand(match code.is_of_one_number(native, arguments) {
+            builder.emit_operand(match code.is_numeric_call(native, arguments) {
                 true => Step::CallNumber { at, native },
                 false => Step::CallNative {
                     at,
@@ -410,7 +410,7 @@ fn calls(builder: &mut Builder, code: &Code, instruction: Instruction) {
 
 /// Emits a `Step::Stack` for an instruction.
 fn on_stack(builder: &mut Builder, code: &Code, instruction: Instruction) {
-    builder.settle_all();
+    builder.materialise_all();
     let before = builder.symbols.len();
     let height = before as u16;
     builder.emit(Step::Stack {
@@ -419,19 +419,19 @@ fn on_stack(builder: &mut Builder, code: &Code, instruction: Instruction) {
     });
     let (pops, pushes) = verify::effect(code, instruction);
     builder.symbols.truncate(before - pops as usize);
-    (0..pushes).for_each(|_| builder.symbols.push(Symbol::Here));
+    (0..pushes).for_each(|_| builder.symbols.push(Symbol::Register));
 }
 
 /// Moves the operands of a call into registers and pops `taken` of them. Returns the first register.
 fn call(builder: &mut Builder, taken: usize) -> u16 {
-    builder.settle_all();
+    builder.materialise_all();
     let kept = builder.symbols.len() - taken;
     builder.symbols.truncate(kept);
     builder.next_register()
 }
 
 fn jump_and_keep(builder: &mut Builder, step: impl FnOnce(u16) -> Step) {
-    builder.settle_all();
+    builder.materialise_all();
     let from = builder.register(builder.symbols.len() - 1);
     builder.emit(step(from));
     builder.symbols.pop();
@@ -458,16 +458,16 @@ fn jump_if(builder: &mut Builder, wanted: bool, target: Target) {
         _ => None,
     };
     let Some(fused) = fused else {
-        builder.settle_all();
+        builder.materialise_all();
         builder.emit(Step::JumpIf(wanted, from, target));
         return;
     };
-    let place = builder
-        .take_back()
-        .map_or(builder.at, |origin| origin.place);
-    builder.settle_all();
+    let site = builder
+        .remove_last()
+        .map_or(builder.at, |origin| origin.site);
+    builder.materialise_all();
     builder.emit(fused);
-    builder.about(place);
+    builder.set_error_site(site);
 }
 
 fn jump_compare(

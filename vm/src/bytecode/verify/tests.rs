@@ -30,7 +30,7 @@ fn sound_code_is_accepted_and_measured() {
 }
 
 #[test]
-fn unsound_code_is_refused() {
+fn unsound_code_is_rejected() {
     use Instruction::*;
     for instructions in [
         vec![],

@@ -9,12 +9,12 @@ use super::{Missed, Overlap, Schedule};
 #[derive(Serialize, Deserialize)]
 pub(super) struct Stored {
     text: String,
-    left: Left,
+    policy: Policy,
 }
 
 /// The `missed` option, combined with `overlap: "skip"` in the last three variants. Variants must only be appended.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-enum Left {
+enum Policy {
     Skip,
     One,
     All,
@@ -25,30 +25,30 @@ enum Left {
 
 impl From<Schedule> for Stored {
     fn from(schedule: Schedule) -> Stored {
-        let left = match (schedule.overlap, schedule.missed) {
-            (Overlap::Allow, Missed::Skip) => Left::Skip,
-            (Overlap::Allow, Missed::One) => Left::One,
-            (Overlap::Allow, Missed::All) => Left::All,
-            (Overlap::Skip, Missed::Skip) => Left::SkipAlone,
-            (Overlap::Skip, Missed::One) => Left::OneAlone,
-            (Overlap::Skip, Missed::All) => Left::AllAlone,
+        let policy = match (schedule.overlap, schedule.missed) {
+            (Overlap::Allow, Missed::Skip) => Policy::Skip,
+            (Overlap::Allow, Missed::One) => Policy::One,
+            (Overlap::Allow, Missed::All) => Policy::All,
+            (Overlap::Skip, Missed::Skip) => Policy::SkipAlone,
+            (Overlap::Skip, Missed::One) => Policy::OneAlone,
+            (Overlap::Skip, Missed::All) => Policy::AllAlone,
         };
         Stored {
             text: schedule.text,
-            left,
+            policy,
         }
     }
 }
 
 impl From<Stored> for Schedule {
     fn from(stored: Stored) -> Schedule {
-        let (overlap, missed) = match stored.left {
-            Left::Skip => (Overlap::Allow, Missed::Skip),
-            Left::One => (Overlap::Allow, Missed::One),
-            Left::All => (Overlap::Allow, Missed::All),
-            Left::SkipAlone => (Overlap::Skip, Missed::Skip),
-            Left::OneAlone => (Overlap::Skip, Missed::One),
-            Left::AllAlone => (Overlap::Skip, Missed::All),
+        let (overlap, missed) = match stored.policy {
+            Policy::Skip => (Overlap::Allow, Missed::Skip),
+            Policy::One => (Overlap::Allow, Missed::One),
+            Policy::All => (Overlap::Allow, Missed::All),
+            Policy::SkipAlone => (Overlap::Skip, Missed::Skip),
+            Policy::OneAlone => (Overlap::Skip, Missed::One),
+            Policy::AllAlone => (Overlap::Skip, Missed::All),
         };
         Schedule {
             text: stored.text,

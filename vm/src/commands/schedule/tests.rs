@@ -82,7 +82,7 @@ const AUTUMN: (&str, &str) = ("2026-10-24T21:00:00Z", "2026-10-25T04:00:00Z");
 const SPRING: (&str, &str) = ("2027-03-27T22:00:00Z", "2027-03-28T04:00:00Z");
 
 #[test]
-fn each_time_of_the_clock_is_taken_once_in_both_nights() {
+fn each_wall_clock_time_fires_once_across_clock_changes() {
     for (cron, autumn, spring) in [
         ("30 2 * * *", vec!["00:30"], vec!["01:00"]),
         ("30 2,14 * * *", vec!["00:30"], vec!["01:00"]),
@@ -124,7 +124,7 @@ fn a_cron_of_every_hour_runs_in_each_hour_that_passes() {
 }
 
 #[test]
-fn the_last_time_is_the_one_that_comes_forwards() {
+fn backward_and_forward_lookups_agree() {
     for (cron, night) in [
         ("0,30 2 * * *", AUTUMN),
         ("*/20 1-3 * * *", AUTUMN),
@@ -180,11 +180,11 @@ fn programs_that_were_compiled_before_keep_their_times() {
 }
 
 #[test]
-fn days_of_both_kinds_are_taken_where_either_fits() {
+fn day_of_month_or_day_of_week_matches() {
     let either = |text: &str| {
         Schedule::parse(text, Missed::Skip)
             .unwrap()
-            .takes_either_day()
+            .matches_either_day()
     };
     assert!(either("0 0 29 2 1"));
     assert_eq!(

@@ -5,7 +5,7 @@
 use chrono_tz::Tz;
 use croner::{Cron, JobType};
 
-use super::{causes, parse, zones};
+use super::{explain, parse, zones};
 
 /// The time zone prefix in scripts.
 const ZONE: &str = "TZ=";
@@ -42,7 +42,7 @@ pub(super) struct Times {
     pub(super) cron: Cron,
     pub(super) zone: Tz,
     /// Whether each wall-clock time fires exactly once.
-    pub(super) by_the_clock: bool,
+    pub(super) uses_wall_clock: bool,
 }
 
 /// Parses a stored schedule.
@@ -64,23 +64,23 @@ pub(super) fn read(text: &str) -> Result<Times, ScheduleError> {
         _ => None,
     };
     Ok(Times {
-        cron: cron.ok_or_else(|| refused(pattern, causes::of(&fields)))?,
+        cron: cron.ok_or_else(|| invalid(pattern, explain::of(&fields)))?,
         zone,
-        by_the_clock: clock.is_some(),
+        uses_wall_clock: clock.is_some(),
     })
 }
 
 /// Validates the schedule of a script, and returns its stored form.
-pub(super) fn of_script(text: &str) -> Result<String, ScheduleError> {
+pub(super) fn to_stored(text: &str) -> Result<String, ScheduleError> {
     if text.starts_with(CLOCK) {
         let fields: Vec<&str> = text.split_whitespace().collect();
-        return Err(refused(text, causes::of(&fields)));
+        return Err(invalid(text, explain::of(&fields)));
     }
     let times = read(text)?;
     let pattern = times.cron.pattern.as_str();
     let fields: Vec<&str> = pattern.split_whitespace().collect();
-    if let Some(reason) = causes::too_long_step(&fields) {
-        return Err(refused(pattern, reason));
+    if let Some(reason) = explain::too_long_step(&fields) {
+        return Err(invalid(pattern, reason));
     }
     // The cron library already fires a single daily time once, and hourly schedules need no such rule.
     let names_hours = times.cron.pattern.hours.values().len() < 24;
@@ -92,14 +92,14 @@ pub(super) fn of_script(text: &str) -> Result<String, ScheduleError> {
 }
 
 /// Converts a stored schedule back to the form that the script wrote.
-pub(super) fn shown(text: &str) -> String {
+pub(super) fn to_script(text: &str) -> String {
     match text.strip_prefix(CLOCK) {
         Some(rest) => format!("{ZONE}{rest}"),
         None => text.to_owned(),
     }
 }
 
-fn refused(pattern: &str, reason: String) -> ScheduleError {
+fn invalid(pattern: &str, reason: String) -> ScheduleError {
     ScheduleError::Pattern {
         text: pattern.to_owned(),
         reason,
@@ -109,7 +109,7 @@ fn refused(pattern: &str, reason: String) -> ScheduleError {
 /// Returns the error for an unknown zone. Its name may contain a space, so it is everything before the five fields.
 fn unknown_zone(rest: &str) -> ScheduleError {
     let words: Vec<&str> = rest.split_whitespace().collect();
-    let of_name = words.len().saturating_sub(causes::FIELDS.len()).max(1);
+    let of_name = words.len().saturating_sub(explain::FIELDS.len()).max(1);
     let name = words.get(..of_name).unwrap_or_default().join(" ");
     ScheduleError::Zone {
         guess: zones::guess(&name),

@@ -9,7 +9,7 @@ use chrono_tz::{TZ_VARIANTS, Tz};
 use crate::text::distance;
 
 /// The maximum edit distance.
-const WRONG_MAX: usize = 2;
+const DISTANCE_MAX: usize = 2;
 
 /// The number of months over which offsets are compared.
 const MONTHS: u32 = 240;
@@ -20,15 +20,14 @@ pub(super) fn guess(name: &str) -> Option<&'static str> {
     if let Some(zone) = TZ_VARIANTS.iter().find(same) {
         return Some(zone.name());
     }
-    let names_a_place =
-        written.contains('/') && !written.contains(|one: char| one.is_ascii_digit());
-    if !names_a_place {
+    let is_region = written.contains('/') && !written.contains(|one: char| one.is_ascii_digit());
+    if !is_region {
         return None;
     }
     let near = TZ_VARIANTS
         .iter()
         .map(|zone| (distance(&written, zone.name()), *zone))
-        .filter(|(wrong, _)| *wrong <= WRONG_MAX);
+        .filter(|(wrong, _)| *wrong <= DISTANCE_MAX);
     let near: Vec<(usize, Tz)> = near.collect();
     let (_, best) = near
         .iter()
@@ -51,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_guess_is_the_place_that_was_written() {
+    fn misspelt_zones_get_a_suggestion() {
         for (written, zone) in [
             ("Europe/Berln", "Europe/Berlin"),
             ("europe/berlin", "Europe/Berlin"),
@@ -64,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn what_belongs_to_several_places_is_not_guessed() {
+    fn ambiguous_zones_get_no_suggestion() {
         for written in [
             "PST",
             "EDT",

@@ -156,12 +156,12 @@ impl Checker<'_> {
             Instruction::ActorCall {
                 block,
                 target,
-                message: question,
+                message: request,
                 timeout,
                 ..
             } => {
                 self.operand(*target)?;
-                self.operand(*question)?;
+                self.operand(*request)?;
                 self.timeout(timeout.as_ref())?;
                 self.enters(*block, message)
             }
@@ -250,7 +250,7 @@ impl Checker<'_> {
 
     /// Checks that an instruction that falls through stays in the same block.
     fn falls_through(&self) -> Result<(), ControlError> {
-        let goes_on = matches!(
+        let continues = matches!(
             self.instruction(),
             Instruction::Noop
                 | Instruction::AttemptBegin { .. }
@@ -273,14 +273,14 @@ impl Checker<'_> {
                 | Instruction::UsualConfig { .. }
         );
         let next = self.layout.innermost.get(self.at as usize + 1);
-        if goes_on && next != Some(&self.innermost()) {
+        if continues && next != Some(&self.innermost()) {
             return Err(self.error("execution falls through into another block"));
         }
         Ok(())
     }
 
-    pub(super) fn error(&self, what: &'static str) -> ControlError {
-        error(self.at, what)
+    pub(super) fn error(&self, problem: &'static str) -> ControlError {
+        error(self.at, problem)
     }
 
     pub(super) fn block(&self, block: BlockIndex) -> Result<&Block, ControlError> {

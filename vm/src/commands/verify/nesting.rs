@@ -114,9 +114,9 @@ impl Checker<'_> {
                 self.operand(*function)?;
                 self.at_beginning()
             }
-            Instruction::Labels { function: given }
-            | Instruction::UsualConfig { config: given } => {
-                self.operand(*given)?;
+            Instruction::Labels { function: operand }
+            | Instruction::UsualConfig { config: operand } => {
+                self.operand(*operand)?;
                 self.at_beginning()
             }
             _ => Err(self.other_family()),
@@ -138,13 +138,13 @@ impl Checker<'_> {
         &self,
         block: BlockIndex,
         kind: impl Fn(&BlockKind) -> bool,
-        what: &'static str,
+        problem: &'static str,
     ) -> Result<(), ControlError> {
         let definition = self.block(block)?;
         if kind(&definition.kind) && definition.start == self.at {
             Ok(())
         } else {
-            Err(self.error(what))
+            Err(self.error(problem))
         }
     }
 
@@ -153,14 +153,14 @@ impl Checker<'_> {
         &self,
         block: BlockIndex,
         kind: impl Fn(&BlockKind) -> bool,
-        what: &'static str,
+        problem: &'static str,
     ) -> Result<(), ControlError> {
         let definition = self.block(block)?;
         let is_last = definition.end == self.at + 1 && self.innermost() == Some(block);
         if kind(&definition.kind) && is_last {
             Ok(())
         } else {
-            Err(self.error(what))
+            Err(self.error(problem))
         }
     }
 

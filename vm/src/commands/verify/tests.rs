@@ -61,7 +61,7 @@ fn sound() -> ControlCode {
     code
 }
 
-fn refused(change: impl FnOnce(&mut ControlCode)) -> String {
+fn error_for(change: impl FnOnce(&mut ControlCode)) -> String {
     let mut code = sound();
     change(&mut code);
     verify(&code, 1).unwrap_err().to_string()
@@ -76,30 +76,30 @@ fn sound_code_is_accepted_with_its_layout() {
 }
 
 #[test]
-fn indices_outside_their_tables_are_refused() {
+fn indices_out_of_range_are_rejected() {
     assert!(
-        refused(|code| code.instructions[1] = Instruction::ActorKill {
+        error_for(|code| code.instructions[1] = Instruction::ActorKill {
             target: OperandIndex(9)
         })
         .contains("operand")
     );
     assert!(
-        refused(|code| code.instructions[2] = Instruction::BlockBreak {
+        error_for(|code| code.instructions[2] = Instruction::BlockBreak {
             block: BlockIndex(7)
         })
         .contains("block")
     );
-    assert!(refused(|code| code.blocks[0].exit = 99).contains("outside the code"));
-    assert!(refused(|code| code.blocks[0].end = 99).contains("outside the code"));
+    assert!(error_for(|code| code.blocks[0].exit = 99).contains("outside the code"));
+    assert!(error_for(|code| code.blocks[0].end = 99).contains("outside the code"));
     assert!(
-        refused(|code| code.operands.push(Operand::Array(vec![OperandIndex(2)])))
+        error_for(|code| code.operands.push(Operand::Array(vec![OperandIndex(2)])))
             .contains("before its parts")
     );
 }
 
 #[test]
-fn handles_are_refused_outside_their_blocks() {
-    let outside = refused(|code| {
+fn handles_outside_their_blocks_are_rejected() {
+    let outside = error_for(|code| {
         code.instructions[3] = Instruction::TaskComplete {
             result: OperandIndex(1),
         }
@@ -110,26 +110,26 @@ fn handles_are_refused_outside_their_blocks() {
         updater: UNDEFINED,
         message: None,
     };
-    assert!(refused(|code| code.instructions[1] = update).contains("outside its block"));
+    assert!(error_for(|code| code.instructions[1] = update).contains("outside its block"));
 }
 
 #[test]
 fn blocks_must_be_left_into_their_parents() {
-    assert!(refused(|code| code.blocks[0].exit = 1).contains("into another block"));
-    assert!(refused(|code| code.blocks[0].base = 1).contains("wrong base"));
-    assert!(refused(|code| code.instructions[2] = Instruction::Noop).contains("does not end"));
+    assert!(error_for(|code| code.blocks[0].exit = 1).contains("into another block"));
+    assert!(error_for(|code| code.blocks[0].base = 1).contains("wrong base"));
+    assert!(error_for(|code| code.instructions[2] = Instruction::Noop).contains("does not end"));
     assert!(
-        refused(|code| code.instructions[2] = Instruction::LoopContinue { block: B0 })
+        error_for(|code| code.instructions[2] = Instruction::LoopContinue { block: B0 })
             .contains("another kind")
     );
     assert!(
-        refused(|code| code.instructions[0] = Instruction::Noop).contains("into another block")
+        error_for(|code| code.instructions[0] = Instruction::Noop).contains("into another block")
     );
 }
 
 #[test]
 fn code_must_end() {
-    assert!(refused(|code| code.instructions.clear()).contains("no instructions"));
-    assert!(refused(|code| code.instructions[3] = Instruction::Noop).contains("end of the run"));
-    assert!(refused(|code| code.spans.clear()).contains("spans"));
+    assert!(error_for(|code| code.instructions.clear()).contains("no instructions"));
+    assert!(error_for(|code| code.instructions[3] = Instruction::Noop).contains("end of the run"));
+    assert!(error_for(|code| code.spans.clear()).contains("spans"));
 }

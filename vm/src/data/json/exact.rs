@@ -3,7 +3,7 @@
 //! An integer that JavaScript, or a language that prints all digits, has printed from a double is always accepted.
 
 use super::JsonError;
-use super::read::{MakeData, Reader};
+use super::read::{BuildData, Reader};
 use crate::data::Data;
 use crate::limits::Limits;
 use crate::text::number::number_to_text;
@@ -14,29 +14,29 @@ use crate::text::number::number_to_text;
 ///
 /// Fails like [`super::parse_json`], and if an integer would be rounded.
 pub(super) fn parse_exact_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
-    let mut reader = Reader::new(text, limits, MakeData { addresses: true });
+    let mut reader = Reader::new(text, limits, BuildData { addresses: true });
     let data = reader.only_value()?;
-    refuse_rounded(&reader)?;
+    reject_rounded(&reader)?;
     Ok(data)
 }
 
 /// Like `parse_exact_json`, for the first value of the input. Also returns the offset of its end.
 pub(crate) fn first_exact_json(text: &str, limits: &Limits) -> Result<(Data, usize), JsonError> {
-    let mut reader = Reader::new(text, limits, MakeData { addresses: true });
+    let mut reader = Reader::new(text, limits, BuildData { addresses: true });
     let data = reader.value(0)?;
-    refuse_rounded(&reader)?;
+    reject_rounded(&reader)?;
     Ok((data, reader.at))
 }
 
 /// The maximum number of digits in an error message.
 const DIGITS_SHOWN: usize = 40;
 
-fn refuse_rounded(reader: &Reader<'_, MakeData>) -> Result<(), JsonError> {
-    let Some(place) = reader.rounded.clone() else {
+fn reject_rounded(reader: &Reader<'_, BuildData>) -> Result<(), JsonError> {
+    let Some(range) = reader.rounded.clone() else {
         return Ok(());
     };
-    let offset = place.start;
-    let number = &reader.text[place];
+    let offset = range.start;
+    let number = &reader.text[range];
     let nearest = number_to_text(number.parse().unwrap_or(f64::NAN));
     // The whole body could be one number.
     let number = match number.get(..DIGITS_SHOWN) {
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_that_would_be_rounded_is_refused_with_its_place() {
+    fn an_integer_that_would_be_rounded_is_rejected_with_its_offset() {
         for (number, nearest) in [
             ("9007199254740993", "9007199254740992"),
             ("-9007199254740993", "-9007199254740992"),
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_of_a_double_is_taken() {
+    fn printed_doubles_are_accepted() {
         for number in [
             "9007199254740992",
             "-9007199254740992",

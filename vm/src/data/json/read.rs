@@ -16,7 +16,7 @@ use crate::text::Text;
 const EXACT_DIGITS: usize = 15;
 
 /// Builds the values that the parser produces.
-pub(crate) trait Make {
+pub(crate) trait Build {
     /// The type of value built.
     type Value: Clone;
 
@@ -39,11 +39,11 @@ pub(crate) trait Make {
 }
 
 /// Builds data. If `addresses` is set, `{ "$address": … }` becomes an address.
-pub(super) struct MakeData {
+pub(super) struct BuildData {
     pub(super) addresses: bool,
 }
 
-impl Make for MakeData {
+impl Build for BuildData {
     type Value = Data;
 
     fn scalar(&mut self, data: Data) -> Data {
@@ -75,7 +75,7 @@ impl Make for MakeData {
 ///
 /// Fails if the input is invalid, nested too deeply or too large.
 pub fn parse_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, JsonError> {
-    Reader::new(text, limits, MakeData { addresses }).only_value()
+    Reader::new(text, limits, BuildData { addresses }).only_value()
 }
 
 /// Parses JSON from a third party that cannot correct it: a service, a webhook or a publisher. An integer that would be
@@ -85,19 +85,19 @@ pub fn parse_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, 
 ///
 /// Fails like [`parse_json`].
 pub fn parse_foreign_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, JsonError> {
-    let mut reader = Reader::new(text, limits, MakeData { addresses });
+    let mut reader = Reader::new(text, limits, BuildData { addresses });
     reader.keeps_digits = true;
     reader.only_value()
 }
 
 /// Parses JSON with a builder.
-pub(crate) fn read_json<M: Make>(
+pub(crate) fn read_json<M: Build>(
     text: &str,
     limits: &Limits,
-    make: M,
+    builder: M,
     semantics: u32,
 ) -> Result<M::Value, JsonError> {
-    let mut reader = Reader::new(text, limits, make);
+    let mut reader = Reader::new(text, limits, builder);
     reader.semantics = semantics;
     reader.only_value()
 }
@@ -107,7 +107,7 @@ pub(super) struct Reader<'a, M> {
     bytes: &'a [u8],
     pub(super) at: usize,
     limits: &'a Limits,
-    make: M,
+    builder: M,
     size: usize,
     /// The first integer that was rounded.
     pub(super) rounded: Option<Range<usize>>,
@@ -116,14 +116,14 @@ pub(super) struct Reader<'a, M> {
     semantics: u32,
 }
 
-impl<'a, M: Make> Reader<'a, M> {
-    pub(super) fn new(text: &'a str, limits: &'a Limits, make: M) -> Reader<'a, M> {
+impl<'a, M: Build> Reader<'a, M> {
+    pub(super) fn new(text: &'a str, limits: &'a Limits, builder: M) -> Reader<'a, M> {
         Reader {
             text,
             bytes: text.as_bytes(),
             at: 0,
             limits,
-            make,
+            builder,
             size: 0,
             rounded: None,
             keeps_digits: false,
@@ -184,10 +184,10 @@ impl<'a, M: Make> Reader<'a, M> {
         }
         self.size += 16;
         if self.size > self.limits.value_bytes as usize {
-            let what = format!("is larger than {} bytes", self.limits.value_bytes);
+            let message = format!("is larger than {} bytes", self.limits.value_bytes);
             return Err(JsonError {
                 too_large: true,
-                ..self.error(what)
+                ..self.error(message)
             });
         }
         self.skip_space();
@@ -196,7 +196,7 @@ impl<'a, M: Make> Reader<'a, M> {
             Some(b'[') => self.array(depth),
             Some(b'"') => {
                 let text = self.string()?;
-                Ok(self.make.scalar(Data::Text(text)))
+                Ok(self.builder.scalar(Data::Text(text)))
             }
             Some(b't') => self.word("true", Data::Boolean(true)),
             Some(b'f') => self.word("false", Data::Boolean(false)),
@@ -210,7 +210,7 @@ impl<'a, M: Make> Reader<'a, M> {
     fn word(&mut self, word: &str, data: Data) -> Result<M::Value, JsonError> {
         if self.bytes[self.at..].starts_with(word.as_bytes()) {
             self.at += word.len();
-            return Ok(self.make.scalar(data));
+            return Ok(self.builder.scalar(data));
         }
         Err(self.error("unexpected word"))
     }
@@ -227,8 +227,8 @@ impl<'a, M: Make> Reader<'a, M> {
                 self.expect(b',')?;
             }
         }
-        let made = self.make.array(items);
-        made.map_err(|what| self.error(what))
+        let made = self.builder.array(items);
+        made.map_err(|message| self.error(message))
     }
 
     fn object(&mut self, depth: u16) -> Result<M::Value, JsonError> {
@@ -250,8 +250,8 @@ impl<'a, M: Make> Reader<'a, M> {
                 self.expect(b',')?;
             }
         }
-        let made = self.make.object(properties);
-        made.map_err(|what| self.error(what))
+        let made = self.builder.object(properties);
+        made.map_err(|message| self.error(message))
     }
 
     fn number(&mut self) -> Result<M::Value, JsonError> {
@@ -265,18 +265,20 @@ impl<'a, M: Make> Reader<'a, M> {
         };
         self.at += usize::from(self.bytes[self.at] == b'-');
         let leading_zero = self.bytes.get(self.at) == Some(&b'0');
-        let whole = digits(self);
-        let whole_end = self.at;
-        if whole == 0 || (leading_zero && whole > 1) {
+        let integer_digits = digits(self);
+        let integer_end = self.at;
+        if integer_digits == 0 || (leading_zero && integer_digits > 1) {
             return Err(self.error("malformed number"));
         }
-        if whole <= EXACT_DIGITS && !matches!(self.bytes.get(self.at), Some(b'.' | b'e' | b'E')) {
-            let digits = &self.bytes[self.at - whole..self.at];
+        if integer_digits <= EXACT_DIGITS
+            && !matches!(self.bytes.get(self.at), Some(b'.' | b'e' | b'E'))
+        {
+            let digits = &self.bytes[self.at - integer_digits..self.at];
             let add = |sum: u64, digit: &u8| sum * 10 + u64::from(digit - b'0');
             let number = digits.iter().fold(0, add) as f64;
             let is_negative = self.bytes[start] == b'-';
             let number = if is_negative { -number } else { number };
-            return Ok(self.make.scalar(Data::Number(number)));
+            return Ok(self.builder.scalar(Data::Number(number)));
         }
         if self.bytes.get(self.at) == Some(&b'.') {
             self.at += 1;
@@ -294,16 +296,16 @@ impl<'a, M: Make> Reader<'a, M> {
         let number = self.text[start..self.at]
             .parse::<f64>()
             .map_err(|_| self.error("malformed number"))?;
-        let is_whole = self.at == whole_end;
+        let is_integer = self.at == integer_end;
         let digits = &self.text[start..self.at];
-        if is_whole && self.keeps_digits && !is_written_as(digits, number) {
+        if is_integer && self.keeps_digits && !is_written_as(digits, number) {
             self.size += digits.len();
-            return Ok(self.make.scalar(Data::text(digits)));
+            return Ok(self.builder.scalar(Data::text(digits)));
         }
-        if is_whole && self.rounded.is_none() && !is_exact(&self.text[start..self.at], number) {
+        if is_integer && self.rounded.is_none() && !is_exact(&self.text[start..self.at], number) {
             self.rounded = Some(start..self.at);
         }
-        Ok(self.make.scalar(Data::Number(number)))
+        Ok(self.builder.scalar(Data::Number(number)))
     }
 
     fn string(&mut self) -> Result<Text, JsonError> {

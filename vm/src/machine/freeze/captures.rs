@@ -20,12 +20,12 @@ use crate::source::diagnostic::Diagnostic;
 
 /// The cell table under construction. It is allocated only if a closure is frozen.
 #[derive(Debug, Default)]
-pub(crate) struct KeptCells<'p>(Option<Box<Table<'p>>>);
+pub(crate) struct CapturedCells<'p>(Option<Box<Table<'p>>>);
 
 #[derive(Debug, Default)]
 struct Table<'p> {
     /// The index of each cell, by the kind and heap index of the captured variable, array, object or closure.
-    places: BTreeMap<(u8, u64), u32>,
+    indices: BTreeMap<(u8, u64), u32>,
     cells: Vec<Data>,
     /// Cells whose value has not been frozen yet.
     pending: Vec<(u32, Value<'p>, Option<Span>)>,
@@ -33,7 +33,7 @@ struct Table<'p> {
     checked: BTreeSet<FunctionIndex>,
 }
 
-impl<'p> KeptCells<'p> {
+impl<'p> CapturedCells<'p> {
     fn table(&mut self) -> &mut Table<'p> {
         self.0.get_or_insert_default()
     }
@@ -46,7 +46,7 @@ impl<'p> KeptCells<'p> {
 impl<'p> Machine<'p> {
     /// Takes the cells that frozen functions refer to, for `Code::cells`.
     pub fn take_cells(&mut self) -> Vec<Data> {
-        std::mem::take(self.kept.table()).cells
+        std::mem::take(self.cells.table()).cells
     }
 
     /// Converts a closure to a frozen function.
@@ -73,15 +73,15 @@ impl<'p> Machine<'p> {
             Value::Closure(id) => (3, id.0),
             other => return self.freeze_at(other, focus).map(Capture::Value),
         };
-        let table = self.kept.table();
-        if let Some(place) = table.places.get(&identity) {
-            return Ok(Capture::Cell(*place));
+        let table = self.cells.table();
+        if let Some(index) = table.indices.get(&identity) {
+            return Ok(Capture::Cell(*index));
         }
-        let place = table.cells.len() as u32;
-        table.places.insert(identity, place);
+        let index = table.cells.len() as u32;
+        table.indices.insert(identity, index);
         table.cells.push(Data::Undefined);
-        table.pending.push((place, value, focus));
-        Ok(Capture::Cell(place))
+        table.pending.push((index, value, focus));
+        Ok(Capture::Cell(index))
     }
 
     /// Freezes a captured value. Errors point at `focus`, the expression that reads it.
@@ -105,7 +105,7 @@ impl<'p> Machine<'p> {
             for (at, instruction) in function.instructions.iter().enumerate() {
                 match instruction {
                     Instruction::GetCapture { capture: read, .. } if *read == capture => {
-                        return Some(function.place(at as u32));
+                        return Some(function.span_of(at as u32));
                     }
                     Instruction::Closure(inner) => {
                         let inner = FunctionIndex(*inner);
@@ -124,14 +124,14 @@ impl<'p> Machine<'p> {
 
     /// Freezes the values of pending cells, which may add further cells.
     pub(super) fn freeze_pending_cells(&mut self) -> Result<(), Trap> {
-        while let Some((place, value, focus)) = self.kept.next_pending() {
+        while let Some((index, value, focus)) = self.cells.next_pending() {
             let value = match value {
                 Value::Cell(id) => self.cell_value(id),
                 value => value,
             };
             let data = self.freeze_at(&value, focus)?;
             self.check_shape(&data)?;
-            self.kept.table().cells[place as usize] = data;
+            self.cells.table().cells[index as usize] = data;
         }
         Ok(())
     }
@@ -146,7 +146,7 @@ impl<'p> Machine<'p> {
 
     /// Rejects a run-stage function if it, or a function nested in it, assigns to a variable that it captured.
     fn check_assignments(&mut self, function: FunctionIndex) -> Result<(), Trap> {
-        if !self.kept.table().checked.insert(function) {
+        if !self.cells.table().checked.insert(function) {
             return Ok(());
         }
         let captures: BTreeSet<u16> =
@@ -167,7 +167,7 @@ impl<'p> Machine<'p> {
                 let diagnostic = Diagnostic::error(codes::CAPTURE_ASSIGNED, *span, message)
                     .with_note("captured variables keep the values that they had at deployment")
                     .with_hint("store changing values in state: `withState(() => …, handle => …)`");
-                return Err(Trap::refused(diagnostic));
+                return Err(Trap::rejected(diagnostic));
             }
             for instruction in &function.instructions {
                 let Instruction::Closure(inner) = instruction else {

@@ -62,11 +62,11 @@ impl Machine<'_> {
     }
 
     pub(super) fn no_map_in_message(&mut self) -> Trap {
-        self.cannot_keep("a Map or Set cannot be sent: send an array, `[...values]`, or an object, `Object.fromEntries(map)`")
+        self.cannot_freeze("a Map or Set cannot be sent: send an array, `[...values]`, or an object, `Object.fromEntries(map)`")
     }
 
     pub(super) fn no_expression_in_message(&mut self) -> Trap {
-        self.cannot_keep("a regular expression cannot be sent: send `re.source` and `re.flags`, and write `RegExp(source, flags)` where they arrive")
+        self.cannot_freeze("a regular expression cannot be sent: send `re.source` and `re.flags`, and write `RegExp(source, flags)` where they arrive")
     }
 
     /// Rejects top-level keys that start with `$`, which are reserved.
@@ -80,10 +80,10 @@ impl Machine<'_> {
             .find(|key| key.unit_at(0) == Some(u16::from(b'$')));
         match reserved.cloned() {
             Some(key) => {
-                let what = format!(
+                let message = format!(
                     "the key `{key}` cannot be sent: keys of a message that begin with `$` are reserved"
                 );
-                Err(self.cannot_keep(&what))
+                Err(self.cannot_freeze(&message))
             }
             None => Ok(()),
         }

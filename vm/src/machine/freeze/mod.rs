@@ -6,7 +6,7 @@
 mod captures;
 mod message;
 
-pub(crate) use captures::KeptCells;
+pub(crate) use captures::CapturedCells;
 
 use smallvec::SmallVec;
 
@@ -54,7 +54,7 @@ impl<'p> Machine<'p> {
     /// Converts a value to immutable data.
     pub fn freeze(&mut self, value: &Value<'p>, purpose: Purpose) -> Result<Data, Trap> {
         if purpose == Purpose::Message && value.is_undefined() {
-            return Err(self.cannot_keep("undefined cannot be sent: send `null`, or an object"));
+            return Err(self.cannot_freeze("undefined cannot be sent: send `null`, or an object"));
         }
         let mut freezing = Freezing {
             purpose,
@@ -70,8 +70,8 @@ impl<'p> Machine<'p> {
         }
         self.check_shape(&data)?;
         if purpose != Purpose::Capture && data.shape().has_symbolic {
-            let what = "an address is used outside the block of its child or message";
-            return Err(Trap::fatal(codes::CLOSED_BLOCK, what));
+            let message = "an address is used outside the block of its child or message";
+            return Err(Trap::fatal(codes::CLOSED_BLOCK, message));
         }
         Ok(data)
     }
@@ -126,7 +126,7 @@ impl<'p> Machine<'p> {
                     freeze_built_in(name),
                     "the built-in `{name}` cannot be stored as a value; wrap it in a function: `value => {name}(value)`"
                 );
-                Err(self.cannot_keep(&what))
+                Err(self.cannot_freeze(&what))
             }
             Value::Host(host) => match self.host.keep(*host) {
                 Some(data) => Ok(data),
@@ -138,7 +138,7 @@ impl<'p> Machine<'p> {
                     freeze_iterator(),
                     "an iterator cannot be stored or sent; convert it to an array: `[...values]`"
                 );
-                Err(self.cannot_keep(&message))
+                Err(self.cannot_freeze(&message))
             }
         }
     }
@@ -219,7 +219,7 @@ impl<'p> Machine<'p> {
             if !message {
                 return self.freeze_changes(id, base, freezing);
             }
-            self.settle_properties(id)?;
+            self.flatten_properties(id)?;
         }
         let properties = self.freeze_properties(id, freezing, message)?;
         Data::object(properties).map_err(|_| self.too_deep())
@@ -344,7 +344,7 @@ impl<'p> Machine<'p> {
                 freeze_cycle(),
                 "the value contains a circular reference; replace the reference with a key"
             );
-            return Err(self.cannot_keep(&message));
+            return Err(self.cannot_freeze(&message));
         }
         if freezing.path.len() >= usize::from(self.limits.value_depth) {
             return Err(self.too_deep());
@@ -363,11 +363,11 @@ impl<'p> Machine<'p> {
             freeze_function(),
             "a function cannot be stored in state or sent; store its data instead, and define the function in the script"
         );
-        self.cannot_keep(&message)
+        self.cannot_freeze(&message)
     }
 
-    fn cannot_keep(&mut self, what: &str) -> Trap {
-        let mut trap = self.type_error(what);
+    fn cannot_freeze(&mut self, message: &str) -> Trap {
+        let mut trap = self.type_error(message);
         trap.0.code = Some(codes::NOT_A_MESSAGE);
         trap
     }

@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::view::{Comparison, Step, Zone};
-use crate::migration::Stays;
+use crate::migration::Blocker;
 use crate::migration::commands::{Command, Kind};
 
 pub(super) struct Matching<'a> {
@@ -68,14 +68,14 @@ impl<'a> Matching<'a> {
         let is_placed = old
             .index
             .zip(new.index)
-            .is_some_and(|pair| self.comparison.placed.contains(&pair));
+            .is_some_and(|pair| self.comparison.manual_pairs.contains(&pair));
         let (old, new) = (old.command, new.command);
         is_placed
             || old.name.is_some() && old.name == new.name
             || old.key.is_some() && old.key == new.key
     }
 
-    pub(super) fn check(&self) -> Result<(), Stays> {
+    pub(super) fn check(&self) -> Result<(), Blocker> {
         for old in &self.removed {
             let elsewhere = self
                 .added
@@ -177,9 +177,9 @@ impl<'a> Matching<'a> {
             && (is_output || is_balanced(new.zone) && originals.iter().any(covers))
     }
 
-    fn ambiguous(&self, old: &Step<'a>, new: &Step<'a>) -> Stays {
+    fn ambiguous(&self, old: &Step<'a>, new: &Step<'a>) -> Blocker {
         match old.index.zip(new.index) {
-            Some((was, is)) => Stays::Ambiguous {
+            Some((was, is)) => Blocker::Ambiguous {
                 step: old.command.described(),
                 old: self.comparison.old.line(was),
                 new: self.comparison.new.line(is),
@@ -196,7 +196,8 @@ fn is_equal(old: &Command, new: &Command) -> bool {
         .zip(new.name.as_ref())
         .is_some_and(|(old, new)| old != new);
     let kind = |command: &Command| family(command.kind).unwrap_or(command.kind);
-    !have_other_names && (kind(old), &old.own, &old.target) == (kind(new), &new.own, &new.target)
+    !have_other_names
+        && (kind(old), &old.arguments, &old.target) == (kind(new), &new.arguments, &new.target)
 }
 
 /// Returns the group of kinds that can be edited into each other. Waits have no effect, so an edited wait counts as a
@@ -221,7 +222,7 @@ fn shared<'a>(old: &'a Command, new: &'a Command) -> BTreeSet<&'a str> {
     &words(old) & &words(new)
 }
 
-fn moved(old: &Step<'_>, new: &Step<'_>) -> Stays {
+fn moved(old: &Step<'_>, new: &Step<'_>) -> Blocker {
     let step = old.command.described();
     match (old.zone, new.zone) {
         (
@@ -234,10 +235,10 @@ fn moved(old: &Step<'_>, new: &Step<'_>) -> Stays {
                 ..
             },
         ) if region == other => match was.cmp(&is) {
-            Ordering::Less => Stays::Again(step),
-            Ordering::Greater => Stays::Never(step),
-            Ordering::Equal => Stays::Around(step),
+            Ordering::Less => Blocker::Repeated(step),
+            Ordering::Greater => Blocker::Skipped(step),
+            Ordering::Equal => Blocker::MovedAcrossBlock(step),
         },
-        _ => Stays::Around(step),
+        _ => Blocker::MovedAcrossBlock(step),
     }
 }

@@ -9,7 +9,7 @@ use super::moves::Matching;
 use super::view::{Comparison, View};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::migration::commands::Kind;
-use crate::migration::{Rule, Stays};
+use crate::migration::{Blocker, Rule};
 
 /// An open attempt of the new program that may run its commands again.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ struct Retry {
 pub(super) fn check(
     comparison: &Comparison<'_>,
     matching: &Matching<'_>,
-) -> Result<Vec<Rule>, Stays> {
+) -> Result<Vec<Rule>, Blocker> {
     let Comparison { old, new, .. } = comparison;
     let open = new.open.iter().map(|(block, was)| Retry {
         block: *block,
@@ -37,9 +37,9 @@ pub(super) fn check(
         .filter(|retry| is_retried(new, retry.block) || is_in_backoff(retry.block))
         .collect();
     let mut guards = Vec::new();
-    for was in (0..old.commands.len()).filter(|was| old.commands[*was].asks) {
+    for was in (0..old.commands.len()).filter(|was| old.commands[*was].may_request) {
         for is in matching.successors(was) {
-            let new_key = || Stays::NewKey {
+            let new_key = || Blocker::NewKey {
                 step: old.commands[was].described(),
                 at: old.line(was),
             };
@@ -55,7 +55,7 @@ pub(super) fn check(
                     continue;
                 }
                 if !can_find_key(new, is, retry.block) || has_lost_message(comparison, (was, is)) {
-                    return Err(Stays::Attempt);
+                    return Err(Blocker::Attempt);
                 }
                 if !guards.contains(&Rule::NeedsKeys) {
                     guards.push(Rule::NeedsKeys);
@@ -107,7 +107,7 @@ pub(super) fn loses_keys(comparison: &Comparison<'_>, matching: &Matching<'_>) -
         let mut open = old.open.iter();
         *was <= old.position || open.any(|(block, _)| old.may_have_run(*was, *block))
     };
-    let requests = (0..old.commands.len()).filter(|was| old.commands[*was].asks);
+    let requests = (0..old.commands.len()).filter(|was| old.commands[*was].may_request);
     requests.filter(may_be_sent).any(|was| {
         let mut successors = matching.successors(was).into_iter();
         successors.any(|is| !is_kept(was, is))
@@ -172,10 +172,10 @@ fn is_same_request(comparison: &Comparison<'_>, (was, is): (usize, usize)) -> bo
     } = comparison;
     let old_loops = loops(old, was)
         .into_iter()
-        .map(|index| (pairs[index], &old.commands[index].own));
+        .map(|index| (pairs[index], &old.commands[index].arguments));
     let new_loops = loops(new, is)
         .into_iter()
-        .map(|index| (Some(index), &new.commands[index].own));
+        .map(|index| (Some(index), &new.commands[index].arguments));
     pairs[was] == Some(is)
         && old.commands[was].request == new.commands[is].request
         && old_loops.eq(new_loops)
@@ -185,7 +185,7 @@ fn is_same_request(comparison: &Comparison<'_>, (was, is): (usize, usize)) -> bo
 fn changes<'a>(view: &View<'a>, range: Range<usize>) -> Vec<&'a str> {
     let commands = view.commands[range].iter();
     let changes = commands.filter(|command| matches!(command.kind, Kind::State | Kind::Update));
-    changes.map(|command| command.own.as_str()).collect()
+    changes.map(|command| command.arguments.as_str()).collect()
 }
 
 /// Returns whether the states that a request may read get the same values in a retry.

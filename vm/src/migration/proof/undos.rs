@@ -2,9 +2,9 @@
 
 use super::moves::Matching;
 use super::view::Comparison;
-use crate::migration::Stays;
+use crate::migration::Blocker;
 
-pub(super) fn check(comparison: &Comparison<'_>, matching: &Matching<'_>) -> Result<(), Stays> {
+pub(super) fn check(comparison: &Comparison<'_>, matching: &Matching<'_>) -> Result<(), Blocker> {
     let Comparison {
         old, new, pairs, ..
     } = comparison;
@@ -19,7 +19,7 @@ pub(super) fn check(comparison: &Comparison<'_>, matching: &Matching<'_>) -> Res
         // A new step with a new undo has not been performed, so there is nothing to undo.
         let mut performed = (0..old.commands.len()).flat_map(|index| matching.successors(index));
         if step.is_empty() || performed.any(|successor| step.contains(&successor)) {
-            return Err(Stays::UndoNotRecorded(new.line(undo)));
+            return Err(Blocker::UndoNotRecorded(new.line(undo)));
         }
     }
     Ok(())

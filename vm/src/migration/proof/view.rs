@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 use crate::commands::instruction::{Block, BlockIndex, BlockKind};
-use crate::migration::commands::{Command, Kind, Others};
+use crate::migration::commands::{Command, Kind, OtherEffects};
 use crate::program::{Program, WorkerDefinition};
 
 /// A run's old and proposed position.
@@ -14,7 +14,7 @@ pub(in crate::migration) struct Comparison<'a> {
     /// For each old command, the new one that inherits its idempotency keys and its recorded undos.
     pub(in crate::migration) pairs: &'a [Option<usize>],
     /// The old and new commands that the user has paired.
-    pub(in crate::migration) placed: &'a [(usize, usize)],
+    pub(in crate::migration) manual_pairs: &'a [(usize, usize)],
     /// Whether the migration converts a state.
     pub(in crate::migration) converts_state: bool,
 }
@@ -24,7 +24,7 @@ pub(in crate::migration) struct View<'a> {
     pub(in crate::migration) program: &'a Program,
     pub(in crate::migration) worker: &'a WorkerDefinition,
     pub(in crate::migration) commands: &'a [Command],
-    pub(in crate::migration) others: &'a Others,
+    pub(in crate::migration) others: &'a OtherEffects,
     /// The command at which the run waits.
     pub(in crate::migration) position: usize,
     /// The open blocks, outermost first. One that both programs have comes with its index in the old program.

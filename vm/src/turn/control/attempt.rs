@@ -14,11 +14,11 @@ use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::machine::is_truthy;
 use crate::turn::Note;
-use crate::worker::{Leaving, Slot, Wait};
+use crate::worker::{PendingExit, Slot, Wait};
 
 /// The way in which an open block handles a failure.
 #[derive(Clone, Copy)]
-enum Remedy {
+enum Handling {
     /// Retry the attempt.
     Retry,
     /// Run this `otherwise` block.
@@ -28,14 +28,14 @@ enum Remedy {
     /// An undo failed: continue with the next one.
     DropUndo,
     /// Abandon the sibling branches and run their undos, then propagate the failure.
-    GiveUp,
+    Abandon,
 }
 
 impl Run<'_> {
     /// Opens an attempt.
     pub(super) fn enter_attempt(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         let entered = self.enter(block, Some(Slot::Attempt { failures: 0 }))?;
-        self.begins_tries(block);
+        self.begin_retries(block);
         Ok(entered)
     }
 
@@ -46,7 +46,7 @@ impl Run<'_> {
             BlockKind::Attempt {
                 retry: Some(retry), ..
             } if failures > 0 => {
-                let timer = self.set_timer(retry.backoff.rest_ms(failures));
+                let timer = self.set_timer(retry.backoff.delay_ms(failures));
                 Ok(self.wait(Wait::Time { timer }))
             }
             _ => self.advance(),
@@ -63,10 +63,10 @@ impl Run<'_> {
         if !can_be_caught(&error) {
             return Err(error);
         }
-        let remedy = self.remedy(None, &error)?;
-        self.report_failure(remedy.map(|(block, _)| block))?;
-        match remedy {
-            Some((block, remedy)) => self.apply(block, remedy, error),
+        let handling = self.handling(None, &error)?;
+        self.report_failure(handling.map(|(block, _)| block))?;
+        match handling {
+            Some((block, handling)) => self.apply(block, handling, error),
             None if chosen => Ok(Some(End::Failed(error))),
             None => Err(error),
         }
@@ -83,7 +83,7 @@ impl Run<'_> {
         }
         let at = self.innermost_with_undos();
         self.switch(at)?;
-        self.takes_input();
+        self.consume_input();
         self.raise(ScriptError::cancelled(), true)
     }
 
@@ -113,66 +113,66 @@ impl Run<'_> {
         block: Option<BlockIndex>,
         error: ScriptError,
     ) -> Result<Option<End>, ScriptError> {
-        match self.remedy(block, &error)? {
-            Some((block, remedy)) => self.apply(block, remedy, error),
-            None => self.fail_at_last(error),
+        match self.handling(block, &error)? {
+            Some((block, handling)) => self.apply(block, handling, error),
+            None => self.fail_unhandled(error),
         }
     }
 
     fn apply(
         &mut self,
         block: BlockIndex,
-        remedy: Remedy,
+        handling: Handling,
         error: ScriptError,
     ) -> Result<Option<End>, ScriptError> {
         self.end_wait();
-        match remedy {
-            Remedy::Retry => {
+        match handling {
+            Handling::Retry => {
                 let failures = self.failures_in(block)? + 1;
                 self.repeat_with(block, Slot::Attempt { failures })?;
-                self.tries_again(block);
+                self.rewind_keys(block);
             }
-            Remedy::Otherwise(otherwise) => {
+            Handling::Otherwise(otherwise) => {
                 self.leave(block)?;
-                self.enter(otherwise, Some(Slot::Failure(error.seen())))?;
+                self.enter(otherwise, Some(Slot::Failure(error.to_value())))?;
             }
-            Remedy::Undo => return self.compensate(block, error),
-            Remedy::DropUndo => self.drop_undo(block, &error)?,
-            Remedy::GiveUp => {
-                let owner = self.leaves_undone_in(block);
+            Handling::Undo => return self.compensate(block, error),
+            Handling::DropUndo => self.drop_undo(block, &error)?,
+            Handling::Abandon => {
+                let owner = self.abandons_undos_in(block);
                 let owner = owner.ok_or_else(|| self.corrupt(Corruption::MissingBranch))?;
-                return self.give_up(owner, Leaving::Failure(Some(block), error));
+                return self.abandon(owner, PendingExit::Failure(Some(block), error));
             }
         }
         Ok(None)
     }
 
     /// Returns the innermost block that handles a failure, and how. Only blocks that enclose `outside` are considered.
-    fn remedy(
+    fn handling(
         &mut self,
         outside: Option<BlockIndex>,
         error: &ScriptError,
-    ) -> Result<Option<(BlockIndex, Remedy)>, ScriptError> {
+    ) -> Result<Option<(BlockIndex, Handling)>, ScriptError> {
         let mut open = self.blocks_that_catch().into_iter();
         if let Some(outside) = outside {
             open.find(|block| *block == outside);
         }
-        let mut gives_up = None;
+        let mut abandons = None;
         for block in open {
-            if gives_up.is_none() && self.leaves_undone_in(block).is_some() {
-                gives_up = Some((block, Remedy::GiveUp));
+            if abandons.is_none() && self.abandons_undos_in(block).is_some() {
+                abandons = Some((block, Handling::Abandon));
             }
-            if let Some(remedy) = self.remedy_in(block, error)? {
-                return Ok(gives_up.or(Some((block, remedy))));
+            if let Some(handling) = self.handling_in(block, error)? {
+                return Ok(abandons.or(Some((block, handling))));
             }
         }
         // A restarted run resumes at its last wait, so it abandons no branches.
         let restarts = self.definition.options.restart.policy == RestartPolicy::OnFailure;
-        Ok(gives_up.filter(|_| !restarts))
+        Ok(abandons.filter(|_| !restarts))
     }
 
     /// Returns whether an attempt, a saga or an undo encloses the current command.
-    pub(super) fn is_inside_what_catches(&self) -> bool {
+    pub(super) fn is_inside_handler(&self) -> bool {
         let catches = |block: &BlockIndex| {
             matches!(
                 self.block(*block).map(|block| &block.kind),
@@ -183,26 +183,26 @@ impl Run<'_> {
     }
 
     /// Returns how an open block handles a failure.
-    fn remedy_in(
+    fn handling_in(
         &mut self,
         block: BlockIndex,
         error: &ScriptError,
-    ) -> Result<Option<Remedy>, ScriptError> {
+    ) -> Result<Option<Handling>, ScriptError> {
         Ok(match &self.block(block)?.kind {
             BlockKind::Attempt { .. } if error.code == CANCELLED => None,
             BlockKind::Attempt {
                 retry, otherwise, ..
             } => {
                 let failures = self.failures_in(block)?;
-                let again = retry.is_some_and(|retry| failures + 1 < retry.attempts);
-                let again = again && !self.is_final_in(block, error)?;
+                let retries = retry.is_some_and(|retry| failures + 1 < retry.attempts);
+                let retries = retries && !self.is_final_in(block, error)?;
                 match otherwise {
-                    _ if again => Some(Remedy::Retry),
-                    otherwise => otherwise.map(Remedy::Otherwise),
+                    _ if retries => Some(Handling::Retry),
+                    otherwise => otherwise.map(Handling::Otherwise),
                 }
             }
-            BlockKind::Saga { .. } if self.has_undos(block) => Some(Remedy::Undo),
-            BlockKind::Undo { .. } => Some(Remedy::DropUndo),
+            BlockKind::Saga { .. } if self.has_undos(block) => Some(Handling::Undo),
+            BlockKind::Undo { .. } => Some(Handling::DropUndo),
             _ => None,
         })
     }
@@ -215,9 +215,9 @@ impl Run<'_> {
     ) -> Result<bool, ScriptError> {
         let enters = self.block(attempt)?.start - 1;
         match self.definition.code.retry_unless(enters) {
-            Some(unless) => self.is_final(unless, &error.seen()),
+            Some(unless) => self.is_final(unless, &error.to_value()),
             // Before semantics 2, errors did not affect retries.
-            None => Ok(self.input.is_some() && says_final(error)),
+            None => Ok(self.input.is_some() && is_marked_final(error)),
         }
     }
 
@@ -241,7 +241,7 @@ impl Run<'_> {
 }
 
 /// Returns whether an error is marked as not retryable with `passing: false`.
-fn says_final(error: &ScriptError) -> bool {
+fn is_marked_final(error: &ScriptError) -> bool {
     let value = error.value.as_ref();
     value.and_then(|value| value.property("passing")) == Some(&Data::Boolean(false))
 }

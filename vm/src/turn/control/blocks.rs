@@ -9,7 +9,7 @@ use crate::commands::instruction::{BlockIndex, OperandIndex};
 use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::machine::is_truthy;
-use crate::worker::{Leaving, Slot};
+use crate::worker::{PendingExit, Slot};
 
 impl Run<'_> {
     /// Enters a block, with its value if it has one.
@@ -32,8 +32,8 @@ impl Run<'_> {
 
     /// Leaves a block and everything inside it.
     pub(super) fn leave(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
-        if let Some(owner) = self.leaves_undone_in(block) {
-            let end = self.give_up(owner, Leaving::Exit(block))?;
+        if let Some(owner) = self.abandons_undos_in(block) {
+            let end = self.abandon(owner, PendingExit::Exit(block))?;
             return Ok(end.map_or(Flow::Next, Flow::Stop));
         }
         let (exit, base) = self.close_inside(block, 0)?;
@@ -58,8 +58,8 @@ impl Run<'_> {
 
     /// Starts the next iteration of a loop.
     pub(super) fn repeat(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
-        if let Some(owner) = self.leaves_undone_in(block) {
-            let end = self.give_up(owner, Leaving::Round(block))?;
+        if let Some(owner) = self.abandons_undos_in(block) {
+            let end = self.abandon(owner, PendingExit::Iteration(block))?;
             return Ok(end.map_or(Flow::Next, Flow::Stop));
         }
         let start = self.block(block)?.start;
@@ -101,7 +101,7 @@ impl Run<'_> {
             && owner == branch
             && at >= kept
         {
-            self.left = Some(value.clone());
+            self.last_state = Some(value.clone());
         }
     }
 
@@ -125,16 +125,16 @@ impl Run<'_> {
         let branch = &mut self.next.branches.to_mut()[owner];
         branch.frames.truncate(depth + kept);
         branch.stack.truncate(kept_values);
-        branch.asked.left(&branch.frames);
-        let given_up = branch.asked.given_up(block, &branch.frames);
+        branch.requests.prune_attempts(&branch.frames);
+        let abandoned = branch.requests.take_abandoned(block, &branch.frames);
         while let Some(undo) = branch.undos.last()
             && !branch.frames.contains(&undo.saga)
         {
             branch.undos.pop();
         }
-        if let Some(wait) = given_up {
+        if let Some(wait) = abandoned {
             self.withdraw(owner);
-            self.forget_wait(&wait);
+            self.release_wait(&wait);
         }
         Ok((exit, base))
     }

@@ -57,7 +57,7 @@ impl Run<'_> {
     pub(super) fn make_current(&mut self, to: usize) -> Result<(), ScriptError> {
         self.current = to;
         self.functions.host().truncate_slots(0);
-        self.tell_addresses()
+        self.publish_addresses()
     }
 
     /// Suspends the current branch.
@@ -70,11 +70,11 @@ impl Run<'_> {
     pub(super) fn end_wait(&mut self) {
         self.withdraw(self.current);
         let ended = std::mem::take(&mut self.branch_mut().wait);
-        self.forget_wait(&ended);
+        self.release_wait(&ended);
     }
 
     /// Cancels the timer and subscription of a wait that has ended.
-    pub(super) fn forget_wait(&mut self, ended: &Wait) {
+    pub(super) fn release_wait(&mut self, ended: &Wait) {
         if let Some(timer) = ended.timer() {
             self.effects.push(Effect::CancelTimer { timer });
         }
@@ -85,7 +85,7 @@ impl Run<'_> {
     }
 
     /// Passes the addresses that are visible in the current branch to the function host.
-    pub(super) fn tell_addresses(&self) -> Result<(), ScriptError> {
+    pub(super) fn publish_addresses(&self) -> Result<(), ScriptError> {
         let host = self.functions.host();
         for at in self.chain() {
             let branch = &self.next.branches[at];
@@ -128,7 +128,9 @@ impl Run<'_> {
         let mut open: Vec<BlockIndex> = Vec::new();
         for at in self.chain().into_iter().rev() {
             let branch = &self.next.branches[at];
-            if at != self.current && matches!(branch.wait, Wait::Undone(_) | Wait::GivenUp) {
+            if at != self.current
+                && matches!(branch.wait, Wait::AbandonedBranches(_) | Wait::Abandoned)
+            {
                 break;
             }
             open.extend(branch.frames.iter().rev());
@@ -160,23 +162,23 @@ impl Run<'_> {
     }
 
     /// Like `slot`, for modification.
-    pub(super) fn slot_mut(&mut self, place: usize) -> Result<Option<&mut Slot>, ScriptError> {
-        let (branch, at) = self.holder_of(place)?;
+    pub(super) fn slot_mut(&mut self, position: usize) -> Result<Option<&mut Slot>, ScriptError> {
+        let (branch, at) = self.holder_of(position)?;
         Ok(self.next.branches.to_mut()[branch].stack.get_mut(at))
     }
 
     /// Returns the value at a position of the combined stack of the current branch and its ancestors.
-    pub(super) fn slot(&self, place: usize) -> Result<Option<&Slot>, ScriptError> {
-        let (branch, at) = self.holder_of(place)?;
+    pub(super) fn slot(&self, position: usize) -> Result<Option<&Slot>, ScriptError> {
+        let (branch, at) = self.holder_of(position)?;
         Ok(self.next.branches[branch].stack.get(at))
     }
 
     /// Returns the branch that holds the value at a position, and the index in its stack.
-    pub(super) fn holder_of(&self, place: usize) -> Result<(usize, usize), ScriptError> {
+    pub(super) fn holder_of(&self, position: usize) -> Result<(usize, usize), ScriptError> {
         let mut at = self.current;
         loop {
             let offset = self.offset_of(at)?;
-            if let Some(inside) = place.checked_sub(offset) {
+            if let Some(inside) = position.checked_sub(offset) {
                 return Ok((at, inside));
             }
             let parent = self.next.branches[at].parent;

@@ -11,11 +11,11 @@ use crate::commands::instruction::{Handle, Instruction, OperandIndex, Retry, Tim
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
 use crate::turn::{Effect, Note};
-use crate::worker::{CallId, Intent, PendingCall, Question, Slot, Target, Terms, Wait};
+use crate::worker::{CallId, CallRequest, Intent, PendingCall, RequestOptions, Slot, Target, Wait};
 
 impl Run<'_> {
     /// Sends a request and waits for the reply.
-    pub(super) fn ask(
+    pub(super) fn start_call(
         &mut self,
         target: OperandIndex,
         message: OperandIndex,
@@ -25,23 +25,23 @@ impl Run<'_> {
         let target = self.evaluate(target)?;
         let to = self.target(&target, "call")?;
         let value = self.evaluate(message)?;
-        let own = self.own_key(message)?;
+        let explicit = self.explicit_key(message)?;
         let message = self.normalise(&value)?;
-        let rest_ms = self.time_of(timeout)?;
+        let timeout_ms = self.timeout_ms(timeout)?;
         let number = self.number_of_call(timeout, retry);
-        let terms = self.terms(&to, &message, own, (rest_ms, retry));
-        let terms = self.terms_of_worker(terms);
-        self.send_question(to.clone(), message.clone(), number, terms)?;
+        let terms = self.request_options(&to, &message, explicit, (timeout_ms, retry));
+        let terms = self.with_script_retries(terms);
+        self.send_request(to.clone(), message.clone(), number, terms)?;
         if let Some(terms) = terms {
-            self.opens_call(number, &to, terms);
+            self.track_call(number, &to, terms);
         }
         self.next.calls += 1;
-        let timer = rest_ms.map(|rest_ms| self.set_timer(rest_ms));
+        let timer = timeout_ms.map(|timeout_ms| self.set_timer(timeout_ms));
         let call = PendingCall {
             number,
             attempts: 1,
-            rests: false,
-            question: retry.map(|_| Box::new(Question { to, message })),
+            is_backing_off: false,
+            request: retry.map(|_| Box::new(CallRequest { to, message })),
         };
         Ok(self.wait(Wait::Reply { call, timer }))
     }
@@ -52,17 +52,17 @@ impl Run<'_> {
         if !crate::semantics::deduplicates_calls(self.semantics) {
             return self.next.calls;
         }
-        let says = timeout.is_some_and(|timeout| timeout.otherwise.is_some());
-        let hears = says || self.is_inside_what_catches();
-        CallId::marked(self.next.calls, retry.is_some(), hears)
+        let has_otherwise = timeout.is_some_and(|timeout| timeout.otherwise.is_some());
+        let handles_errors = has_otherwise || self.is_inside_handler();
+        CallId::with_flags(self.next.calls, retry.is_some(), handles_errors)
     }
 
-    pub(super) fn send_question(
+    pub(super) fn send_request(
         &mut self,
         to: Target,
         message: Data,
         number: u64,
-        terms: Option<Terms>,
+        terms: Option<RequestOptions>,
     ) -> Result<(), ScriptError> {
         self.count_send()?;
         let call = CallId {
@@ -87,15 +87,15 @@ impl Run<'_> {
     ) -> Result<Flow, ScriptError> {
         let value = self.evaluate(message)?;
         let message = self.normalise(&value)?;
-        let place = self.slot_of(handle)?;
-        let (to, intent) = match self.slot(place)? {
+        let position = self.slot_of(handle)?;
+        let (to, intent) = match self.slot(position)? {
             Some(Slot::Message {
                 sender: Data::Address(sender),
                 call,
                 ..
             }) => (
                 Target::Address(Address::clone(sender)),
-                call.map_or(Intent::Tell, |call| Intent::Answer(call.asked())),
+                call.map_or(Intent::Tell, |call| Intent::Answer(call.original())),
             ),
             Some(Slot::Message {
                 call: Some(CallId::CLIENT),
@@ -117,39 +117,41 @@ impl Run<'_> {
             message,
             intent,
         });
-        self.note_answer(place, intent)?;
+        self.mark_replied(position, intent)?;
         self.advance()
     }
 
     /// Marks a request as replied to, so that the caller is not notified of a missing reply.
-    fn note_answer(&mut self, place: usize, intent: Intent) -> Result<(), ScriptError> {
-        let is_answer = crate::semantics::reports_missing_replies(self.semantics)
+    fn mark_replied(&mut self, position: usize, intent: Intent) -> Result<(), ScriptError> {
+        let is_reply = crate::semantics::reports_missing_replies(self.semantics)
             && matches!(intent, Intent::Answer(_));
-        if is_answer && let Some(Slot::Message { call, .. }) = self.slot_mut(place)? {
+        if is_reply && let Some(Slot::Message { call, .. }) = self.slot_mut(position)? {
             *call = call.map(CallId::answered);
         }
         Ok(())
     }
 
     /// Delivers a reply to the call that waits for it.
-    pub(super) fn take_reply(
+    pub(super) fn receive_reply(
         &mut self,
         id: CallId,
         body: Data,
         sender: Option<Address>,
     ) -> Result<Option<End>, ScriptError> {
-        if id.run == self.identity.run && self.take_end(id.number, &body)? {
+        if id.run == self.identity.run && self.receive_result(id.number, &body)? {
             return Ok(None);
         }
-        if id.run == self.identity.run && self.take_cancelled(id.number, &body) {
+        if id.run == self.identity.run && self.receive_cancelled(id.number, &body) {
             return self.postponed_end();
         }
         let waits = |wait: &Wait| match wait {
             // Ignore the flags: a recording may predate them.
-            Wait::Reply { call, .. } => CallId::place(call.number) == CallId::place(id.number),
-            Wait::Sources(knowledge) => {
-                let mut asked = knowledge.sources.iter();
-                asked.any(|known| known.watch == id.number)
+            Wait::Reply { call, .. } => {
+                CallId::sequence(call.number) == CallId::sequence(id.number)
+            }
+            Wait::Sources(state) => {
+                let mut sources = state.sources.iter();
+                sources.any(|dependency| dependency.watch == id.number)
             }
             _ => false,
         };
@@ -161,17 +163,17 @@ impl Run<'_> {
         };
         self.switch(at)?;
         if matches!(self.branch().wait, Wait::Sources(_)) {
-            return self.take_effect(id.number, body);
+            return self.receive_effect_reply(id.number, body);
         }
-        if let Data::Error(refusal) = &body {
-            match self.rests_after(refusal) {
+        if let Data::Error(failure) = &body {
+            match self.backs_off_after(failure) {
                 Ok(true) => return Ok(None),
                 Ok(false) => {}
                 Err(error) => return self.raise(error, false),
             }
         }
-        self.report_answer(&body);
-        self.closes_call();
+        self.report_reply(&body);
+        self.untrack_call();
         self.end_wait();
         let definition = self.definition;
         let instruction = self.branch().instruction as usize;
@@ -180,8 +182,8 @@ impl Run<'_> {
         else {
             return Err(self.corrupt(Corruption::NotAtCall));
         };
-        if let Data::Error(refusal) = &body {
-            return self.call_refused(refusal, timeout.as_ref());
+        if let Data::Error(failure) = &body {
+            return self.call_failed(failure, timeout.as_ref());
         }
         let sender = sender.map_or(Data::Undefined, Data::from);
         let call = None;
@@ -190,7 +192,10 @@ impl Run<'_> {
     }
 
     /// Evaluates an optional timeout, in milliseconds.
-    pub(super) fn time_of(&mut self, timeout: Option<Timeout>) -> Result<Option<u64>, ScriptError> {
+    pub(super) fn timeout_ms(
+        &mut self,
+        timeout: Option<Timeout>,
+    ) -> Result<Option<u64>, ScriptError> {
         let time = timeout.map(|timeout| self.milliseconds(timeout.milliseconds, "a timeout"));
         time.transpose()
     }

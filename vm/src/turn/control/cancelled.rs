@@ -13,7 +13,7 @@ use crate::data::{Address, Data};
 use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
-use crate::worker::{Leaving, Unresolved, UnresolvedKind, Wait, awaited};
+use crate::worker::{PendingExit, Unresolved, UnresolvedKind, Wait, awaited};
 
 /// The suffix of a cancellation message if steps remain unresolved. The parent checks for it.
 const INCOMPLETE: &str = ", and some of its steps were not undone";
@@ -33,9 +33,9 @@ impl Run<'_> {
         else {
             return;
         };
-        let (given_up, child) = (slot.for_undo(), child.clone());
+        let (abandoned, child) = (slot.for_undo(), child.clone());
         let waits = self.waits_for_undos_of(&child);
-        self.next.branches.to_mut()[branch].stack[position] = given_up;
+        self.next.branches.to_mut()[branch].stack[position] = abandoned;
         if !waits {
             return self
                 .effects
@@ -60,7 +60,7 @@ impl Run<'_> {
     }
 
     /// Processes the result of a cancelled child. Returns false if the call does not belong to one.
-    pub(super) fn take_cancelled(&mut self, call: u64, end: &Data) -> bool {
+    pub(super) fn receive_cancelled(&mut self, call: u64, end: &Data) -> bool {
         let mut branches = self.next.branches.iter().enumerate();
         let found = branches.find_map(|(at, branch)| {
             Some((
@@ -114,8 +114,8 @@ impl Run<'_> {
         }
         match mem::take(&mut self.next.branches.to_mut()[0].wait) {
             Wait::Ending(end) => match *end {
-                Leaving::Complete(result) => Ok(Some(End::Completed(result))),
-                Leaving::Failure(_, error) => Ok(Some(End::Failed(error))),
+                PendingExit::Complete(result) => Ok(Some(End::Completed(result))),
+                PendingExit::Failure(_, error) => Ok(Some(End::Failed(error))),
                 _ => Err(self.corrupt(Corruption::InvalidPostponedEnd)),
             },
             _ => Ok(None),
@@ -124,7 +124,7 @@ impl Run<'_> {
 
     /// Reports the steps that the end of the run abandons, and postpones the end while children undo their steps.
     pub(crate) fn conclude(&mut self, end: End) -> Result<End, ScriptError> {
-        if matches!(end, End::Waiting | End::Kept) || !self.tracks_sagas() {
+        if matches!(end, End::Waiting | End::Deferred) || !self.tracks_sagas() {
             return Ok(end);
         }
         let branches = &self.next.branches;
@@ -132,17 +132,17 @@ impl Run<'_> {
             || awaited(branches).any(|(_, child)| self.waits_for_undos_of(child));
         // A worker that restarts goes back to its last wait, and keeps its children.
         let restarts = self.definition.options.restart.policy == RestartPolicy::OnFailure;
-        let leaving = match end {
-            End::Completed(result) if has_children => Leaving::Complete(result),
+        let exit = match end {
+            End::Completed(result) if has_children => PendingExit::Complete(result),
             End::Failed(error) if has_children && (!restarts || error.code == CANCELLED) => {
-                Leaving::Failure(None, error)
+                PendingExit::Failure(None, error)
             }
             end => return Ok(self.end_now(end)),
         };
         self.drop_inside(0)?;
-        self.stand_still(0);
-        self.forget_undos(0);
-        self.branch_mut().wait = Wait::Ending(Box::new(leaving));
+        self.suspend_abandoned(0);
+        self.discard_undos(0);
+        self.branch_mut().wait = Wait::Ending(Box::new(exit));
         Ok(End::Waiting)
     }
 

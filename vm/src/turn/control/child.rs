@@ -40,26 +40,28 @@ impl Run<'_> {
         let number = *call;
         if let Some(end) = end {
             let (sender, body) = (child.clone(), end.clone());
-            if let Data::Error(refusal) = &body {
-                return self.child_failed(refusal, otherwise);
+            if let Data::Error(failure) = &body {
+                return self.child_failed(failure, otherwise);
             }
             let call = None;
             return self.enter(block, Some(Slot::Message { body, sender, call }));
         }
-        let rest_ms = timeout.map(|timeout| self.milliseconds(timeout, "a timeout"));
-        let timer = rest_ms.transpose()?.map(|rest_ms| self.set_timer(rest_ms));
+        let timeout_ms = timeout.map(|timeout| self.milliseconds(timeout, "a timeout"));
+        let timer = timeout_ms
+            .transpose()?
+            .map(|timeout_ms| self.set_timer(timeout_ms));
         let call = PendingCall {
             number,
             attempts: 1,
-            rests: false,
-            question: None,
+            is_backing_off: false,
+            request: None,
         };
         Ok(self.wait(Wait::Reply { call, timer }))
     }
 
     /// Stores the result of a child and wakes the branch that waits for it. Returns false if the call does not belong
     /// to a child.
-    pub(super) fn take_end(&mut self, number: u64, body: &Data) -> Result<bool, ScriptError> {
+    pub(super) fn receive_result(&mut self, number: u64, body: &Data) -> Result<bool, ScriptError> {
         let awaits = |slot: &Slot| slot.awaited().is_some_and(|(call, _)| call == number);
         let mut branches = self.next.branches.iter();
         let Some(holder) = branches.position(|branch| branch.stack.iter().any(awaits)) else {
@@ -82,10 +84,10 @@ impl Run<'_> {
     /// Handles a child that failed or was stopped: runs `otherwise`, or fails the command.
     fn child_failed(
         &mut self,
-        refusal: &ErrorData,
+        failure: &ErrorData,
         otherwise: Option<BlockIndex>,
     ) -> Result<Flow, ScriptError> {
-        let properties = refusal.properties();
+        let properties = failure.properties();
         let message = match properties.get(&"message".into()) {
             Some(Data::Text(text)) => text.to_string_lossy(),
             _ => "a child failed".to_owned(),
@@ -107,7 +109,7 @@ impl Run<'_> {
     }
 
     /// Cancels a child after the wait for its result has timed out.
-    pub(super) fn give_up_child(&mut self, child: Handle) -> Result<(), ScriptError> {
+    pub(super) fn abandon_child(&mut self, child: Handle) -> Result<(), ScriptError> {
         let (branch, position) = self.holder_of(self.slot_of(child)?)?;
         self.cancel_child(branch, position);
         Ok(())

@@ -15,18 +15,18 @@ use crate::worker::Wait;
 impl Run<'_> {
     /// Sets a timer and waits for it.
     pub(super) fn delay(&mut self, milliseconds: OperandIndex) -> Result<Flow, ScriptError> {
-        let rest_ms = self.milliseconds(milliseconds, "`delay`")?;
-        let timer = self.set_timer(rest_ms);
+        let delay_ms = self.milliseconds(milliseconds, "`delay`")?;
+        let timer = self.set_timer(delay_ms);
         Ok(self.wait(Wait::Time { timer }))
     }
 
     /// Sets a timer and returns its number.
-    pub(super) fn set_timer(&mut self, rest_ms: u64) -> u64 {
+    pub(super) fn set_timer(&mut self, delay_ms: u64) -> u64 {
         let timer = self.next.timers;
         self.next.timers += 1;
         self.effects.push(Effect::SetTimer {
             timer,
-            at_ms: self.now_ms.saturating_add(rest_ms),
+            at_ms: self.now_ms.saturating_add(delay_ms),
         });
         timer
     }
@@ -64,7 +64,7 @@ impl Run<'_> {
     }
 
     /// Delivers a timer to the branch that waits for it.
-    pub(super) fn take_timer(&mut self, timer: u64) -> Result<Option<End>, ScriptError> {
+    pub(super) fn receive_timer(&mut self, timer: u64) -> Result<Option<End>, ScriptError> {
         let mut branches = self.next.branches.iter();
         let Some(at) = branches.position(|branch| branch.wait.timers().any(|set| set == timer))
         else {
@@ -75,14 +75,14 @@ impl Run<'_> {
         let wait = std::mem::take(&mut self.branch_mut().wait);
         let definition = self.definition;
         let instruction = self.branch().instruction as usize;
-        let taken = match (wait, definition.code.instructions.get(instruction)) {
+        let result = match (wait, definition.code.instructions.get(instruction)) {
             (
                 Wait::Message { .. },
                 Some(Instruction::BlockEnterAwait {
                     timeout: Some(timeout),
                     ..
                 }),
-            ) => self.time_is_over(timeout.otherwise, &message_timeout(self.semantics)),
+            ) => self.time_out(timeout.otherwise, &message_timeout(self.semantics)),
             (
                 Wait::Reply { call, .. },
                 Some(Instruction::ActorCall {
@@ -99,7 +99,7 @@ impl Run<'_> {
                 }),
             ) => {
                 self.effects.push(Effect::Unsubscribe { watch });
-                self.time_is_over(timeout.otherwise, &value_timeout(self.semantics))
+                self.time_out(timeout.otherwise, &value_timeout(self.semantics))
             }
             (
                 Wait::Reply { .. },
@@ -107,8 +107,8 @@ impl Run<'_> {
                     child, otherwise, ..
                 }),
             ) => {
-                self.give_up_child(*child)?;
-                self.time_is_over(*otherwise, &child_timeout(self.semantics))
+                self.abandon_child(*child)?;
+                self.time_out(*otherwise, &child_timeout(self.semantics))
             }
             (Wait::Sources(knowledge), Some(Instruction::React { function })) => {
                 return self.tick(knowledge, timer, *function);
@@ -119,7 +119,7 @@ impl Run<'_> {
             }
             _ => Err(self.corrupt(Corruption::UnexpectedTimer)),
         };
-        taken.or_else(|error| self.raise(error, false))
+        result.or_else(|error| self.raise(error, false))
     }
 }
 

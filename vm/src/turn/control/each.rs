@@ -31,20 +31,20 @@ impl Run<'_> {
     pub(super) fn items_of(&mut self, items: OperandIndex) -> Result<Data, ScriptError> {
         let value = self.evaluate(items)?;
         if !matches!(value, Value::Array(_) | Value::Frozen(Data::Array(_))) {
-            let what = format!("`forEach` needs an array, got {}", self.describe(&value));
-            return Err(self.at_command(ScriptError::new(codes::NOT_AN_ARRAY, what)));
+            let message = format!("`forEach` needs an array, got {}", self.describe(&value));
+            return Err(self.at_command(ScriptError::new(codes::NOT_AN_ARRAY, message)));
         }
         let items = self.freeze(&value, Purpose::State)?;
         if item_of(&items, 0).is_some() {
-            self.check_kept(u64::from(items.shape().byte_count))?;
+            self.check_stored_bytes(u64::from(items.shape().byte_count))?;
         }
         Ok(items)
     }
 
     /// Continues with the next item, or leaves the loop.
     pub(super) fn next_item(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
-        let place = self.block(block)?.base as usize;
-        let Some(Slot::Items { items, at }) = self.slot(place)? else {
+        let position = self.block(block)?.base as usize;
+        let Some(Slot::Items { items, at }) = self.slot(position)? else {
             return Err(self.corrupt(Corruption::LoopNotOpen));
         };
         let at = at + 1;

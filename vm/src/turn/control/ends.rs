@@ -6,7 +6,7 @@ use crate::commands::instruction::OperandIndex;
 use crate::data::Data;
 use crate::error::ScriptError;
 use crate::machine::freeze::Purpose;
-use crate::worker::Leaving;
+use crate::worker::PendingExit;
 
 impl Run<'_> {
     /// Ends the run with a result, which is normalised like a message.
@@ -17,8 +17,8 @@ impl Run<'_> {
         } else {
             self.normalise(&value)?
         };
-        if self.branch().parent.is_some() && self.leaves_undone(0) {
-            let end = self.give_up(0, Leaving::Complete(result))?;
+        if self.branch().parent.is_some() && self.abandons_undos(0) {
+            let end = self.abandon(0, PendingExit::Complete(result))?;
             return Ok(end.map_or(Flow::Next, Flow::Stop));
         }
         Ok(Flow::Stop(End::Completed(result)))

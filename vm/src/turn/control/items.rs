@@ -14,7 +14,7 @@ use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
-use crate::worker::{Asked, Branch, Leaving, Slot, Wait};
+use crate::worker::{Branch, PendingExit, RequestTracker, Slot, Wait};
 
 impl Run<'_> {
     /// Enters the block of a concurrent loop. Its join instruction starts the items.
@@ -56,13 +56,13 @@ impl Run<'_> {
         if running > 0 {
             return Ok(self.wait(Wait::Branches));
         }
-        let given = mem::take(items);
+        let values = mem::take(items);
         self.leave(block)?;
         let Some(results) = results else {
             return Ok(Flow::Next);
         };
 
-        let body = Data::array(given).map_err(|_| self.limit_exceeded(Limit::ValueDepth))?;
+        let body = Data::array(values).map_err(|_| self.limit_exceeded(Limit::ValueDepth))?;
         let slot = Slot::Message {
             body,
             sender: Data::Undefined,
@@ -73,20 +73,20 @@ impl Run<'_> {
 
     /// Creates the branch of an item, after those of earlier items.
     fn begin_item(&mut self, item: BlockIndex, value: Data, at: u32) -> Result<(), ScriptError> {
-        let (identity, place) = (self.identity, self.known_place());
-        let asked = match self.input {
+        let (identity, step_id) = (self.identity, self.step_id());
+        let requests = match self.input {
             Some(_) => {
-                let asked = &mut self.branch_mut().asked;
-                asked.item(&identity.address, place, &value.encode())
+                let requests = &mut self.branch_mut().requests;
+                requests.for_item(&identity.address, step_id, &value.encode())
             }
-            None => Asked::default(),
+            None => RequestTracker::default(),
         };
         let branch = Branch {
             instruction: self.block(item)?.start,
             frames: smallvec![item],
             stack: vec![Slot::Item { value, at }],
             parent: Some(self.current as u32),
-            asked,
+            requests,
             ..Branch::default()
         };
         self.open_branches(self.end_of(self.current), vec![branch]);
@@ -106,9 +106,9 @@ impl Run<'_> {
             }
             None => Data::Undefined,
         };
-        self.check_kept(u64::from(given.shape().byte_count))?;
-        if let Some(owner) = self.leaves_undone_in(block) {
-            let end = self.give_up(owner, Leaving::Item(block, given))?;
+        self.check_stored_bytes(u64::from(given.shape().byte_count))?;
+        if let Some(owner) = self.abandons_undos_in(block) {
+            let end = self.abandon(owner, PendingExit::Item(block, given))?;
             return Ok(end.map_or(Flow::Next, Flow::Stop));
         }
         self.leave_item(block, given)
@@ -118,7 +118,7 @@ impl Run<'_> {
     pub(super) fn leave_item(
         &mut self,
         block: BlockIndex,
-        given: Data,
+        result: Data,
     ) -> Result<Flow, ScriptError> {
         let Some(Slot::Item { at, .. }) = self.slot(self.block(block)?.base as usize)? else {
             return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
@@ -137,7 +137,7 @@ impl Run<'_> {
             .copied()
             .ok_or_else(|| self.corrupt(Corruption::ConcurrentLoopNotOpen))?;
         match self.slot_mut(self.block(opened)?.base as usize)? {
-            Some(Slot::Results { items, .. }) if at < items.len() => items[at] = given,
+            Some(Slot::Results { items, .. }) if at < items.len() => items[at] = result,
             _ => return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen)),
         }
         self.branch_mut().wait = Wait::Ready;

@@ -3,9 +3,7 @@
 //! It works on a copy of the branches, so a trap leaves the run unchanged. Every instruction is metered. Script
 //! functions run in the function interpreter, `machine`.
 
-mod again;
-mod arrival;
-mod asking;
+mod abandon;
 mod attempt;
 mod blocks;
 mod branches;
@@ -15,8 +13,8 @@ mod child;
 mod delay;
 mod each;
 mod ends;
-mod given_up;
 mod items;
+mod migrated;
 mod operand;
 mod parallel;
 #[cfg(feature = "pieces")]
@@ -25,6 +23,8 @@ mod progress;
 mod react;
 mod renewal;
 mod reports;
+mod requests;
+mod retry;
 mod saga;
 mod send;
 mod spawn;
@@ -45,10 +45,10 @@ use crate::program::{Program, WorkerDefinition};
 use crate::turn::functions::{Functions, RunHost};
 use crate::turn::{Effect, Input, Note, Notes, TurnContext, Used};
 use crate::worker::{Branch, Identity, KeptState, Phase, SagaRecords, StepKey, Unresolved, Worker};
-pub(crate) use arrival::Unsettled;
-pub(crate) use asking::HTTP_FIELDS;
 pub(crate) use child::cancelled;
-pub(crate) use wait::offers_again;
+pub(crate) use migrated::PendingBlock;
+pub(crate) use requests::HTTP_FIELDS;
+pub(crate) use wait::retries_deferred;
 
 /// The reason why the interpreter stopped.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,7 +62,7 @@ pub(crate) enum End {
     /// The run executed `kill(self)`.
     KilledSelf,
     /// No branch accepted the message, but one may do so later. Nothing has changed.
-    Kept,
+    Deferred,
 }
 
 /// The effect of an instruction on control flow.
@@ -87,7 +87,7 @@ pub(crate) struct Run<'a> {
     /// The semantics version.
     pub(crate) semantics: u32,
     /// The step ids of a migrated run.
-    pub(crate) places: &'a [(u32, u32)],
+    pub(crate) step_ids: &'a [(u32, u32)],
     pub(crate) functions: Functions<'a>,
     pub(crate) next: NextWorker<'a>,
     /// The index of the current branch.
@@ -96,9 +96,9 @@ pub(crate) struct Run<'a> {
     pub(crate) notes: Notes,
     pub(crate) sends: u64,
     /// State values inherited from the previous run, for the blocks that this turn enters.
-    pub(crate) kept: Vec<KeptState>,
+    pub(crate) inherited_states: Vec<KeptState>,
     /// The last value of the outermost state, if the worker has labels and this turn left the state's block.
-    pub(crate) left: Option<Data>,
+    pub(crate) last_state: Option<Data>,
     /// The side effects that this turn has left unresolved.
     reports: Vec<Unresolved>,
     /// Whether the input of this turn is a cancellation.
@@ -106,7 +106,7 @@ pub(crate) struct Run<'a> {
     /// The instruction and key of the last request that was sent or replied to in this turn.
     last_request: Option<(u32, StepKey)>,
     /// Whether the turn stores something that semantics before version 4 would not.
-    pub(crate) needs_fourth: bool,
+    pub(crate) needs_saga_tracking: bool,
 }
 
 /// The mutable parts of a run, copied on first write.
@@ -206,29 +206,29 @@ impl<'a> Run<'a> {
             now_ms: context.now_ms,
             input: context.input,
             semantics: context.semantics,
-            places: &worker.places,
+            step_ids: &worker.step_ids,
             functions: Functions::new(program, host, context, memory),
             next,
             current: 0,
             effects: Vec::new(),
             notes: Notes::new(),
             sends: 0,
-            kept: Vec::new(),
-            left: None,
+            inherited_states: Vec::new(),
+            last_state: None,
             reports: Vec::new(),
             is_cancelled: false,
             last_request: None,
-            needs_fourth: false,
+            needs_saga_tracking: false,
         }
     }
 
     /// Delivers the input to the branch that waits for it. Returns an `End` if the turn stops before any instruction
     /// runs.
-    pub(crate) fn give(&mut self, input: Input) -> Result<Option<End>, ScriptError> {
+    pub(crate) fn deliver(&mut self, input: Input) -> Result<Option<End>, ScriptError> {
         if self.next.branches.is_empty() {
             return Err(ScriptError::ended(self.semantics));
         }
-        self.tell_addresses()?;
+        self.publish_addresses()?;
         match (self.phase, input) {
             (Phase::New, Input::Start { config, outbox }) => Ok(self.begin(config, outbox)),
             (
@@ -239,29 +239,29 @@ impl<'a> Run<'a> {
                     states,
                 },
             ) => {
-                self.kept = states;
+                self.inherited_states = states;
                 Ok(self.begin(config, outbox))
             }
             (Phase::Waiting, Input::Message { body, sender, call }) => {
-                self.take_message(body, sender, call)
+                self.receive_message(body, sender, call)
             }
             (Phase::Waiting, Input::Reply { call, body, sender }) => {
-                self.take_reply(call, body, sender)
+                self.receive_reply(call, body, sender)
             }
             (Phase::Waiting, Input::Progress { call, body, sender }) => {
-                self.take_progress(call, body, sender)
+                self.receive_progress(call, body, sender)
             }
-            (Phase::Waiting, Input::Timer { timer }) => self.take_timer(timer),
+            (Phase::Waiting, Input::Timer { timer }) => self.receive_timer(timer),
             (Phase::Waiting, Input::Cancel) => self.cancel(),
             (
                 Phase::Waiting,
-                Input::Told {
+                Input::SourceUpdate {
                     watch,
                     body,
                     version,
                     source,
                 },
-            ) => self.take_told(watch, &body, version, source),
+            ) => self.receive_update(watch, &body, version, source),
             (Phase::Waiting, Input::Start { .. } | Input::Restart { .. }) => {
                 self.notes.push(Note::Ignored);
                 Ok(None)
@@ -274,12 +274,12 @@ impl<'a> Run<'a> {
     fn begin(&mut self, config: Data, outbox: Option<Address>) -> Option<End> {
         self.functions.host().set_outbox(outbox.clone());
         let config = match config {
-            Data::Undefined => self.definition.usual_config(),
+            Data::Undefined => self.definition.default_config(),
             given => given,
         };
         self.next.config = Cow::Owned(config);
         self.next.outbox = Cow::Owned(outbox);
-        self.takes_input();
+        self.consume_input();
         None
     }
 
@@ -294,12 +294,12 @@ impl<'a> Run<'a> {
     }
 
     /// Like `run`, but calls `see` after each instruction with the source offset of its command.
-    pub(crate) fn run_seen(
+    pub(crate) fn run_observed(
         &mut self,
         mut see: impl FnMut(&Run<'a>, u32),
     ) -> Result<End, ScriptError> {
         while self.select_ready()? {
-            let at = self.place();
+            let at = self.source_offset();
             let end = self.run_one()?;
             see(self, at);
             if let Some(end) = end {
@@ -310,7 +310,7 @@ impl<'a> Run<'a> {
     }
 
     /// Returns the source offset of the current command.
-    pub(crate) fn place(&self) -> u32 {
+    pub(crate) fn source_offset(&self) -> u32 {
         let at = self.branch().instruction as usize;
         let span = self.definition.code.spans.get(at);
         span.map_or(0, |span| span.start)
@@ -333,7 +333,7 @@ impl<'a> Run<'a> {
         if !self.reports.is_empty() {
             self.store_reports();
         }
-        self.forget_renewals();
+        self.prune_renewals();
         let (used, lines) = self.functions.finish();
         let (mut notes, effects) = (mem::take(&mut self.notes), mem::take(&mut self.effects));
         if !lines.is_empty() {
@@ -370,7 +370,7 @@ impl<'a> Run<'a> {
                 truth,
             } => self.leave_if(*block, *condition, *truth),
             Instruction::LoopContinue { block } => {
-                self.begins_round();
+                self.begin_iteration();
                 self.repeat(*block)
             }
             Instruction::BlockEnterAwait { timeout, .. } => self.listen(*timeout),
@@ -401,12 +401,12 @@ impl<'a> Run<'a> {
             Instruction::ItemsEnter { block, items } => self.enter_items(*block, *items),
             Instruction::ItemsJoin { block, item } => self.join_items(*block, *item),
             Instruction::ItemEnd { block, result } => self.end_item(*block, *result),
-            others => self.step_to_others(others),
+            others => self.step_messaging(others),
         }
     }
 
     /// Executes an instruction that involves other workers.
-    fn step_to_others(&mut self, instruction: &Instruction) -> Result<Flow, ScriptError> {
+    fn step_messaging(&mut self, instruction: &Instruction) -> Result<Flow, ScriptError> {
         match instruction {
             Instruction::ActorSend { target, message } => self.send(*target, *message),
             Instruction::ActorCall {
@@ -415,7 +415,7 @@ impl<'a> Run<'a> {
                 timeout,
                 retry,
                 ..
-            } => self.ask(*target, *message, *timeout, *retry),
+            } => self.start_call(*target, *message, *timeout, *retry),
             Instruction::ActorReply { handle, message } => self.reply(*handle, *message),
             Instruction::ActorSpawn {
                 block,

@@ -15,11 +15,11 @@ use crate::error::ScriptError;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::machine::host::Host;
-use crate::worker::{Slot, gate_of, item_of, key_text_for};
+use crate::worker::{Slot, item_of, key_text_for, limiter_of};
 
 /// Returns whether a constant can be used without resolving symbolic addresses. A function resolves its own when it
 /// runs.
-fn is_settled(value: &Data) -> bool {
+fn is_resolved(value: &Data) -> bool {
     !value.has_symbolic() || matches!(value, Data::Function(_))
 }
 
@@ -30,11 +30,11 @@ impl<'a> Run<'a> {
         let operand = definition.code.operands.get(operand.0 as usize);
         let data = match operand.ok_or_else(|| self.corrupt(Corruption::OperandOutOfRange))? {
             // Borrowed from the program, without a copy.
-            Operand::Value(value) if is_settled(value) => return Ok(Value::of(value)),
+            Operand::Value(value) if is_resolved(value) => return Ok(Value::of(value)),
             Operand::Value(value) => self.resolve_symbolic(value)?,
             Operand::Myself => self.symbolic(Symbolic::Itself)?,
             Operand::Outbox => self.symbolic(Symbolic::Outbox)?,
-            Operand::Gate => Data::from(gate_of(&self.identity.address)),
+            Operand::Limiter => Data::from(limiter_of(&self.identity.address)),
             Operand::Child(handle) => self.symbolic(Symbolic::Child(handle.0))?,
             Operand::Sender(handle) => self.symbolic(Symbolic::Slot(handle.0))?,
             Operand::Keyed { name, key } => {
@@ -88,12 +88,12 @@ impl<'a> Run<'a> {
             return Ok(Value::number(time_ms as f64));
         }
         let found = self.describe(&time);
-        let what = revised!(
+        let message = revised!(
             self.semantics,
             duration_string(found),
             "{found} is not a valid duration; expected milliseconds or a string such as {DURATION_FORMS}"
         );
-        Err(self.at_command(ScriptError::new(codes::DELAY_TIME, what)))
+        Err(self.at_command(ScriptError::new(codes::DELAY_TIME, message)))
     }
 
     fn evaluate_all(
@@ -152,12 +152,12 @@ impl<'a> Run<'a> {
             return Ok(value);
         }
         let found = self.describe(&value);
-        let what = revised!(
+        let message = revised!(
             self.semantics,
             not_a_function(role, found),
             "{role} must be a function, got {found}; a ref must compute a function, as in `computeState([m], m => state => …)`"
         );
-        Err(self.at_command(ScriptError::new(codes::NOT_A_FUNCTION, what)))
+        Err(self.at_command(ScriptError::new(codes::NOT_A_FUNCTION, message)))
     }
 
     pub(super) fn key(&self, value: &Value<'a>) -> Result<String, ScriptError> {
@@ -195,8 +195,8 @@ impl<'a> Run<'a> {
     }
 
     fn closed_block(&self) -> ScriptError {
-        let what = "an address is used outside the block of its child or message";
-        self.at_command(ScriptError::new(codes::CLOSED_BLOCK, what))
+        let message = "an address is used outside the block of its child or message";
+        self.at_command(ScriptError::new(codes::CLOSED_BLOCK, message))
     }
 
     /// Returns the current value of a handle.

@@ -10,7 +10,7 @@ use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
-use crate::worker::{Branch, Leaving, Wait};
+use crate::worker::{Branch, PendingExit, Wait};
 
 impl Run<'_> {
     /// Opens a branch for each block, and waits for them.
@@ -21,14 +21,14 @@ impl Run<'_> {
     ) -> Result<Flow, ScriptError> {
         self.enter(block, None)?;
         let parent = self.current as u32;
-        let asked = self.branch().asked.inside();
+        let requests = self.branch().requests.for_branch();
         let mut opened = Vec::with_capacity(branches.len());
         for block in branches {
             opened.push(Branch {
                 instruction: self.block(*block)?.start,
                 frames: smallvec![*block],
                 parent: Some(parent),
-                asked: asked.clone(),
+                requests: requests.clone(),
                 ..Branch::default()
             });
         }
@@ -58,8 +58,8 @@ impl Run<'_> {
         let innermost = self.next.branches[parent].frames.last();
         let innermost = innermost.ok_or_else(|| self.corrupt(Corruption::ParallelNotOpen))?;
         if self.block(*innermost)?.kind == (BlockKind::Parallel { race: true }) {
-            if self.leaves_undone(parent) {
-                let end = self.give_up(parent, Leaving::Join)?;
+            if self.abandons_undos(parent) {
+                let end = self.abandon(parent, PendingExit::Join)?;
                 return Ok(end.map_or(Flow::Next, Flow::Stop));
             }
             self.drop_inside(parent)?;
@@ -84,10 +84,10 @@ impl Run<'_> {
             self.cancel_children(inner, 0);
             let branch = &mut self.next.branches.to_mut()[inner];
             let ended = std::mem::take(&mut branch.wait);
-            let held = branch.asked.held();
-            self.forget_wait(&ended);
+            let held = branch.requests.held();
+            self.release_wait(&ended);
             if let Some(held) = held {
-                self.forget_wait(&held);
+                self.release_wait(&held);
             }
         }
         self.remove(branch + 1, end);
@@ -99,8 +99,8 @@ impl Run<'_> {
     /// Returns the index after the last descendant of a branch. Descendants are contiguous and follow it.
     pub(super) fn end_of(&self, branch: usize) -> usize {
         let inside = |inner: &&Branch| inner.parent.is_some_and(|parent| parent as usize >= branch);
-        let behind = self.next.branches[branch + 1..].iter();
-        branch + 1 + behind.take_while(inside).count()
+        let following = self.next.branches[branch + 1..].iter();
+        branch + 1 + following.take_while(inside).count()
     }
 
     /// Returns the number of running children of a branch.
@@ -114,7 +114,7 @@ impl Run<'_> {
         let blocks = &self.definition.code.blocks;
         let branches = self.next.branches.to_mut();
         for inner in (from..until).rev() {
-            let asked = std::mem::take(&mut branches[inner].asked);
+            let requests = std::mem::take(&mut branches[inner].requests);
             let cancelled = std::mem::take(&mut branches[inner].cancelled);
             let Some(parent) = branches[inner].parent else {
                 continue;
@@ -128,7 +128,7 @@ impl Run<'_> {
                 opened.map(|block| &block.kind),
                 Some(BlockKind::Items { .. })
             ) {
-                parent.asked.join(&asked);
+                parent.requests.join(&requests);
             }
         }
         branches.drain(from..until);

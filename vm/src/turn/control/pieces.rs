@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use super::{End, Run};
 use crate::error::ScriptError;
 use crate::snapshot::Extension;
-use crate::worker::Asked;
 use crate::worker::Branch;
+use crate::worker::RequestTracker;
 
 impl Run<'_> {
     /// Like `run`, but round-trips the branches through their encoding before each instruction.
@@ -16,12 +16,13 @@ impl Run<'_> {
         const CAN_BE_STORED: &str = "branches survive an encoding round trip";
         loop {
             // Request trackers are not part of a branch's encoding; snapshots append them.
-            let asked: Vec<_> = self.next.branches.iter().map(|one| &one.asked).collect();
-            let bytes = postcard::to_allocvec(&(&self.next.branches, asked)).expect(CAN_BE_STORED);
-            let (mut branches, asked): (Vec<Branch>, Vec<Asked>) =
+            let requests: Vec<_> = self.next.branches.iter().map(|one| &one.requests).collect();
+            let bytes =
+                postcard::to_allocvec(&(&self.next.branches, requests)).expect(CAN_BE_STORED);
+            let (mut branches, requests): (Vec<Branch>, Vec<RequestTracker>) =
                 postcard::from_bytes(&bytes).expect(CAN_BE_STORED);
-            for (branch, asked) in branches.iter_mut().zip(asked) {
-                branch.asked = asked;
+            for (branch, requests) in branches.iter_mut().zip(requests) {
+                branch.requests = requests;
             }
             let mut extension = Extension::of(&self.next.branches, None);
             extension.restore(&mut branches).expect(CAN_BE_STORED);

@@ -14,7 +14,7 @@ use crate::worker::{Branch, CallId, Slot, Wait};
 
 impl Run<'_> {
     /// Delivers a progress report to the call that it belongs to.
-    pub(super) fn take_progress(
+    pub(super) fn receive_progress(
         &mut self,
         id: CallId,
         body: Data,
@@ -33,7 +33,7 @@ impl Run<'_> {
         if let Some(Instruction::CallProgress { block }) = before {
             let branch = self.branch_mut();
             let wait = mem::take(&mut branch.wait);
-            branch.asked.hold(*block, wait);
+            branch.requests.hold(*block, wait);
             let sender = sender.map_or(Data::Undefined, Data::from);
             let call = None;
             self.enter(*block, Some(Slot::Message { body, sender, call }))?;
@@ -43,7 +43,7 @@ impl Run<'_> {
 
     /// Advances to the call, and resumes its wait if a progress handler interrupted it.
     pub(super) fn pass_progress(&mut self) -> Result<Flow, ScriptError> {
-        let held = self.branch_mut().asked.held();
+        let held = self.branch_mut().requests.held();
         self.advance()?;
         Ok(held.map_or(Flow::Next, |wait| self.wait(wait)))
     }

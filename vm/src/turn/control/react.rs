@@ -13,7 +13,9 @@ use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
-use crate::reactive::{Knowledge, Known, Said, Settled, Source, Told, error_data};
+use crate::reactive::{
+    Computed, Dependency, ReactiveState, Source, SourceUpdate, SourceValue, error_data,
+};
 use crate::turn::Effect;
 use crate::turn::functions::Reading;
 use crate::worker::{CallId, Intent, Target, Wait};
@@ -27,75 +29,76 @@ impl<'a> Run<'a> {
     /// Handles the tick of a clock source.
     pub(super) fn tick(
         &mut self,
-        mut knowledge: Box<Knowledge>,
+        mut state: Box<ReactiveState>,
         timer: u64,
         function: OperandIndex,
     ) -> Result<Option<End>, ScriptError> {
-        let mut sources = knowledge.sources.iter_mut();
-        if let Some(known) = sources.find(|known| known.timer == Some(timer)) {
-            let source = Source::read(&known.source)?;
+        let mut sources = state.sources.iter_mut();
+        if let Some(dependency) = sources.find(|dependency| dependency.timer == Some(timer)) {
+            let source = Source::read(&dependency.source)?;
             if let Source::Clock { period_ms } = source {
-                self.wind(known, period_ms);
+                self.set_clock(dependency, period_ms);
             }
         }
-        self.compute(knowledge, function)?;
+        self.compute(state, function)?;
         Ok(None)
     }
 
     /// Handles an update from a subscribed source.
-    pub(super) fn take_source(
+    pub(super) fn receive_source_update(
         &mut self,
         watch: u64,
-        told: Told,
+        update: SourceUpdate,
         version: u64,
     ) -> Result<Option<End>, ScriptError> {
-        let Wait::Sources(mut knowledge) = std::mem::take(&mut self.branch_mut().wait) else {
+        let Wait::Sources(mut state) = std::mem::take(&mut self.branch_mut().wait) else {
             return Err(self.corrupt(Corruption::NotReactive));
         };
         let myself = self.identity.address.to_string();
-        let known = knowledge.source_mut(watch);
-        let changed = known.is_some_and(|known| known.take(told, version, &myself));
-        self.compute_if(changed, knowledge)
+        let dependency = state.source_mut(watch);
+        let changed =
+            dependency.is_some_and(|dependency| dependency.apply(update, version, &myself));
+        self.compute_if(changed, state)
     }
 
     /// Handles a service's reply to an effect.
-    pub(super) fn take_effect(
+    pub(super) fn receive_effect_reply(
         &mut self,
         watch: u64,
-        answer: Data,
+        reply: Data,
     ) -> Result<Option<End>, ScriptError> {
-        let Wait::Sources(mut knowledge) = std::mem::take(&mut self.branch_mut().wait) else {
+        let Wait::Sources(mut state) = std::mem::take(&mut self.branch_mut().wait) else {
             return Err(self.corrupt(Corruption::NotReactive));
         };
         // Normalised messages never contain error objects, so this is a service error.
-        let told = match answer {
-            refusal @ Data::Error(_) => Told {
-                said: Some(Said::Error(refusal)),
-                ..Told::default()
+        let update = match reply {
+            failure @ Data::Error(_) => SourceUpdate {
+                current: Some(SourceValue::Error(failure)),
+                ..SourceUpdate::default()
             },
-            answer => Told::value(answer),
+            reply => SourceUpdate::value(reply),
         };
-        let known = knowledge.source_mut(watch);
-        let changed = known.is_some_and(|known| {
-            let version = known.version + 1;
-            known.take(told, version, "")
+        let dependency = state.source_mut(watch);
+        let changed = dependency.is_some_and(|dependency| {
+            let version = dependency.version + 1;
+            dependency.apply(update, version, "")
         });
-        self.compute_if(changed, knowledge)
+        self.compute_if(changed, state)
     }
 
     fn compute_if(
         &mut self,
         changed: bool,
-        knowledge: Box<Knowledge>,
+        state: Box<ReactiveState>,
     ) -> Result<Option<End>, ScriptError> {
         let definition = self.definition;
         let at = self.branch().instruction as usize;
         match definition.code.instructions.get(at) {
             Some(Instruction::React { function }) if changed => {
-                self.compute(knowledge, *function)?;
+                self.compute(state, *function)?;
             }
             _ => {
-                self.wait(Wait::Sources(knowledge));
+                self.wait(Wait::Sources(state));
             }
         }
         Ok(None)
@@ -104,39 +107,39 @@ impl<'a> Run<'a> {
     /// Runs the function until it has a result or needs a pending source, and then waits.
     fn compute(
         &mut self,
-        mut knowledge: Box<Knowledge>,
+        mut state: Box<ReactiveState>,
         function: OperandIndex,
     ) -> Result<Flow, ScriptError> {
         loop {
-            let (outcome, reading) = self.run_function(&knowledge, function)?;
+            let (outcome, reading) = self.run_function(&state, function)?;
             match reading.missing {
-                None => self.settle(&mut knowledge, outcome, &reading.read),
-                Some(source) => match self.open(&mut knowledge, source) {
+                None => self.publish(&mut state, outcome, &reading.read),
+                Some(source) => match self.open(&mut state, source) {
                     Ok(true) => continue,
                     Ok(false) => {}
-                    Err(error) => self.settle(&mut knowledge, Err(error), &reading.read),
+                    Err(error) => self.publish(&mut state, Err(error), &reading.read),
                 },
             }
-            return Ok(self.wait(Wait::Sources(knowledge)));
+            return Ok(self.wait(Wait::Sources(state)));
         }
     }
 
     /// Runs the function once with the stored source values.
     fn run_function(
         &mut self,
-        knowledge: &Knowledge,
+        state: &ReactiveState,
         function: OperandIndex,
     ) -> Result<(Result<Data, ScriptError>, Reading), ScriptError> {
         let function = self.function(function, "a reactive function")?;
         let mut arguments = vec![self.functions.get()];
-        let given = self.next.config.as_array().unwrap_or_default();
+        let argument = self.next.config.as_array().unwrap_or_default();
         arguments.extend(
-            given
+            argument
                 .iter()
-                .map(|given| self.functions.value(given.clone())),
+                .map(|argument| self.functions.value(argument.clone())),
         );
         let host = self.functions.host();
-        host.begin_reading(Reading::of(knowledge));
+        host.begin_reading(Reading::of(state));
         let outcome = self.call(&function, &arguments);
         let outcome = outcome.and_then(|value| match value.is_undefined() {
             true => Ok(Data::Undefined),
@@ -149,36 +152,40 @@ impl<'a> Run<'a> {
         let result = self.freeze(value, Purpose::Message)?;
         let limits = self.functions.limits();
         // Leave space for the dependency chain and the source versions.
-        const AROUND_BYTES: u64 = 64 << 10;
-        if u64::from(result.shape().byte_count) + AROUND_BYTES > limits.message_bytes {
+        const OVERHEAD_BYTES: u64 = 64 << 10;
+        if u64::from(result.shape().byte_count) + OVERHEAD_BYTES > limits.message_bytes {
             return Err(self.limit_exceeded(Limit::MessageBytes));
         }
         Ok(result)
     }
 
     /// Starts reading a source. Returns whether its value is available immediately.
-    fn open(&mut self, knowledge: &mut Knowledge, source: Data) -> Result<bool, ScriptError> {
+    fn open(&mut self, state: &mut ReactiveState, source: Data) -> Result<bool, ScriptError> {
         // The source is already subscribed, but has sent no value yet.
-        if knowledge.sources.iter().any(|known| known.source == source) {
+        if state
+            .sources
+            .iter()
+            .any(|dependency| dependency.source == source)
+        {
             return Ok(false);
         }
         let limits = self.functions.limits();
-        if knowledge.sources.len() >= limits.reactive_sources as usize {
+        if state.sources.len() >= limits.reactive_sources as usize {
             return Err(self.limit_exceeded(Limit::ReactiveSources));
         }
         let read = Source::read(&source)?;
         let watch = self.next_watch()?;
-        let mut known = Known {
+        let mut dependency = Dependency {
             source,
             watch,
             timer: None,
-            said: None,
+            value: None,
             version: 0,
             chain: Vec::new(),
             is_cyclic: false,
         };
         match read {
-            Source::Clock { period_ms } => self.wind(&mut known, period_ms),
+            Source::Clock { period_ms } => self.set_clock(&mut dependency, period_ms),
             Source::Effect { service, request } => {
                 let run = self.identity.run;
                 self.effects.push(Effect::Send {
@@ -193,50 +200,52 @@ impl<'a> Run<'a> {
                 }
             }
         }
-        let is_known = known.said.is_some();
-        knowledge.sources.push(known);
+        let is_known = dependency.value.is_some();
+        state.sources.push(dependency);
         Ok(is_known)
     }
 
     /// Sets a clock to the last multiple of its period, and its timer to the next.
-    fn wind(&mut self, known: &mut Known, period_ms: u64) {
+    fn set_clock(&mut self, dependency: &mut Dependency, period_ms: u64) {
         let last_ms = self.now_ms - self.now_ms % period_ms;
-        known.said = Some(Said::Value(Data::Number(last_ms as f64)));
-        known.version = last_ms;
-        known.timer = Some(self.set_timer(last_ms + period_ms - self.now_ms));
+        dependency.value = Some(SourceValue::Value(Data::Number(last_ms as f64)));
+        dependency.version = last_ms;
+        dependency.timer = Some(self.set_timer(last_ms + period_ms - self.now_ms));
     }
 
     /// Stores the function's result or error, drops unread sources, and publishes the result if it changed.
-    fn settle(
+    fn publish(
         &mut self,
-        knowledge: &mut Knowledge,
+        state: &mut ReactiveState,
         outcome: Result<Data, ScriptError>,
         read: &[bool],
     ) {
-        let mut place = 0;
+        let mut index = 0;
         // Requests can be withdrawn only under semantics with idempotency keys.
         let run = self.input.map(|_| self.identity.run);
         let effects = &mut self.effects;
-        knowledge.sources.retain(|known| {
-            let is_read = read.get(place).copied().unwrap_or(false);
-            place += 1;
+        state.sources.retain(|dependency| {
+            let is_read = read.get(index).copied().unwrap_or(false);
+            index += 1;
             if !is_read {
-                effects.extend(forgotten(known, run));
+                effects.extend(release(dependency, run));
             }
             is_read
         });
         let said = match outcome {
-            Ok(value) => Said::Value(value),
-            Err(error) => Said::Error(error_data(&error)),
+            Ok(value) => SourceValue::Value(value),
+            Err(error) => SourceValue::Error(error_data(&error)),
         };
-        let used = knowledge.sources.iter();
-        let used = used.map(|known| (known.watch, known.version)).collect();
-        let before = knowledge.result.replace(Settled { said, used });
-        let after = knowledge.result.as_ref();
-        if before.as_ref().map(|result| &result.said) != after.map(|result| &result.said) {
+        let used = state.sources.iter();
+        let used = used
+            .map(|dependency| (dependency.watch, dependency.version))
+            .collect();
+        let before = state.result.replace(Computed { value: said, used });
+        let after = state.result.as_ref();
+        if before.as_ref().map(|result| &result.value) != after.map(|result| &result.value) {
             self.effects.push(Effect::Send {
                 to: Target::Outbox,
-                message: knowledge.shown(),
+                message: state.shown(),
                 intent: Intent::Tell,
             });
         }
@@ -244,19 +253,21 @@ impl<'a> Run<'a> {
 }
 
 /// Returns the effect that releases a source. A pending request is withdrawn only if `run` is given.
-fn forgotten(known: &Known, run: Option<[u8; 16]>) -> Option<Effect> {
-    match (known.timer, Source::read(&known.source)) {
+fn release(dependency: &Dependency, run: Option<[u8; 16]>) -> Option<Effect> {
+    match (dependency.timer, Source::read(&dependency.source)) {
         (Some(timer), _) => Some(Effect::CancelTimer { timer }),
         (None, Err(_)) => None,
         (None, Ok(Source::Effect { service, .. })) => {
-            let run = run.filter(|_| known.said.is_none())?;
-            let number = known.watch;
+            let run = run.filter(|_| dependency.value.is_none())?;
+            let number = dependency.watch;
             Some(Effect::Send {
                 to: Target::Address(service),
                 message: Data::Null,
                 intent: Intent::Withdraw(CallId { run, number }),
             })
         }
-        (None, Ok(_)) => Some(Effect::Unsubscribe { watch: known.watch }),
+        (None, Ok(_)) => Some(Effect::Unsubscribe {
+            watch: dependency.watch,
+        }),
     }
 }

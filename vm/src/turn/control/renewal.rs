@@ -4,12 +4,12 @@ use super::Run;
 use crate::commands::instruction::BlockIndex;
 use crate::error::ScriptError;
 use crate::worker::{
-    Renewals, SagaRecords, Scope, Slot, StepKey, item_of, number_of, renewed_key, scope_of,
+    Renewals, SagaRecords, Scope, Slot, StepKey, item_of, renewed_key, scope_of, step_id_of,
 };
 
 impl Run<'_> {
     pub(super) fn sagas_mut(&mut self) -> &mut SagaRecords {
-        self.needs_fourth = true;
+        self.needs_saga_tracking = true;
         self.next.sagas.to_mut().get_or_insert_default()
     }
 
@@ -24,25 +24,27 @@ impl Run<'_> {
             // request.
             let instructions = self.definition.code.range(block.start..block.end);
             let requests = instructions.filter(|(_, instruction)| {
-                self.program.may_ask_service(self.definition, instruction)
+                self.program.may_call_service(self.definition, instruction)
             });
-            let places: Vec<u32> = requests.map(|(at, _)| number_of(self.places, at)).collect();
+            let step_ids: Vec<u32> = requests
+                .map(|(at, _)| step_id_of(self.step_ids, at))
+                .collect();
             let scope = self.scopes(block.base as usize).pop().unwrap_or_default();
-            if self.sagas_mut().renewals.renew(&places, scope) {
+            if self.sagas_mut().renewals.renew(&step_ids, scope) {
                 return Ok(());
             }
         }
         let branches = self.next.branches.to_mut().iter_mut();
-        branches.for_each(|branch| branch.asked.undo());
+        branches.for_each(|branch| branch.requests.undo());
         Ok(())
     }
 
     /// Returns the current key of a request, given its key in the first try.
-    pub(super) fn renewed(&mut self, key: StepKey, place: u32) -> StepKey {
+    pub(super) fn renewed(&mut self, key: StepKey, step_id: u32) -> StepKey {
         let Some(renewals) = self.renewals() else {
             return key;
         };
-        let generation = renewals.generation(key, place, &self.scopes(usize::MAX));
+        let generation = renewals.generation(key, step_id, &self.scopes(usize::MAX));
         // A request that was interrupted has not been undone, so the service must recognise it.
         let in_doubt =
             (0..generation).rfind(|earlier| self.is_in_doubt(renewed_key(key, *earlier)));
@@ -53,7 +55,7 @@ impl Run<'_> {
     }
 
     /// Drops the renewals once no attempt is open that could use them.
-    pub(super) fn forget_renewals(&mut self) {
+    pub(super) fn prune_renewals(&mut self) {
         if self.renewals().is_some() && !self.may_retry() {
             self.sagas_mut().renewals = Renewals::default();
         }
@@ -68,7 +70,7 @@ impl Run<'_> {
         self.next
             .branches
             .iter()
-            .any(|branch| branch.asked.may_repeat())
+            .any(|branch| branch.requests.may_repeat())
     }
 
     /// Returns the scopes of the current branch, outermost first, considering only its first `values` stack values.

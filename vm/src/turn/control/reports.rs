@@ -44,20 +44,20 @@ impl<'a> Run<'a> {
     }
 
     /// Reports the current call, which ends without a definite reply, if it belongs to a step with an undo.
-    pub(super) fn report_unanswered(&mut self, why: &str) {
+    pub(super) fn report_unanswered(&mut self, reason: &str) {
         let branch = self.branch();
-        let key = branch.asked.call().map(|call| call.terms.key);
-        let entry = self.position(branch.instruction).open_call(key, why);
+        let key = branch.requests.call().map(|call| call.options.key);
+        let entry = self.position(branch.instruction).open_call(key, reason);
         self.report(entry.filter(|entry| entry.kind == UnresolvedKind::Interrupted));
     }
 
     /// Updates the reports after the current call has received its reply or its final error.
-    pub(super) fn report_answer(&mut self, answer: &Data) {
-        let key = self.branch().asked.call().map(|call| call.terms.key);
+    pub(super) fn report_reply(&mut self, reply: &Data) {
+        let key = self.branch().requests.call().map(|call| call.options.key);
         // An error applies to one attempt. Another attempt of the call may still take effect.
         let was_repeated =
             matches!(&self.branch().wait, Wait::Reply { call, .. } if call.attempts > 1);
-        match answer {
+        match reply {
             Data::Error(error) if was_repeated || !is_definite(error) => {
                 self.report_unanswered("got no definite reply");
             }
@@ -83,7 +83,7 @@ impl<'a> Run<'a> {
 
     /// Removes the reports of a step that has completed after all, through the `otherwise` of its call or a retry.
     pub(super) fn resolve_step(&mut self) {
-        let is_retry = self.branch().asked.repeats();
+        let is_retry = self.branch().requests.repeats();
         if self.reports.is_empty() && !is_retry {
             return;
         }

@@ -48,7 +48,7 @@ impl Run<'_> {
             key: None,
         };
         if self.tracks_sagas() {
-            self.needs_fourth = true;
+            self.needs_saga_tracking = true;
             self.resolve_step();
             recorded.key = self.key_of_step();
             let code = &self.definition.code;
@@ -67,7 +67,7 @@ impl Run<'_> {
             );
         }
         if !self.is_recorded(owner, &recorded) {
-            self.check_kept(Undo::own_bytes(&recorded.frames, &recorded.stack))?;
+            self.check_stored_bytes(Undo::own_bytes(&recorded.frames, &recorded.stack))?;
             recorded.push_to(&mut self.next.branches.to_mut()[owner].undos);
         }
         self.branch_mut().instruction = definition.exit;
@@ -84,7 +84,7 @@ impl Run<'_> {
             .range(step.clone())
             .filter(|(_, instruction)| instruction.has_effect());
         let has_keys =
-            effects.all(|(_, effect)| self.program.may_ask_service(self.definition, effect));
+            effects.all(|(_, effect)| self.program.may_call_service(self.definition, effect));
         (has_keys && step.contains(&at)).then_some(key)
     }
 
@@ -96,7 +96,7 @@ impl Run<'_> {
             && self
                 .chain()
                 .into_iter()
-                .any(|at| self.next.branches[at].asked.repeats())
+                .any(|at| self.next.branches[at].requests.repeats())
             && undos.any(|known| (known.block, known.key) == (undo.block, undo.key))
     }
 
@@ -135,8 +135,8 @@ impl Run<'_> {
         undo: BlockIndex,
         error: &ScriptError,
     ) -> Result<(), ScriptError> {
-        let what = format!("an undo failed: {}: {}", error.code, error.message);
-        self.notes.push(Note::Console(what));
+        let line = format!("an undo failed: {}: {}", error.code, error.message);
+        self.notes.push(Note::Console(line));
         let at = self.position(self.block(undo)?.start - 1).line();
         let detail = format!("[{}] {}", error.code, error.message);
         self.report(Some(Unresolved::new(
@@ -154,10 +154,10 @@ impl Run<'_> {
         let (owner, depth) = self
             .owner_of(saga)
             .ok_or_else(|| self.corrupt(Corruption::SagaNotOpen))?;
-        let place = self.block(saga)?.base as usize;
-        let kept = place - self.offset_of(owner)? + 1;
+        let position = self.block(saga)?.base as usize;
+        let kept = position - self.offset_of(owner)? + 1;
         if !self.has_undos(saga) {
-            let failure = match self.slot_mut(place)? {
+            let failure = match self.slot_mut(position)? {
                 Some(Slot::Saga { failure }) => failure.take(),
                 _ => None,
             };

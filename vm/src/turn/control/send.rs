@@ -23,12 +23,12 @@ impl<'a> Run<'a> {
         let target = self.evaluate(target)?;
         let to = self.target(&target, "send")?;
         let value = self.evaluate(message)?;
-        let own = self.own_key(message)?;
+        let explicit = self.explicit_key(message)?;
         let message = self.normalise(&value)?;
         self.count_send()?;
-        let key = self.step_key(&to, &message, own);
+        let key = self.step_key(&to, &message, explicit);
         // An earlier run may have used the same explicit key.
-        let may_repeat = own.is_some() || self.branch().asked.repeats();
+        let may_repeat = explicit.is_some() || self.branch().requests.repeats();
         let intent = match key {
             Some(key) if may_repeat => Intent::Repeat(key),
             Some(key) => Intent::Step(key),
@@ -47,11 +47,11 @@ impl<'a> Run<'a> {
         if let Value::Frozen(Data::Address(address)) = value {
             return Ok(Address::clone(address));
         }
-        let what = format!(
+        let message = format!(
             "`{command}` needs the address of a worker, got {}",
             self.describe(value)
         );
-        Err(self.at_command(ScriptError::new(codes::NOT_AN_ADDRESS, what)))
+        Err(self.at_command(ScriptError::new(codes::NOT_AN_ADDRESS, message)))
     }
 
     /// Converts a value to a target, recognising a root instance's own outbox.

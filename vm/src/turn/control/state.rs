@@ -19,7 +19,7 @@ impl Run<'_> {
         block: BlockIndex,
         initial: OperandIndex,
     ) -> Result<Flow, ScriptError> {
-        let value = match self.take_kept(block)? {
+        let value = match self.take_inherited(block)? {
             Some(value) => value,
             None => {
                 let function = self.function(initial, "the initialiser of `withState`")?;
@@ -32,15 +32,18 @@ impl Run<'_> {
     }
 
     /// Takes the inherited value for a block: the one with the same name, or the next unnamed one.
-    fn take_kept(&mut self, block: BlockIndex) -> Result<Option<Data>, ScriptError> {
-        if self.kept.is_empty() {
+    fn take_inherited(&mut self, block: BlockIndex) -> Result<Option<Data>, ScriptError> {
+        if self.inherited_states.is_empty() {
             return Ok(None);
         }
         let BlockKind::State { name, .. } = &self.block(block)?.kind else {
             return Ok(None);
         };
-        let found = self.kept.iter().position(|kept| kept.name == *name);
-        Ok(found.map(|at| self.kept.remove(at).value))
+        let found = self
+            .inherited_states
+            .iter()
+            .position(|kept| kept.name == *name);
+        Ok(found.map(|at| self.inherited_states.remove(at).value))
     }
 
     /// Replaces a state with the result of its updater.
@@ -77,14 +80,14 @@ impl Run<'_> {
             Some(handle) => self.slot(self.slot_of(handle)?)?,
             None => None,
         };
-        let less = replaced.map_or(0, Slot::kept_bytes);
-        self.check_kept(more.saturating_sub(less))
+        let less = replaced.map_or(0, Slot::state_bytes);
+        self.check_stored_bytes(more.saturating_sub(less))
     }
 
     /// Checks that the run can store `more` additional bytes.
-    pub(super) fn check_kept(&self, more: u64) -> Result<(), ScriptError> {
+    pub(super) fn check_stored_bytes(&self, more: u64) -> Result<(), ScriptError> {
         let branches = self.next.branches.iter();
-        let bytes = branches.fold(more, |sum, branch| sum + branch.kept_bytes());
+        let bytes = branches.fold(more, |sum, branch| sum + branch.state_bytes());
         let limits = self.functions.limits();
         if bytes > limits.state_bytes {
             return Err(self.limit_exceeded(Limit::StateBytes));

@@ -10,7 +10,9 @@ use crate::data::{Address, Data};
 use crate::error::ScriptError;
 use crate::legacy_messages::{Corruption, revised};
 use crate::machine::is_truthy;
-use crate::reactive::{Said, Source, Told, instance_key, result_request, state_request};
+use crate::reactive::{
+    Source, SourceUpdate, SourceValue, instance_key, result_request, state_request,
+};
 use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Slot, Wait};
 
@@ -37,17 +39,17 @@ impl Run<'_> {
         let data = self.normalise(&value)?;
         let source = Source::read(&data).map_err(|error| self.at_command(error))?;
         let Some((to, request)) = subscription(source) else {
-            let what = revised!(
+            let message = revised!(
                 self.semantics,
                 unwatchable_source(),
                 "`waitForValue` needs a reactive function or a state; use `call` for a service and `delay` for a time"
             );
-            return Err(self.at_command(ScriptError::new(codes::NOT_A_SOURCE, what)));
+            return Err(self.at_command(ScriptError::new(codes::NOT_A_SOURCE, message)));
         };
-        let rest_ms = self.time_of(timeout)?;
+        let timeout_ms = self.timeout_ms(timeout)?;
         let watch = self.next_watch()?;
         self.effects.push(Effect::Subscribe { watch, to, request });
-        let timer = rest_ms.map(|rest_ms| self.set_timer(rest_ms));
+        let timer = timeout_ms.map(|timeout_ms| self.set_timer(timeout_ms));
         Ok(self.wait(Wait::Value { watch, timer }))
     }
 
@@ -60,7 +62,7 @@ impl Run<'_> {
     }
 
     /// Delivers a source update to the branch that subscribed to it.
-    pub(super) fn take_told(
+    pub(super) fn receive_update(
         &mut self,
         id: CallId,
         body: &Data,
@@ -69,9 +71,9 @@ impl Run<'_> {
     ) -> Result<Option<End>, ScriptError> {
         let reads = |wait: &Wait| match wait {
             Wait::Value { watch, .. } => *watch == id.number,
-            Wait::Sources(knowledge) => {
-                let mut sources = knowledge.sources.iter();
-                sources.any(|known| known.watch == id.number)
+            Wait::Sources(state) => {
+                let mut sources = state.sources.iter();
+                sources.any(|dependency| dependency.watch == id.number)
             }
             _ => false,
         };
@@ -82,19 +84,19 @@ impl Run<'_> {
             return Ok(None);
         };
         self.switch(at)?;
-        let told = Told::from_data(body);
+        let update = SourceUpdate::from_data(body);
         if matches!(self.branch().wait, Wait::Sources(_)) {
-            return self.take_source(id.number, told, version);
+            return self.receive_source_update(id.number, update, version);
         }
-        let taken = match told.said {
+        let result = match update.current {
             None => Ok(None),
-            Some(Said::Value(value)) => self.take_value(value, source),
-            Some(Said::Error(error)) => return self.source_failed(error, source.as_ref()),
+            Some(SourceValue::Value(value)) => self.receive_value(value, source),
+            Some(SourceValue::Error(error)) => return self.source_failed(error, source.as_ref()),
         };
-        taken.or_else(|error| self.raise(error, false))
+        result.or_else(|error| self.raise(error, false))
     }
 
-    fn take_value(
+    fn receive_value(
         &mut self,
         value: Data,
         source: Option<Address>,

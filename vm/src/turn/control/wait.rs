@@ -41,7 +41,7 @@ fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
 /// Returns whether deferred messages must be offered again after a turn. That is the case if a branch has reached a new
 /// wait, if a predicate depends on values that may have changed, or if no branch can accept them later, so that they
 /// must be dropped.
-pub(crate) fn offers_again(code: &ControlCode, before: &[Branch], after: &[Branch]) -> bool {
+pub(crate) fn retries_deferred(code: &ControlCode, before: &[Branch], after: &[Branch]) -> bool {
     let any_later =
         |branches: &[Branch]| branches.iter().any(|branch| may_listen_later(code, branch));
     if any_later(before) && !any_later(after) {
@@ -52,12 +52,12 @@ pub(crate) fn offers_again(code: &ControlCode, before: &[Branch], after: &[Branc
     old.sort_unstable();
     after.iter().filter(|branch| listens(branch)).any(|branch| {
         let at = branch.instruction;
-        old.binary_search(&at).is_err() || !decides_alone(code, at)
+        old.binary_search(&at).is_err() || !has_constant_predicate(code, at)
     })
 }
 
 /// Returns whether the predicate of a wait is a constant function.
-fn decides_alone(code: &ControlCode, instruction: u32) -> bool {
+fn has_constant_predicate(code: &ControlCode, instruction: u32) -> bool {
     match code.instructions.get(instruction as usize) {
         Some(Instruction::BlockEnterAwait { predicate, .. }) => {
             let predicate = code.operands.get(predicate.0 as usize);
@@ -70,13 +70,13 @@ fn decides_alone(code: &ControlCode, instruction: u32) -> bool {
 impl Run<'_> {
     /// Waits for a message, with an optional timeout.
     pub(super) fn listen(&mut self, timeout: Option<Timeout>) -> Result<Flow, ScriptError> {
-        let rest_ms = self.time_of(timeout)?;
-        let timer = rest_ms.map(|rest_ms| self.set_timer(rest_ms));
+        let timeout_ms = self.timeout_ms(timeout)?;
+        let timer = timeout_ms.map(|timeout_ms| self.set_timer(timeout_ms));
         Ok(self.wait(Wait::Message { timer }))
     }
 
     /// Offers a message to the branches that wait for one.
-    pub(super) fn take_message(
+    pub(super) fn receive_message(
         &mut self,
         body: Data,
         sender: Option<Address>,
@@ -89,11 +89,11 @@ impl Run<'_> {
             }
             offered += 1;
             self.switch(at)?;
-            match self.wanted(&body) {
+            match self.accepting_block(&body) {
                 Ok(None) => {}
                 Ok(Some(block)) => {
                     self.end_wait();
-                    self.takes_input();
+                    self.consume_input();
                     let sender = sender.map_or(Data::Undefined, Data::from);
                     let call = match (call, self.input) {
                         (Some(CallId::CLIENT), Some(message)) => Some(CallId::of_client(message)),
@@ -106,7 +106,7 @@ impl Run<'_> {
             }
         }
         if offered == 0 {
-            return Err(ScriptError::keeps_messages(self.semantics));
+            return Err(ScriptError::not_listening(self.semantics));
         }
         let code = &self.definition.code;
         if !self
@@ -118,14 +118,14 @@ impl Run<'_> {
             self.notes.push(Note::Dropped);
             return Ok(None);
         }
-        Ok(Some(End::Kept))
+        Ok(Some(End::Deferred))
     }
 
     /// Replaces the message of one handle with that of another.
     pub(super) fn replace(&mut self, handle: Handle, by: Handle) -> Result<Flow, ScriptError> {
         let message = self.slot(self.slot_of(by)?)?.cloned();
-        let place = self.slot_of(handle)?;
-        match (self.slot_mut(place)?, message) {
+        let position = self.slot_of(handle)?;
+        match (self.slot_mut(position)?, message) {
             (Some(replaced @ Slot::Message { .. }), Some(message @ Slot::Message { .. })) => {
                 let sender = address_in(&message);
                 *replaced = message;
@@ -137,7 +137,7 @@ impl Run<'_> {
     }
 
     /// Returns the block that the current wait enters for a message, or `None` if it does not accept the message.
-    fn wanted(&mut self, body: &Data) -> Result<Option<BlockIndex>, ScriptError> {
+    fn accepting_block(&mut self, body: &Data) -> Result<Option<BlockIndex>, ScriptError> {
         let definition = self.definition;
         let at = self.branch().instruction as usize;
         let Some(Instruction::BlockEnterAwait {
@@ -166,15 +166,15 @@ impl Run<'_> {
     }
 
     /// Handles the timeout of a wait: runs `otherwise`, or fails the command.
-    pub(super) fn time_is_over(
+    pub(super) fn time_out(
         &mut self,
         otherwise: Option<BlockIndex>,
-        what: &str,
+        message: &str,
     ) -> Result<Option<End>, ScriptError> {
         match otherwise {
-            Some(otherwise) => self.enter_otherwise(otherwise, timed_out(what)),
+            Some(otherwise) => self.enter_otherwise(otherwise, timed_out(message)),
             None => {
-                let error = self.at_command(ScriptError::new(codes::TIMED_OUT, what));
+                let error = self.at_command(ScriptError::new(codes::TIMED_OUT, message));
                 self.raise(error, true)
             }
         }
@@ -182,10 +182,10 @@ impl Run<'_> {
 }
 
 /// Returns the error value that a script sees for a timeout.
-pub(super) fn timed_out(what: &str) -> Data {
+pub(super) fn timed_out(message: &str) -> Data {
     let reason = Data::object_from([
         ("code", Data::from(codes::TIMED_OUT.code)),
-        ("message", Data::from(what)),
+        ("message", Data::from(message)),
         ("passing", Data::Boolean(true)),
     ]);
     reason.unwrap_or_default()

@@ -11,7 +11,7 @@ use crate::error::Trap;
 use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::freeze::Purpose;
-use crate::reactive::{Said, Source};
+use crate::reactive::{Source, SourceValue};
 
 impl RunHost<'_> {
     /// Starts recording the reads of a reactive function.
@@ -55,8 +55,8 @@ impl RunHost<'_> {
             .as_mut()
             .and_then(|reading| reading.look_up(&source))
         {
-            Some(Said::Value(value)) => Ok(machine.value(value)),
-            Some(Said::Error(error)) => {
+            Some(SourceValue::Value(value)) => Ok(machine.value(value)),
+            Some(SourceValue::Error(error)) => {
                 let error = machine.value(error);
                 Err(machine.throw(error))
             }

@@ -105,21 +105,21 @@ impl<'p> Host<'p> for RunHost<'_> {
             let index = index as u32;
             return Ok(Value::Host(HostRef::new(0, index)));
         }
-        let what = revised!(
+        let message = revised!(
             self.semantics,
             command_at_run_time(name),
             "`{name}` creates a command, which is possible only at deployment, not in a run-time function"
         );
-        Err(Trap::fatal(codes::STAGE, what))
+        Err(Trap::fatal(codes::STAGE, message))
     }
 
     fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
-        let what = revised!(
+        let message = revised!(
             self.semantics,
             shorthand_at_run_time(name),
             "`{name}` refers to a message only in the arguments of a command, not in a run-time function"
         );
-        Err(Trap::fatal(codes::STAGE, what))
+        Err(Trap::fatal(codes::STAGE, message))
     }
 
     fn call(

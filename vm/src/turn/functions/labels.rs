@@ -37,7 +37,7 @@ impl Worker {
         let function = program.definition(self.definition)?.labels()?;
         let state = self.open_states().into_iter().next();
         let state = state.or_else(|| left.cloned())?;
-        let said = compute(
+        let result = compute(
             program,
             function,
             &[state],
@@ -45,15 +45,15 @@ impl Worker {
             limits,
             semantics,
         );
-        Some(said.and_then(|said| labels_of(&said, semantics)))
+        Some(result.and_then(|result| labels_of(&result, semantics)))
     }
 }
 
 /// Validates the result of a `labels` function.
-fn labels_of(said: &Data, semantics: u32) -> Result<Labels, ScriptError> {
-    let bad = |what: String| Err(ScriptError::new(codes::BAD_LABELS, what));
-    let Data::Object(object) = said else {
-        let got = describe(said);
+fn labels_of(result: &Data, semantics: u32) -> Result<Labels, ScriptError> {
+    let bad = |message: String| Err(ScriptError::new(codes::BAD_LABELS, message));
+    let Data::Object(object) = result else {
+        let got = describe(result);
         return bad(revised!(
             semantics,
             labels_type(got),

@@ -6,7 +6,7 @@
 mod get;
 mod host;
 mod labels;
-mod outside;
+mod options;
 mod reading;
 
 use crate::builtins::NATIVES;
@@ -70,7 +70,7 @@ impl<'a> Functions<'a> {
         function: &Value<'a>,
         arguments: &[Value<'a>],
     ) -> Result<Value<'a>, ScriptError> {
-        self.machine.forget_places();
+        self.machine.reset_last_indices();
         self.machine
             .call(function, arguments)
             .map_err(|trap| self.machine.script_error(trap))
@@ -144,7 +144,7 @@ pub(crate) fn compute(
     limits: &Limits,
     semantics: u32,
 ) -> Result<Data, ScriptError> {
-    let memory = program.spare.take();
+    let memory = program.pool.take();
     let value = {
         let host = PureHost(semantics);
         let mut machine =
@@ -154,7 +154,7 @@ pub(crate) fn compute(
         let value = called.and_then(|value| machine.freeze(&value, purpose));
         value.map_err(|trap| machine.script_error(trap))
     };
-    program.spare.give_back(memory);
+    program.pool.give_back(memory);
     value
 }
 

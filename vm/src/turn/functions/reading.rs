@@ -8,7 +8,7 @@ use crate::error::Trap;
 use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::reactive::{
-    self, Knowledge, Said, clock_source, effect_source, result_source, state_source,
+    self, ReactiveState, SourceValue, clock_source, effect_source, result_source, state_source,
 };
 use crate::text::Text;
 
@@ -16,8 +16,8 @@ use crate::text::Text;
 #[derive(Debug, Default)]
 pub(crate) struct Reading {
     /// The index of each stored source, by its encoding.
-    places: BTreeMap<Vec<u8>, usize>,
-    said: Vec<Option<Said>>,
+    indices: BTreeMap<Vec<u8>, usize>,
+    values: Vec<Option<SourceValue>>,
     /// Whether each source was read.
     pub(crate) read: Vec<bool>,
     /// The source without a value at which the evaluation stopped.
@@ -25,33 +25,33 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    pub(crate) fn of(knowledge: &Knowledge) -> Reading {
-        let known = knowledge.sources.iter();
-        let places = known
+    pub(crate) fn of(state: &ReactiveState) -> Reading {
+        let dependency = state.sources.iter();
+        let indices = dependency
             .enumerate()
-            .map(|(at, known)| (known.source.encode(), at));
+            .map(|(at, dependency)| (dependency.source.encode(), at));
         Reading {
-            places: places.collect(),
-            said: knowledge
+            indices: indices.collect(),
+            values: state
                 .sources
                 .iter()
-                .map(|known| known.said.clone())
+                .map(|dependency| dependency.value.clone())
                 .collect(),
-            read: vec![false; knowledge.sources.len()],
+            read: vec![false; state.sources.len()],
             missing: None,
         }
     }
 
-    pub(super) fn look_up(&mut self, source: &Data) -> Option<Said> {
-        let place = self.places.get(&source.encode()).copied();
-        if let Some(read) = place.and_then(|place| self.read.get_mut(place)) {
+    pub(super) fn look_up(&mut self, source: &Data) -> Option<SourceValue> {
+        let index = self.indices.get(&source.encode()).copied();
+        if let Some(read) = index.and_then(|index| self.read.get_mut(index)) {
             *read = true;
         }
-        let said = place.and_then(|place| self.said.get(place).cloned().flatten());
-        if said.is_none() {
+        let value = index.and_then(|index| self.values.get(index).cloned().flatten());
+        if value.is_none() {
             self.missing = Some(source.clone());
         }
-        said
+        value
     }
 }
 
@@ -110,12 +110,12 @@ pub(super) fn result_of<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     if of.key.is_some() {
-        let what = revised!(
+        let message = revised!(
             machine.semantics,
             instance_called(of),
             "{of} is the address of an instance, not a reactive function"
         );
-        return Err(machine.type_error(what));
+        return Err(machine.type_error(message));
     }
     let of = machine.value(Data::from(of.clone()));
     result_source(machine, of, arguments)

@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn head() -> Head {
-    Head {
+fn head() -> Header {
+    Header {
         cluster: ClusterId([7; 16]),
         name: "test".to_owned(),
         shard_count: 2,
@@ -14,11 +14,11 @@ fn head() -> Head {
 }
 
 fn records() -> Vec<Record> {
-    let mut records = vec![Record::Head(head())];
+    let mut records = vec![Record::Header(head())];
     for group in 0..3 {
         records.push(Record::Group {
             group,
-            life: Incarnation(1),
+            incarnation: Incarnation(1),
             unit: 5,
         });
         let pair = |at: u8| (Bytes::from(vec![at]), Bytes::from(vec![at; 20]));
@@ -36,7 +36,7 @@ fn records() -> Vec<Record> {
 }
 
 fn file_of(records: &[Record]) -> Vec<u8> {
-    let mut bytes = beginning().to_vec();
+    let mut bytes = preamble().to_vec();
     for record in records {
         bytes.extend_from_slice(&frame(record));
     }
@@ -50,7 +50,7 @@ fn check(bytes: &[u8]) -> Result<Summary, FormatError> {
 }
 
 #[test]
-fn what_was_written_is_read_back() {
+fn records_round_trip() {
     let bytes = file_of(&records());
     let mut reader = Reader::new(&bytes[..]).unwrap();
     for record in records() {
@@ -65,7 +65,7 @@ fn what_was_written_is_read_back() {
 }
 
 #[test]
-fn a_file_that_was_cut_anywhere_is_refused_and_the_place_is_said() {
+fn truncation_is_reported_with_its_offset() {
     let bytes = file_of(&records());
     assert!(matches!(check(&[]), Err(FormatError::Foreign)));
     for length in 1..bytes.len() {
@@ -77,15 +77,15 @@ fn a_file_that_was_cut_anywhere_is_refused_and_the_place_is_said() {
 }
 
 #[test]
-fn a_bit_that_was_flipped_anywhere_is_found_out() {
+fn every_bit_flip_is_detected() {
     let bytes = file_of(&records());
     for at in 0..bytes.len() * 8 {
         let mut flipped = bytes.clone();
         flipped[at / 8] ^= 1 << (at % 8);
         let found = check(&flipped);
         match found {
-            Err(FormatError::Foreign) => assert!(at < MARK.len() * 8),
-            Err(FormatError::Version { .. }) => assert_eq!(at / 8, MARK.len()),
+            Err(FormatError::Foreign) => assert!(at < MAGIC.len() * 8),
+            Err(FormatError::Version { .. }) => assert_eq!(at / 8, MAGIC.len()),
             // A corrupt length that points past the end of the file.
             Err(FormatError::Incomplete { .. }) => {}
             Err(FormatError::Damaged { offset, .. }) => assert!(offset <= at as u64 / 8),
@@ -95,7 +95,7 @@ fn a_bit_that_was_flipped_anywhere_is_found_out() {
 }
 
 #[test]
-fn frames_in_another_order_twice_or_left_out_are_refused() {
+fn missing_duplicate_or_trailing_frames_are_rejected() {
     let all = records();
     for at in 0..all.len() {
         let mut missing = all.clone();
@@ -111,7 +111,7 @@ fn frames_in_another_order_twice_or_left_out_are_refused() {
 }
 
 #[test]
-fn something_else_is_no_backup() {
+fn other_files_and_versions_are_rejected() {
     for other in [&b"#!/bin/sh"[..], b"TROUPE", b"{}", &[0; 64]] {
         match check(other) {
             Err(FormatError::Foreign) => {}
@@ -120,7 +120,7 @@ fn something_else_is_no_backup() {
         }
     }
     let mut newer = file_of(&records());
-    newer[MARK.len()] = VERSION + 1;
+    newer[MAGIC.len()] = VERSION + 1;
     assert!(matches!(
         check(&newer),
         Err(FormatError::Version { found }) if found == VERSION + 1

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use cluster::dispatch::{Dispatch, Word};
+use cluster::dispatch::{Dispatch, RequestEvent};
 use cluster::query;
 
 use super::super::{DriverParts, log_unreadable};
@@ -24,8 +24,8 @@ pub(super) enum Rejection {
 
 impl Rejection {
     /// Returns the report that makes the shard drop the request.
-    pub(super) fn word(&self, request: &Dispatch) -> Option<Word> {
-        matches!(self, Rejection::Expired).then(|| Word::Silence {
+    pub(super) fn report(&self, request: &Dispatch) -> Option<RequestEvent> {
+        matches!(self, Rejection::Expired).then(|| RequestEvent::NoResponse {
             attempt: request.attempt,
             reason: "the call timed out before it was sent".to_owned(),
         })

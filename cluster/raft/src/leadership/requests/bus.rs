@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::codes;
-use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use tokio::sync::mpsc;
 use transport::{BusError, HeaderError, Headers};
 
-use super::{DriverParts, Open, Sign, admission, note_attempt, reading, record};
+use super::{DriverParts, Notification, PendingRequests, admission, note_attempt, record, replies};
 
 /// The header with the step's key. It has the same name as in HTTP.
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
@@ -21,23 +21,23 @@ const ATTEMPT: &str = "Troupe-Attempt";
 const DEADLINE: &str = "Troupe-Deadline";
 
 /// Publishes the request until a report arrives or the attempt times out.
-pub(super) async fn ask(
+pub(super) async fn run(
     parts: Arc<DriverParts>,
-    open: Arc<Open>,
-    mut signs: mpsc::UnboundedReceiver<Sign>,
+    pending: Arc<PendingRequests>,
+    mut notifications: mpsc::UnboundedReceiver<Notification>,
     request: Dispatch,
 ) {
-    let mut listens = open.listens.subscribe();
+    let mut listens = pending.listens.subscribe();
     if listens.wait_for(|listens| *listens).await.is_err() {
         return;
     }
     let start = parts.clock.unix_nanos();
-    let Some((word, error)) = attempt(&parts, &mut signs, &request).await else {
+    let Some((report, error)) = attempt(&parts, &mut notifications, &request).await else {
         return;
     };
     note_attempt(&parts, &request, start, error);
-    if let Some(word) = word {
-        record(&parts, request.stamp.id, word).await;
+    if let Some(report) = report {
+        record(&parts, request.stamp.id, report).await;
     }
 }
 
@@ -45,78 +45,87 @@ pub(super) async fn ask(
 /// attempt was abandoned.
 async fn attempt(
     parts: &DriverParts,
-    signs: &mut mpsc::UnboundedReceiver<Sign>,
+    notifications: &mut mpsc::UnboundedReceiver<Notification>,
     request: &Dispatch,
-) -> Option<(Option<Word>, Option<String>)> {
+) -> Option<(Option<RequestEvent>, Option<String>)> {
     let limits = &parts.limits;
     loop {
         if let Err(rejection) = admission::admit(parts, request).await {
-            return rejection.word(request).map(|word| (Some(word), None));
+            return rejection.report(request).map(|report| (Some(report), None));
         }
         let unsent = match publish(parts, request).await {
             Ok(()) => None,
-            Err(Unsent::Never(error)) => {
-                let why = error.message.clone();
-                return Some((Some(Word::Error(error)), Some(why)));
+            Err(PublishError::Permanent(error)) => {
+                let span_error = error.message.clone();
+                return Some((Some(RequestEvent::Error(error)), Some(span_error)));
             }
-            Err(Unsent::Now(reason)) => Some(reason),
+            Err(PublishError::Transient(reason)) => Some(reason),
         };
-        let patience_ms = match unsent {
+        let timeout_ms = match unsent {
             None => limits.service_silence_ms,
-            Some(_) => limits.service_look_ms,
+            Some(_) => limits.service_retry_ms,
         };
         let left_ms = request.until_ms.saturating_sub(parts.time.now_ms());
-        let mut told = self::told(signs, patience_ms.min(left_ms)).await;
+        let mut wait_result =
+            self::wait_for_notification(notifications, timeout_ms.min(left_ms)).await;
         let mut reason = unsent.clone();
-        if matches!(told, Told::Nobody) {
+        if matches!(wait_result, WaitResult::NoSubscribers) {
             reason = Some("the service's subject has no subscribers".to_owned());
-            told = self::told(signs, limits.service_look_ms.min(left_ms)).await;
+            wait_result =
+                self::wait_for_notification(notifications, limits.service_retry_ms.min(left_ms))
+                    .await;
         }
-        match told {
-            Told::Gone => return None,
-            Told::Heard(error) => return Some((None, error)),
-            Told::Nobody | Told::Nothing => {}
+        match wait_result {
+            WaitResult::Abandoned => return None,
+            WaitResult::Reported(error) => return Some((None, error)),
+            WaitResult::NoSubscribers | WaitResult::TimedOut => {}
         }
         if reason.is_none() || parts.time.now_ms() >= request.until_ms {
             let reason = reason.unwrap_or_else(|| "the service did not respond in time".to_owned());
-            let word = Word::Silence {
+            let report = RequestEvent::NoResponse {
                 attempt: request.attempt,
                 reason: reason.clone(),
             };
-            return Some((Some(word), Some(reason)));
+            return Some((Some(report), Some(reason)));
         }
     }
 }
 
 /// The result of waiting for a notification.
-enum Told {
-    Heard(Option<String>),
-    Nobody,
-    Nothing,
-    Gone,
+enum WaitResult {
+    Reported(Option<String>),
+    NoSubscribers,
+    TimedOut,
+    Abandoned,
 }
 
-async fn told(signs: &mut mpsc::UnboundedReceiver<Sign>, wait_ms: u64) -> Told {
+async fn wait_for_notification(
+    notifications: &mut mpsc::UnboundedReceiver<Notification>,
+    wait_ms: u64,
+) -> WaitResult {
     let wait = Duration::from_millis(wait_ms);
-    match tokio::time::timeout(wait, signs.recv()).await {
-        Ok(Some(Sign::Heard(error))) => Told::Heard(error),
-        Ok(Some(Sign::Nobody)) => Told::Nobody,
-        Ok(None) => Told::Gone,
-        Err(_) => Told::Nothing,
+    match tokio::time::timeout(wait, notifications.recv()).await {
+        Ok(Some(Notification::Reported(error))) => WaitResult::Reported(error),
+        Ok(Some(Notification::NoSubscribers)) => WaitResult::NoSubscribers,
+        Ok(None) => WaitResult::Abandoned,
+        Err(_) => WaitResult::TimedOut,
     }
 }
 
 /// The reason why a request was not published.
-enum Unsent {
+enum PublishError {
     /// The request can never be sent.
-    Never(ServiceError),
+    Permanent(ServiceError),
     /// The bus is temporarily unavailable.
-    Now(String),
+    Transient(String),
 }
 
-async fn publish(parts: &DriverParts, request: &Dispatch) -> Result<(), Unsent> {
-    let never = |code: &str, what: String| Unsent::Never(ServiceError::new(code, what, false));
-    let payload = reading::to_json(&request.body).map_err(|what| never(codes::BAD_BODY, what))?;
+async fn publish(parts: &DriverParts, request: &Dispatch) -> Result<(), PublishError> {
+    let never = |code: &str, message: String| {
+        PublishError::Permanent(ServiceError::new(code, message, false))
+    };
+    let payload =
+        replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;
     let headers = headers(request).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
     let endpoint = &parts.router.endpoint;
     let subject = endpoint.subjects.service(&request.service);
@@ -128,10 +137,10 @@ async fn publish(parts: &DriverParts, request: &Dispatch) -> Result<(), Unsent> 
     published.await.map_err(|error| match error {
         BusError::TooLarge { .. } => {
             let service = &request.service;
-            let what = format!("cannot send the message to the service {service}: {error}");
-            never(codes::TOO_LARGE, what)
+            let message = format!("cannot send the message to the service {service}: {error}");
+            never(codes::TOO_LARGE, message)
         }
-        error => Unsent::Now(error.to_string()),
+        error => PublishError::Transient(error.to_string()),
     })
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::BuiltIn;
-use cluster::dispatch::{Dispatch, Word};
+use cluster::dispatch::{Dispatch, RequestEvent};
 use tokio::sync::{Semaphore, watch};
 use transport::MessageId;
 
@@ -41,8 +41,8 @@ impl Attempts {
         };
         let slots = Arc::clone(&self.slots);
         async move {
-            if let Some(word) = attempt.run(&parts, &slots, &request).await {
-                record(&parts, request.stamp.id, word).await;
+            if let Some(report) = attempt.run(&parts, &slots, &request).await {
+                record(&parts, request.stamp.id, report).await;
             }
         }
     }
@@ -65,7 +65,7 @@ impl Attempt {
         parts: &DriverParts,
         slots: &Semaphore,
         request: &Dispatch,
-    ) -> Option<Word> {
+    ) -> Option<RequestEvent> {
         let queued = async {
             (
                 slots.acquire().await,
@@ -74,23 +74,22 @@ impl Attempt {
         };
         let (_slot, admitted) = self.unless_aborted(queued).await?;
         if let Err(rejection) = admitted {
-            return rejection.word(request);
+            return rejection.report(request);
         }
         if self.is_superseded() {
             return None;
         }
         let start = parts.clock.unix_nanos();
         let performed = perform_once(parts, BuiltIn::Http, request);
-        let Some(word) = self.unless_aborted(performed).await else {
+        let Some(report) = self.unless_aborted(performed).await else {
             let timed_out = admission::is_expired(parts, request);
             let error = timed_out.then(|| "no response before the call timed out".to_owned());
             note_attempt(parts, request, start, error);
             return None;
         };
         // The shard counted this attempt as failed when it began the next one.
-        let is_lost =
-            matches!(&word, Word::Error(error) if error.passing && error.status.is_none());
-        (!(is_lost && self.is_superseded())).then_some(word)
+        let is_lost = matches!(&report, RequestEvent::Error(error) if error.passing && error.status.is_none());
+        (!(is_lost && self.is_superseded())).then_some(report)
     }
 
     fn is_superseded(&self) -> bool {

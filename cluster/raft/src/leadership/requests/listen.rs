@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::dispatch::Word;
+use cluster::dispatch::RequestEvent;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use transport::{BusError, BusMessage, Headers, MessageId, Route, SubscribeOptions};
 
 use super::pace::Pace;
-use super::{DriverParts, Open, Sign, reading, record};
+use super::{DriverParts, Notification, PendingRequests, record, replies};
 
 /// Listens until the bus is closed.
-pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
+pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) {
     let pattern = parts.router.endpoint.subjects.answers(parts.shard);
     let mut subscription = loop {
         let bus = &parts.router.endpoint.buses.traffic;
@@ -31,7 +31,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
             }
         }
     };
-    open.listens.send_replace(true);
+    pending.listens.send_replace(true);
     // Unlike spawned tasks, these are first polled in the order in which they were added, so the replies of a service
     // are proposed in the order in which they arrived.
     let mut records = FuturesUnordered::new();
@@ -39,7 +39,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
     loop {
         let now_ms = parts.time.now_ms();
         for (request, note) in pace.take_due(now_ms) {
-            records.push(take(&parts, request, note, None));
+            records.push(record_and_confirm(&parts, request, note, None));
         }
         let due_ms = pace.next_due_ms();
         let wait = Duration::from_millis(due_ms.unwrap_or(0).saturating_sub(now_ms));
@@ -53,19 +53,19 @@ pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
         let Some(request) = request_of(&parts, &message) else {
             continue;
         };
-        if message.is_nobody_listens() {
-            open.tell(request, Sign::Nobody);
+        if message.is_no_responders() {
+            pending.notify(request, Notification::NoSubscribers);
             continue;
         }
         let now_ms = parts.time.now_ms();
-        let (held, word) = pace.admit(request, reading::word(&message, now_ms), now_ms);
-        let error = match &word {
-            Word::Error(error) => Some(error.message.clone()),
+        let (held, report) = pace.admit(request, replies::parse_report(&message, now_ms), now_ms);
+        let error = match &report {
+            RequestEvent::Error(error) => Some(error.message.clone()),
             _ => None,
         };
-        open.tell(request, Sign::Heard(error));
-        records.extend(held.map(|note| take(&parts, request, note, None)));
-        records.push(take(&parts, request, word, Some(message)));
+        pending.notify(request, Notification::Reported(error));
+        records.extend(held.map(|note| record_and_confirm(&parts, request, note, None)));
+        records.push(record_and_confirm(&parts, request, report, Some(message)));
     }
 }
 
@@ -82,8 +82,13 @@ fn request_of(parts: &DriverParts, message: &BusMessage) -> Option<MessageId> {
 }
 
 /// Records a report and confirms it if the sender asked for that.
-async fn take(parts: &DriverParts, request: MessageId, word: Word, message: Option<BusMessage>) {
-    let wanted = record(parts, request, word).await;
+async fn record_and_confirm(
+    parts: &DriverParts,
+    request: MessageId,
+    report: RequestEvent,
+    message: Option<BusMessage>,
+) {
+    let wanted = record(parts, request, report).await;
     let message = message.filter(|message| message.reply.is_some());
     if let (Some(wanted), Some(message)) = (wanted, message) {
         let payload = Bytes::from(format!("{{\"wanted\":{wanted}}}"));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cluster::Body;
-use cluster::dispatch::Word;
+use cluster::dispatch::RequestEvent;
 use transport::MessageId;
 
 /// The shortest time between two notes of a call.
@@ -22,10 +22,10 @@ struct Interval {
 }
 
 impl Interval {
-    fn release(&mut self) -> Option<Word> {
+    fn release(&mut self) -> Option<RequestEvent> {
         let for_ms = self.for_ms;
         let body = self.held.take()?;
-        Some(Word::Progress { for_ms, body })
+        Some(RequestEvent::Progress { for_ms, body })
     }
 }
 
@@ -34,11 +34,11 @@ impl Pace {
     pub(super) fn admit(
         &mut self,
         request: MessageId,
-        word: Word,
+        report: RequestEvent,
         now_ms: u64,
-    ) -> (Option<Word>, Word) {
+    ) -> (Option<RequestEvent>, RequestEvent) {
         let Some(interval) = self.0.get_mut(&request) else {
-            if let Word::Progress { for_ms, .. } = word {
+            if let RequestEvent::Progress { for_ms, .. } = report {
                 let interval = Interval {
                     ends_ms: now_ms.saturating_add(INTERVAL_MS),
                     held: None,
@@ -46,16 +46,16 @@ impl Pace {
                 };
                 self.0.insert(request, interval);
             }
-            return (None, word);
+            return (None, report);
         };
-        match word {
-            Word::Progress { for_ms, body } => {
+        match report {
+            RequestEvent::Progress { for_ms, body } => {
                 (interval.held, interval.for_ms) = (Some(body), for_ms);
-                (None, Word::Working { for_ms })
+                (None, RequestEvent::Working { for_ms })
             }
-            Word::Working { for_ms } => {
+            RequestEvent::Working { for_ms } => {
                 interval.for_ms = for_ms;
-                (None, word)
+                (None, report)
             }
             last => (interval.release(), last),
         }
@@ -67,7 +67,7 @@ impl Pace {
     }
 
     /// Returns the held notes whose interval has ended.
-    pub(super) fn take_due(&mut self, now_ms: u64) -> Vec<(MessageId, Word)> {
+    pub(super) fn take_due(&mut self, now_ms: u64) -> Vec<(MessageId, RequestEvent)> {
         let mut due = Vec::new();
         self.0.retain(|request, interval| {
             if interval.ends_ms > now_ms {
@@ -90,9 +90,9 @@ mod tests {
 
     const REQUEST: MessageId = MessageId([1; 16]);
 
-    fn note(text: &str) -> Word {
+    fn note(text: &str) -> RequestEvent {
         let body = Body::from_data(vm::Data::text(text));
-        Word::Progress { for_ms: 500, body }
+        RequestEvent::Progress { for_ms: 500, body }
     }
 
     #[test]
@@ -100,7 +100,7 @@ mod tests {
         let mut pace = Pace::default();
         assert_eq!(pace.admit(REQUEST, note("a"), 0), (None, note("a")));
         for (text, now_ms) in [("b", 5), ("c", 10)] {
-            let working = Word::Working { for_ms: 500 };
+            let working = RequestEvent::Working { for_ms: 500 };
             assert_eq!(pace.admit(REQUEST, note(text), now_ms), (None, working));
         }
         assert_eq!(pace.next_due_ms(), Some(100));
@@ -115,8 +115,8 @@ mod tests {
         let mut pace = Pace::default();
         pace.admit(REQUEST, note("a"), 0);
         pace.admit(REQUEST, note("b"), 5);
-        let admitted = pace.admit(REQUEST, Word::Answer(None), 10);
-        assert_eq!(admitted, (Some(note("b")), Word::Answer(None)));
+        let admitted = pace.admit(REQUEST, RequestEvent::Answer(None), 10);
+        assert_eq!(admitted, (Some(note("b")), RequestEvent::Answer(None)));
         assert_eq!(pace.take_due(100), []);
     }
 }

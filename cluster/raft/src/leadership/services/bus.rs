@@ -9,48 +9,50 @@ use transport::{BusError, Headers, Subject};
 use vm::Data;
 
 use super::request::Fields;
-use super::{Fault, Performed};
+use super::{Performed, ServiceFault};
 use crate::leadership::DriverParts;
 
 const FIELDS: [&str; 3] = ["subject", "message", "headers"];
 
 /// The first tokens of reserved subjects, in addition to those that start with `$`.
-const PRIVATE: [&str; 2] = ["troupe", "_INBOX"];
+const RESERVED: [&str; 2] = ["troupe", "_INBOX"];
 
 /// Publishes one message.
 pub(super) async fn perform(
     parts: &DriverParts,
     request: &Dispatch,
     body: &Data,
-) -> Result<Performed, Fault> {
+) -> Result<Performed, ServiceFault> {
     let fields = Fields::read("Bus", body, &FIELDS)?;
     let subject = subject(&fields.required("subject")?)?;
     let namespace = request.service.namespace();
-    if !parts.reach.publishes(namespace, &subject) {
-        return Err(Fault {
+    if !parts.bus_permissions.may_publish(namespace, &subject) {
+        return Err(ServiceFault {
             code: "E-bus-not-allowed",
             message: format!(
                 "workers of the namespace `{namespace}` may not publish on `{subject}`; an administrator can \
                  allow it with `bus` in [namespace.{namespace}] of access.toml"
             ),
-            passing: false,
+            is_retryable: false,
         });
     }
     let mut headers = Headers::of_stamp(&request.stamp);
     let (named, secrets) = fields.headers()?;
     if !secrets.is_empty() {
-        return Err(Fault::request("only Http supports secrets in headers"));
+        return Err(ServiceFault::request(
+            "only Http supports secrets in headers",
+        ));
     }
     for (name, value) in named {
-        let small = name.to_ascii_lowercase();
-        let is_own = |prefix: &str| small.starts_with(prefix);
+        let lowercase = name.to_ascii_lowercase();
+        let is_own = |prefix: &str| lowercase.starts_with(prefix);
         if headers.get(&name).is_some() || is_own("troupe-") || is_own("nats-") {
-            return Err(Fault::request(format!(
+            return Err(ServiceFault::request(format!(
                 "the header `{name}` is set by Bus; remove it"
             )));
         }
         let set = headers.set(name, value);
-        set.map_err(|error| Fault::request(error.to_string()))?;
+        set.map_err(|error| ServiceFault::request(error.to_string()))?;
     }
     let payload = fields
         .get("message")
@@ -58,24 +60,24 @@ pub(super) async fn perform(
     let bus = &parts.router.endpoint.buses.traffic;
     match bus.publish(subject, headers, payload).await {
         Ok(()) => Ok(Performed::Done),
-        Err(error @ (BusError::TooLarge { .. } | BusError::Refused { .. })) => Err(Fault {
+        Err(error @ (BusError::TooLarge { .. } | BusError::Refused { .. })) => Err(ServiceFault {
             code: error.code(),
             message: error.to_string(),
-            passing: false,
+            is_retryable: false,
         }),
-        Err(error) => Ok(Performed::Later(error.to_string())),
+        Err(error) => Ok(Performed::Unavailable(error.to_string())),
     }
 }
 
-fn subject(text: &str) -> Result<Subject, Fault> {
+fn subject(text: &str) -> Result<Subject, ServiceFault> {
     let first = text.split('.').next().unwrap_or("");
-    if PRIVATE.contains(&first) || first.starts_with('$') {
-        return Err(Fault::request(format!(
+    if RESERVED.contains(&first) || first.starts_with('$') {
+        return Err(ServiceFault::request(format!(
             "the subject `{text}` is reserved, like all that start with `troupe`, `_INBOX` or `$`; send to a \
              worker or service by name instead"
         )));
     }
-    Subject::new(text).map_err(|error| Fault::request(format!("`subject`: {error}")))
+    Subject::new(text).map_err(|error| ServiceFault::request(format!("`subject`: {error}")))
 }
 
 #[cfg(test)]

@@ -18,11 +18,11 @@ use transport::{HopKind, MessageId, Namespace, Stamp};
 use vm::{Data, StepKey};
 
 use super::request::Fields;
-use super::{Fault, Performed};
+use super::{Performed, ServiceFault};
 use crate::leadership::DriverParts;
 use crate::limits::DriverLimits;
 use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
-use outcome::Wanted;
+use outcome::AcceptedStatuses;
 
 const FIELDS: [&str; 8] = [
     "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook",
@@ -43,7 +43,7 @@ const OWN_HEADERS: [&str; 10] = [
 ];
 
 /// How long servers are assumed to retain idempotency keys: one day, as payment providers do.
-const KEYS_KEPT_MS: u64 = 24 * 60 * 60 * 1000;
+const KEY_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// Performs the request that a message describes. For a webhook, a failure becomes an error of the call and is never
 /// delivered as its reply.
@@ -51,19 +51,23 @@ pub(super) async fn perform(
     parts: &DriverParts,
     call: &Dispatch,
     body: &Data,
-) -> Result<Performed, Fault> {
-    let done = ask(parts, call, body).await;
+) -> Result<Performed, ServiceFault> {
+    let done = send_request(parts, call, body).await;
     match done {
         Err(fault) if webhook::is_wanted(body) => {
-            let error = ServiceError::new(fault.code, fault.message, fault.passing);
-            Ok(Performed::Refused(Box::new(error), None))
+            let error = ServiceError::new(fault.code, fault.message, fault.is_retryable);
+            Ok(Performed::Failed(Box::new(error), None))
         }
         done => done,
     }
 }
 
-async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Performed, Fault> {
-    let hooked = webhook::placed((parts.http.public_url(), parts.shard), call, body)?;
+async fn send_request(
+    parts: &DriverParts,
+    call: &Dispatch,
+    body: &Data,
+) -> Result<Performed, ServiceFault> {
+    let hooked = webhook::with_callback_url((parts.http.public_url(), parts.shard), call, body)?;
     let body = hooked.as_ref().unwrap_or(body);
     let mut request = request((&call.stamp, call.key), body, &parts.limits)?;
     request.namespace = call.service.namespace().clone();
@@ -77,22 +81,22 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
     }
     // If the shard can deliver errors only as messages, every response is a reply.
     let wanted = match call.attempts {
-        Some(_) => Wanted::read(&Fields::read("Http", body, &FIELDS)?)?,
-        None => Wanted::Any,
+        Some(_) => AcceptedStatuses::read(&Fields::read("Http", body, &FIELDS)?)?,
+        None => AcceptedStatuses::Any,
     };
     let wanted = match (&hooked, wanted) {
-        (Some(_), Wanted::Any) => Wanted::Success(Vec::new()),
+        (Some(_), AcceptedStatuses::Any) => AcceptedStatuses::Success(Vec::new()),
         (_, wanted) => wanted,
     };
-    if is_forgotten(call, &request.method, parts.time.now_ms()) {
-        return Err(Fault {
+    if is_key_expired(call, &request.method, parts.time.now_ms()) {
+        return Err(ServiceFault {
             code: codes::OUTCOME_UNKNOWN,
             message: format!(
                 "{} {} may have been sent more than a day ago, so the server may no longer recognise its \
                  idempotency key",
                 request.method, request.url
             ),
-            passing: false,
+            is_retryable: false,
         });
     }
     let is_last = call.attempts.is_none_or(|most| call.attempt >= most);
@@ -101,18 +105,18 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
             let now_ms = parts.time.now_ms();
             let performed = outcome::performed(call, &wanted, &response, now_ms);
             Ok(match (hooked, performed) {
-                (Some(_), Performed::Said(fields)) => Performed::Begun(Some(fields)),
+                (Some(_), Performed::Replied(fields)) => Performed::AwaitingWebhook(Some(fields)),
                 (_, performed) => performed,
             })
         }
         // The server may have received the request and may still call the webhook.
-        Err(error) if hooked.is_some() && is_last && error.leaves_unknown() => {
-            Ok(Performed::Begun(None))
+        Err(error) if hooked.is_some() && is_last && error.is_outcome_unknown() => {
+            Ok(Performed::AwaitingWebhook(None))
         }
-        Err(error) if wanted.tells_errors() => Err(fault(&error)),
+        Err(error) if wanted.delivers_errors() => Err(fault(&error)),
         Err(error) => {
-            let error = ServiceError::new(error.code(), error.to_string(), error.is_passing());
-            Ok(Performed::Refused(Box::new(error), None))
+            let error = ServiceError::new(error.code(), error.to_string(), error.is_retryable());
+            Ok(Performed::Failed(Box::new(error), None))
         }
     }
 }
@@ -138,17 +142,17 @@ fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
 }
 
 /// Returns whether a retry is unsafe because the server may have expired the idempotency key.
-fn is_forgotten(call: &Dispatch, method: &str, now_ms: u64) -> bool {
+fn is_key_expired(call: &Dispatch, method: &str, now_ms: u64) -> bool {
     let first_ms = call.stamp.time.millis();
     let changes = matches!(method, "POST" | "PATCH");
-    changes && call.may_repeat && now_ms.saturating_sub(first_ms) > KEYS_KEPT_MS
+    changes && call.may_repeat && now_ms.saturating_sub(first_ms) > KEY_RETENTION_MS
 }
 
-fn fault(error: &HttpError) -> Fault {
-    Fault {
+fn fault(error: &HttpError) -> ServiceFault {
+    ServiceFault {
         code: error.code(),
         message: error.to_string(),
-        passing: error.is_passing(),
+        is_retryable: error.is_retryable(),
     }
 }
 
@@ -157,7 +161,7 @@ fn request(
     (stamp, key): (&Stamp, StepKey),
     body: &Data,
     limits: &DriverLimits,
-) -> Result<HttpRequest, Fault> {
+) -> Result<HttpRequest, ServiceFault> {
     let fields = Fields::read("Http", body, &FIELDS)?;
     let method = fields.text("method")?.unwrap_or_else(|| "GET".to_owned());
     let method = method.to_ascii_uppercase();
@@ -171,13 +175,13 @@ fn request(
     let names = headers.iter().map(|(name, _)| name);
     let mut names = names.chain(secrets.iter().map(|header| &header.name));
     if let Some(name) = names.find(|name| OWN_HEADERS.contains(&name.as_str())) {
-        return Err(Fault::request(format!(
+        return Err(ServiceFault::request(format!(
             "the header `{name}` is set by Http; remove it"
         )));
     }
     let (payload, media_type) = payload(&fields)?;
     if !payload.is_empty() && matches!(method.as_str(), "GET" | "HEAD") {
-        return Err(Fault::request(format!(
+        return Err(ServiceFault::request(format!(
             "a {method} request cannot have a body; specify a `method` such as \"POST\""
         )));
     }
@@ -208,15 +212,15 @@ fn request(
 }
 
 /// Returns the request body and its default content type.
-fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), Fault> {
+fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), ServiceFault> {
     match (fields.get("body"), fields.text("base64")?) {
-        (Some(_), Some(_)) => Err(Fault::request(
+        (Some(_), Some(_)) => Err(ServiceFault::request(
             "a request cannot have both `body` and `base64`",
         )),
         (None, None) => Ok((Bytes::new(), None)),
         (None, Some(text)) => match BASE64.decode(text) {
             Ok(bytes) => Ok((Bytes::from(bytes), Some("application/octet-stream"))),
-            Err(error) => Err(Fault::request(format!(
+            Err(error) => Err(ServiceFault::request(format!(
                 "`base64` is not valid Base64: {error}"
             ))),
         },
@@ -228,12 +232,12 @@ fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), Fault> 
     }
 }
 
-fn deadline(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Duration, Fault> {
+fn deadline(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Duration, ServiceFault> {
     let max = limits.http_deadline_ms_max;
     match fields.number("timeout")? {
         None => Ok(Duration::from_millis(limits.http_deadline_ms)),
         Some(ms) if ms >= 1.0 && ms <= max as f64 => Ok(Duration::from_millis(ms as u64)),
-        Some(_) => Err(fields.not(
+        Some(_) => Err(fields.invalid(
             "timeout",
             &format!("a number of milliseconds from 1 to {max}"),
         )),
@@ -241,7 +245,7 @@ fn deadline(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Duration, Faul
 }
 
 /// Returns the fields of the response message.
-fn said(response: &HttpResponse) -> Vec<(&'static str, Data)> {
+fn response_fields(response: &HttpResponse) -> Vec<(&'static str, Data)> {
     let headers = response.headers.iter();
     let headers = headers.map(|(name, value)| (name.as_str().into(), Data::text(value.as_str())));
     let headers = Data::object(headers.collect()).unwrap_or_default();

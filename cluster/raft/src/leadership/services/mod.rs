@@ -8,7 +8,7 @@ mod http;
 mod log;
 mod request;
 
-use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::limits::BODY_BYTES_MAX;
 use cluster::{Body, BuiltIn};
 use vm::Data;
@@ -18,19 +18,19 @@ use crate::ports::http::BAD_REQUEST;
 
 /// An error from a built-in service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Fault {
+struct ServiceFault {
     code: &'static str,
     message: String,
     /// Whether a retry may succeed.
-    passing: bool,
+    is_retryable: bool,
 }
 
-impl Fault {
+impl ServiceFault {
     fn request(message: impl Into<String>) -> Self {
         Self {
             code: BAD_REQUEST,
             message: message.into(),
-            passing: false,
+            is_retryable: false,
         }
     }
 }
@@ -40,13 +40,13 @@ enum Performed {
     /// Success without a reply.
     Done,
     /// Success with a reply of these fields.
-    Said(Vec<(&'static str, Data)>),
+    Replied(Vec<(&'static str, Data)>),
     /// The reply will arrive by webhook. Contains the immediate response, if any.
-    Begun(Option<Vec<(&'static str, Data)>>),
+    AwaitingWebhook(Option<Vec<(&'static str, Data)>>),
     /// An error. If no retry remains, the sender gets the fields as a reply, or the error if there are none.
-    Refused(Box<ServiceError>, Option<Vec<(&'static str, Data)>>),
+    Failed(Box<ServiceError>, Option<Vec<(&'static str, Data)>>),
     /// The service is temporarily unavailable, and the request is retried.
-    Later(String),
+    Unavailable(String),
 }
 
 /// Returns whether a service's requests are performed sequentially, in send order.
@@ -63,10 +63,10 @@ pub(super) async fn perform(
     parts: &DriverParts,
     service: BuiltIn,
     request: &Dispatch,
-) -> (Word, Option<String>) {
+) -> (RequestEvent, Option<String>) {
     let body = match request.body.data() {
         Ok(body) => body,
-        Err(error) => return failed(service, None, &Fault::request(error.to_string())),
+        Err(error) => return failed(service, None, &ServiceFault::request(error.to_string())),
     };
     let performed = match service {
         BuiltIn::Http => http::perform(parts, request, &body).await,
@@ -78,69 +78,73 @@ pub(super) async fn perform(
     };
     let tag = body.property("tag");
     match performed {
-        Ok(Performed::Done) => (Word::Answer(None), None),
-        Ok(Performed::Later(reason)) => {
+        Ok(Performed::Done) => (RequestEvent::Answer(None), None),
+        Ok(Performed::Unavailable(reason)) => {
             let attempt = request.attempt;
-            let why = Some(reason.clone());
-            (Word::Silence { attempt, reason }, why)
+            let span_error = Some(reason.clone());
+            (RequestEvent::NoResponse { attempt, reason }, span_error)
         }
-        Ok(Performed::Said(fields)) => match answer(fields, tag) {
-            Some(answer) => (Word::Answer(Some(answer)), None),
+        Ok(Performed::Replied(fields)) => match reply_body(fields, tag) {
+            Some(answer) => (RequestEvent::Answer(Some(answer)), None),
             None => failed(service, tag, &too_large()),
         },
-        Ok(Performed::Begun(fields)) => {
+        Ok(Performed::AwaitingWebhook(fields)) => {
             let for_ms = request.until_ms.saturating_sub(parts.time.now_ms());
-            match fields.map(|fields| answer(fields, tag)) {
-                Some(Some(body)) => (Word::Progress { for_ms, body }, None),
+            match fields.map(|fields| reply_body(fields, tag)) {
+                Some(Some(body)) => (RequestEvent::Progress { for_ms, body }, None),
                 Some(None) => failed(service, tag, &too_large()),
-                None => (Word::Working { for_ms }, None),
+                None => (RequestEvent::Working { for_ms }, None),
             }
         }
-        Ok(Performed::Refused(mut error, fields)) => {
+        Ok(Performed::Failed(mut error, fields)) => {
             if let Some(fields) = fields {
-                error.answer = answer(fields, tag);
+                error.answer = reply_body(fields, tag);
                 if error.answer.is_none() {
                     return failed(service, tag, &too_large());
                 }
             }
-            let why = Some(error.message.clone());
-            (Word::Error(*error), why)
+            let span_error = Some(error.message.clone());
+            (RequestEvent::Error(*error), span_error)
         }
         Err(fault) => failed(service, tag, &fault),
     }
 }
 
-fn too_large() -> Fault {
-    Fault {
+fn too_large() -> ServiceFault {
+    ServiceFault {
         code: "E-http-too-large",
         message: format!(
             "the response does not fit in a message: as a value it exceeds {BODY_BYTES_MAX} bytes or is nested \
              too deeply"
         ),
-        passing: false,
+        is_retryable: false,
     }
 }
 
 /// Returns the report of a failure, including the error message that the sender gets by default, and the error for the
 /// span.
-fn failed(service: BuiltIn, tag: Option<&Data>, fault: &Fault) -> (Word, Option<String>) {
+fn failed(
+    service: BuiltIn,
+    tag: Option<&Data>,
+    fault: &ServiceFault,
+) -> (RequestEvent, Option<String>) {
     let fields = vec![
         ("type", Data::text("error")),
         ("service", Data::text(service.name())),
         ("code", Data::text(fault.code)),
         ("message", Data::text(fault.message.as_str())),
-        ("passing", Data::Boolean(fault.passing)),
+        ("passing", Data::Boolean(fault.is_retryable)),
     ];
     // Omit the tag if the message is too large with it.
-    let said = answer(fields.clone(), tag).or_else(|| answer(fields, None));
-    let why = format!("{}: {}", fault.code, fault.message);
-    let mut error = ServiceError::new(fault.code, fault.message.as_str(), fault.passing);
-    error.answer = said;
-    (Word::Error(error), Some(why))
+    let reply = reply_body(fields.clone(), tag).or_else(|| reply_body(fields, None));
+    let span_error = format!("{}: {}", fault.code, fault.message);
+    let mut error = ServiceError::new(fault.code, fault.message.as_str(), fault.is_retryable);
+    error.answer = reply;
+    (RequestEvent::Error(error), Some(span_error))
 }
 
 /// Builds a reply from `fields` and the request's tag. Returns `None` if it is too large.
-fn answer(mut fields: Vec<(&'static str, Data)>, tag: Option<&Data>) -> Option<Body> {
+fn reply_body(mut fields: Vec<(&'static str, Data)>, tag: Option<&Data>) -> Option<Body> {
     if let Some(tag) = tag {
         fields.push(("tag", tag.clone()));
     }

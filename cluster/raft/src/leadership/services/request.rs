@@ -3,7 +3,7 @@
 
 use vm::Data;
 
-use super::Fault;
+use super::ServiceFault;
 use crate::ports::http::SecretHeader;
 
 /// The plain headers, and the headers whose values are secrets of the node.
@@ -21,9 +21,9 @@ impl<'d> Fields<'d> {
         service: &'static str,
         body: &'d Data,
         known: &[&str],
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, ServiceFault> {
         let Data::Object(object) = body else {
-            return Err(Fault::request(format!(
+            return Err(ServiceFault::request(format!(
                 "a message to {service} must be an object with the fields {}",
                 known.join(", ")
             )));
@@ -31,7 +31,7 @@ impl<'d> Fields<'d> {
         for key in object.properties().keys() {
             let key = key.to_string_lossy();
             if !known.contains(&key.as_str()) && key != "type" && key != "tag" {
-                return Err(Fault::request(format!(
+                return Err(ServiceFault::request(format!(
                     "{service} has no field `{key}`; the valid fields are {}",
                     known.join(", ")
                 )));
@@ -47,36 +47,37 @@ impl<'d> Fields<'d> {
     }
 
     /// Returns an optional string field.
-    pub(super) fn text(&self, name: &str) -> Result<Option<String>, Fault> {
+    pub(super) fn text(&self, name: &str) -> Result<Option<String>, ServiceFault> {
         match self.get(name) {
             None => Ok(None),
             Some(Data::Text(text)) => Ok(Some(text.to_string_lossy())),
-            Some(_) => Err(self.not(name, "a string")),
+            Some(_) => Err(self.invalid(name, "a string")),
         }
     }
 
     /// Returns a required string field.
-    pub(super) fn required(&self, name: &str) -> Result<String, Fault> {
-        let missing = || Fault::request(format!("a message to {} requires `{name}`", self.service));
+    pub(super) fn required(&self, name: &str) -> Result<String, ServiceFault> {
+        let missing =
+            || ServiceFault::request(format!("a message to {} requires `{name}`", self.service));
         self.text(name)?.ok_or_else(missing)
     }
 
     /// Returns an optional number field.
-    pub(super) fn number(&self, name: &str) -> Result<Option<f64>, Fault> {
+    pub(super) fn number(&self, name: &str) -> Result<Option<f64>, ServiceFault> {
         match self.get(name) {
             None => Ok(None),
             Some(Data::Number(number)) => Ok(Some(*number)),
-            Some(_) => Err(self.not(name, "a number")),
+            Some(_) => Err(self.invalid(name, "a number")),
         }
     }
 
     /// Returns the headers with their original names. Numbers and booleans become strings, and `{ secret, prefix? }`
     /// values are returned separately.
-    pub(super) fn headers(&self) -> Result<Headers, Fault> {
+    pub(super) fn headers(&self) -> Result<Headers, ServiceFault> {
         let object = match self.get("headers") {
             None => return Ok(Default::default()),
             Some(Data::Object(object)) => object,
-            Some(_) => return Err(self.not("headers", "an object")),
+            Some(_) => return Err(self.invalid("headers", "an object")),
         };
         let mut headers = Vec::new();
         let mut secrets = Vec::new();
@@ -87,7 +88,7 @@ impl<'d> Fields<'d> {
                 value => {
                     let secret = secret(&name.to_string_lossy(), value);
                     secrets.push(secret.ok_or_else(|| {
-                        self.not("headers", "an object of strings, or of `{ secret: NAME }`")
+                        self.invalid("headers", "an object of strings, or of `{ secret: NAME }`")
                     })?);
                     continue;
                 }
@@ -98,8 +99,8 @@ impl<'d> Fields<'d> {
     }
 
     /// Returns the error for a field of the wrong type.
-    pub(super) fn not(&self, name: &str, what: &str) -> Fault {
-        Fault::request(format!(
+    pub(super) fn invalid(&self, name: &str, what: &str) -> ServiceFault {
+        ServiceFault::request(format!(
             "`{name}` of a message to {} must be {what}",
             self.service
         ))

@@ -29,7 +29,7 @@ fn the_oldest_entries_of_all_groups_go_first() {
 }
 
 #[test]
-fn what_waits_is_kept() {
+fn unflushed_entries_are_not_evicted() {
     let mut cache = Cache::default();
     for index in 0..4 {
         cache.push(A, index, bytes(10));
@@ -56,6 +56,6 @@ fn truncated_and_purged_entries_are_gone_and_leave_no_marks_for_long() {
     }
     assert_eq!(cache.bytes, 1);
     assert!(cache.order.len() <= STALE_MARKS + 2);
-    cache.forget(A);
+    cache.remove_group(A);
     assert_eq!((cache.bytes, cache.entries), (0, 0));
 }

@@ -91,7 +91,7 @@ fn later_batches_are_found_behind_damage() {
 }
 
 #[test]
-fn a_mark_is_found_wherever_it_stands() {
+fn a_marker_is_found_at_any_offset() {
     for needle in [*b"needle!!", [0, 0, 0, 1, 0, 0, 0, 2]] {
         for at in (0..40)
             .chain(4080..4110)

@@ -108,7 +108,7 @@ fn a_failed_flush_poisons_the_log() {
 }
 
 #[test]
-fn what_is_read_after_a_failed_flush_is_on_disk_before_it_counts() {
+fn recovery_flushes_data_whose_flush_had_failed() {
     let mut rig = Rig::new(tiny());
     rig.fill(1, 0, 2, 10);
     let outcome = rig.append(1, 2, &[&[2; 10]]);
@@ -168,7 +168,7 @@ fn a_full_disk_refuses_appends_and_keeps_the_rest() {
 }
 
 #[test]
-fn a_full_disk_does_not_let_an_accepted_append_be_half_there() {
+fn a_full_disk_never_leaves_a_partial_append() {
     let mut rig = Rig::new(tiny());
     rig.fill(1, 0, 2, 100);
     rig.disk.set_capacity_bytes(0);
@@ -214,12 +214,12 @@ fn a_committed_mark_costs_no_flush_and_survives_a_close() {
 }
 
 #[test]
-fn a_forgotten_group_leaves_nothing() {
+fn a_removed_group_leaves_nothing() {
     let mut rig = Rig::new(tiny());
     rig.fill(1, 0, 3, 10);
     rig.vote(1, b"vote");
     rig.fill(2, 0, 1, 10);
-    rig.log.forget(GroupId(1), Box::new(drop)).unwrap();
+    rig.log.remove_group(GroupId(1), Box::new(drop)).unwrap();
     assert_eq!(rig.log.groups(), [GroupId(2)]);
     rig.flush();
     let mut rig = rig.crash(1).unwrap();

@@ -48,7 +48,7 @@ fn members() -> Membership {
 }
 
 #[test]
-fn what_is_encoded_decodes() {
+fn encodings_round_trip() {
     for payload in [
         Payload::Blank,
         data(0),
@@ -80,7 +80,7 @@ fn what_is_encoded_decodes() {
 }
 
 #[test]
-fn what_is_not_an_encoding_is_refused() {
+fn invalid_encodings_are_rejected() {
     let whole = encode_entry(&entry(1, Payload::Membership(members())));
     for length in 0..whole.len() {
         assert!(decode_entry(1, &whole.slice(..length)).is_err(), "{length}");
@@ -132,27 +132,27 @@ fn a_read_for_replication_is_bounded_but_never_empty() {
 }
 
 #[test]
-fn an_append_is_told_only_after_the_flush() {
+fn an_append_completes_only_after_the_flush() {
     let mut rig = Rig::new(tiny());
     let mut store = store(&rig);
-    let (tell, mut told) = TypeConfig::<TokioRuntime>::oneshot();
-    let callback = IOFlushed::signal(tell);
+    let (sender, mut receiver) = TypeConfig::<TokioRuntime>::oneshot();
+    let callback = IOFlushed::signal(sender);
     block_on(store.append([entry(0, data(10))], callback)).unwrap();
-    assert!((&mut told).now_or_never().is_none());
+    assert!((&mut receiver).now_or_never().is_none());
     rig.flush();
-    block_on(told).unwrap().unwrap();
+    block_on(receiver).unwrap().unwrap();
     // The callback also receives failures.
-    let (tell, told) = TypeConfig::<TokioRuntime>::oneshot();
-    let callback = IOFlushed::signal(tell);
+    let (sender, receiver) = TypeConfig::<TokioRuntime>::oneshot();
+    let callback = IOFlushed::signal(sender);
     block_on(store.append([entry(1, data(10))], callback)).unwrap();
     rig.disk.fail_flush_after(0);
     rig.flush();
-    let error = block_on(told).unwrap().unwrap_err();
+    let error = block_on(receiver).unwrap().unwrap_err();
     assert!(error.to_string().contains("E-log-poisoned"), "{error}");
 }
 
 #[test]
-fn entries_that_were_replaced_give_way_to_what_was_applied() {
+fn entries_that_conflict_with_the_applied_state_are_dropped() {
     let of = |store: &mut GroupLog<TokioRuntime>| {
         let state = block_on(store.get_log_state()).unwrap();
         (state.last_purged_log_id, state.last_log_id)
@@ -171,7 +171,7 @@ fn entries_that_were_replaced_give_way_to_what_was_applied() {
         let entries = (0..10).map(|index| entry(index, data(10)));
         append(&mut store, entries.collect());
         block_on(store.purge(first)).unwrap();
-        block_on(store.give_way(applied)).unwrap();
+        block_on(store.drop_conflicting(applied)).unwrap();
         assert_eq!(of(&mut store), wanted, "{applied}");
         rig.flush();
         if wanted.0 == newer {
@@ -186,9 +186,9 @@ fn entries_that_were_replaced_give_way_to_what_was_applied() {
 
 #[test]
 fn a_log_on_files_survives_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let open = || {
-        let disk = Arc::new(FileDisk::open(folder.path()).unwrap());
+        let disk = Arc::new(FileDisk::open(directory.path()).unwrap());
         let (log, threads) = Log::start(disk, config(tiny())).unwrap();
         (GroupLog::<TokioRuntime>::new(log, GroupId(1)), threads)
     };

@@ -26,7 +26,7 @@ enum Change {
     Truncate(u64),
     Purge(u64),
     Vote(u64),
-    Forget,
+    RemoveGroup,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,7 +52,7 @@ fn apply(model: &mut Model, group: u64, change: &Change) {
             entry.purged = entry.purged.max(Some(*index));
         }
         Change::Vote(vote) => entry.vote = Some(*vote),
-        Change::Forget => *entry = ModelGroup::default(),
+        Change::RemoveGroup => *entry = ModelGroup::default(),
     }
 }
 
@@ -113,8 +113,8 @@ impl Run {
             }
             17..=18 => self.save_committed(group),
             _ if self.random.below(8) == 0 => {
-                self.submit(group, vec![Change::Forget], |rig, done| {
-                    rig.log.forget(GroupId(group), done)
+                self.submit(group, vec![Change::RemoveGroup], |rig, done| {
+                    rig.log.remove_group(GroupId(group), done)
                 });
                 self.saved_committed.remove(&group);
             }
@@ -317,7 +317,7 @@ fn run(seed: u64) -> (u64, u64, u64) {
 }
 
 #[test]
-fn what_is_acknowledged_survives_and_the_rest_is_a_prefix() {
+fn recovery_yields_a_prefix_with_all_acknowledged_records() {
     if let Ok(seed) = std::env::var("TROUPE_SEED") {
         run(seed.parse().expect("TROUPE_SEED is a number"));
         return;

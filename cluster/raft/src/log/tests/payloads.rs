@@ -30,7 +30,7 @@ fn append(rig: &mut Rig, group: u64, indexes: std::ops::Range<u64>, names: bool)
     rig.flush();
 }
 
-fn named(rig: &Rig, group: u64) -> Vec<u64> {
+fn referenced(rig: &Rig, group: u64) -> Vec<u64> {
     let found = rig.log.payloads_of(GroupId(group));
     (0..200)
         .filter(|number| found.contains(&reference(*number)))
@@ -38,20 +38,20 @@ fn named(rig: &Rig, group: u64) -> Vec<u64> {
 }
 
 #[test]
-fn the_log_knows_what_its_entries_name_also_after_a_crash() {
+fn payload_references_survive_a_crash() {
     let mut rig = Rig::new(tiny());
     append(&mut rig, 1, 0..4, true);
     append(&mut rig, 1, 4..8, false);
     append(&mut rig, 2, 0..2, true);
     append(&mut rig, 1, 8..10, true);
-    assert_eq!(named(&rig, 1), [0, 1, 2, 3, 8, 9]);
+    assert_eq!(referenced(&rig, 1), [0, 1, 2, 3, 8, 9]);
     rig.truncate(1, 9);
     append(&mut rig, 1, 9..10, false);
     rig.purge(1, 1);
     rig.flush();
     for seed in 0..4 {
-        assert_eq!(named(&rig, 1), [2, 3, 8]);
-        assert_eq!(named(&rig, 2), [0, 1]);
+        assert_eq!(referenced(&rig, 1), [2, 3, 8]);
+        assert_eq!(referenced(&rig, 2), [0, 1]);
         rig = rig.crash(seed).unwrap();
     }
     let all = rig.log.payloads();
@@ -59,7 +59,7 @@ fn the_log_knows_what_its_entries_name_also_after_a_crash() {
 }
 
 #[test]
-fn what_is_moved_forward_or_forgotten_is_counted_once_or_not_at_all() {
+fn references_follow_compaction_and_group_removal() {
     let mut rig = Rig::new(tiny());
     append(&mut rig, 3, 0..2, true);
     // Another group fills segments until compaction moves the first group's entries.
@@ -70,12 +70,12 @@ fn what_is_moved_forward_or_forgotten_is_counted_once_or_not_at_all() {
     }
     assert!(rig.log.statistics().entries_moved > 0);
     rig = rig.crash(9).unwrap();
-    assert_eq!(named(&rig, 3), [0, 1]);
+    assert_eq!(referenced(&rig, 3), [0, 1]);
     rig.log
-        .forget(GroupId(3), Outcome::default().done())
+        .remove_group(GroupId(3), Outcome::default().done())
         .unwrap();
     rig.flush();
     rig = rig.crash(10).unwrap();
-    assert_eq!(named(&rig, 3), [0; 0]);
+    assert_eq!(referenced(&rig, 3), [0; 0]);
     assert!(rig.log.payloads().is_empty());
 }

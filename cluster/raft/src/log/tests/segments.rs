@@ -90,7 +90,7 @@ fn a_slow_group_does_not_pin_old_segments() {
 }
 
 #[test]
-fn what_is_dropped_while_it_waits_to_be_moved_stays_dropped() {
+fn compaction_does_not_resurrect_dropped_entries() {
     let mut limits = tiny();
     limits.segments_pinned_max = 100;
     let mut rig = Rig::new(limits);
@@ -115,7 +115,7 @@ fn what_is_dropped_while_it_waits_to_be_moved_stays_dropped() {
 }
 
 #[test]
-fn moving_stops_when_there_is_no_room_and_goes_on_when_there_is() {
+fn compaction_pauses_while_the_disk_is_full() {
     let mut limits = tiny();
     limits.segments_pinned_max = 100;
     let mut rig = Rig::new(limits);
@@ -150,7 +150,7 @@ fn moving_stops_when_there_is_no_room_and_goes_on_when_there_is() {
 }
 
 #[test]
-fn a_log_that_is_mostly_live_is_left_where_it_is() {
+fn a_mostly_live_log_is_not_compacted() {
     let mut rig = Rig::new(tiny());
     rig.fill(1, 0, 160, 500);
     let statistics = rig.log.statistics();
@@ -194,7 +194,7 @@ fn restarts_do_not_use_up_segments() {
 }
 
 #[test]
-fn a_crash_while_a_segment_is_prepared_or_taken_back_leaves_a_log() {
+fn the_log_survives_a_crash_during_segment_maintenance() {
     for flushes_before in 0..40 {
         let mut rig = Rig::new(tiny());
         rig.disk.fail_flush_after(flushes_before);
@@ -241,16 +241,16 @@ fn a_crash_while_a_segment_is_prepared_or_taken_back_leaves_a_log() {
 fn the_threads_write_and_prepare_files() {
     let disk = MemoryDisk::default();
     let (log, threads) = Log::start(Arc::new(disk.clone()), config(tiny())).unwrap();
-    let (tell, told) = std::sync::mpsc::channel();
+    let (sender, receiver) = std::sync::mpsc::channel();
     for index in 0..200_u64 {
-        let tell = tell.clone();
-        let done = Box::new(move |outcome: Result<(), LogError>| tell.send(outcome).unwrap());
+        let sender = sender.clone();
+        let done = Box::new(move |outcome: Result<(), LogError>| sender.send(outcome).unwrap());
         let payload = Bytes::from(vec![index as u8; 300]);
         log.append(GroupId(index % 4), index / 4, vec![payload], done)
             .unwrap();
     }
     for _ in 0..200 {
-        told.recv().unwrap().unwrap();
+        receiver.recv().unwrap().unwrap();
     }
     let statistics = log.statistics();
     assert!(statistics.flushes < 200, "{statistics:?}");
@@ -264,18 +264,18 @@ fn the_threads_write_and_prepare_files() {
 }
 
 #[test]
-fn reads_go_on_while_segments_are_reused_and_entries_moved() {
+fn reads_succeed_during_reuse_and_compaction() {
     let mut limits = tiny();
     limits.cache_bytes_max = 0;
     let disk = MemoryDisk::default();
     let (log, threads) = Log::start(Arc::new(disk), config(limits)).unwrap();
     let write = |group, index: u64| {
-        let (tell, told) = std::sync::mpsc::channel();
-        let done = Box::new(move |outcome: Result<(), LogError>| tell.send(outcome).unwrap());
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let done = Box::new(move |outcome: Result<(), LogError>| sender.send(outcome).unwrap());
         let payload = Bytes::from(vec![index as u8; 300]);
         log.append(GroupId(group), index, vec![payload], done)
             .unwrap();
-        told.recv().unwrap().unwrap();
+        receiver.recv().unwrap().unwrap();
     };
     (0..5).for_each(|index| write(2, index));
     let check = |group, entries: Vec<(u64, Bytes)>| {

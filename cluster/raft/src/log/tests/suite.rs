@@ -95,22 +95,22 @@ struct Builder {
 /// Keeps a log running while one test uses it.
 struct Running {
     _threads: LogThreads,
-    _folder: Option<tempfile::TempDir>,
+    _directory: Option<tempfile::TempDir>,
 }
 
 impl StoreBuilder<Config, GroupLog<TokioRuntime>, Machine, Running> for Builder {
     async fn build(
         &self,
     ) -> Result<(Running, GroupLog<TokioRuntime>, Machine), StorageError<Config>> {
-        let folder = self.on_files.then(|| tempfile::tempdir().unwrap());
-        let disk: Arc<dyn Disk> = match &folder {
-            Some(folder) => Arc::new(FileDisk::open(folder.path()).unwrap()),
+        let directory = self.on_files.then(|| tempfile::tempdir().unwrap());
+        let disk: Arc<dyn Disk> = match &directory {
+            Some(directory) => Arc::new(FileDisk::open(directory.path()).unwrap()),
             None => Arc::new(MemoryDisk::default()),
         };
         let (log, threads) = Log::start(disk, config(tiny())).unwrap();
         let running = Running {
             _threads: threads,
-            _folder: folder,
+            _directory: directory,
         };
         Ok((running, GroupLog::new(log, GroupId(3)), Machine::default()))
     }

@@ -32,7 +32,7 @@ async fn a_payload_is_read_back_and_kept_once() {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_any_crash_and_nothing_torn_is_read() {
+async fn stored_payloads_survive_crashes_and_are_never_torn() {
     for seed in 0..300 {
         let mut disk = MemoryDisk::new(1 << 20);
         let store = open(&disk);
@@ -60,7 +60,7 @@ async fn what_was_acknowledged_survives_any_crash_and_nothing_torn_is_read() {
                 .list()
                 .unwrap()
                 .iter()
-                .any(|name| name.starts_with(BEGUN))
+                .any(|name| name.starts_with(PARTIAL_PREFIX))
         );
     }
 }
@@ -80,7 +80,7 @@ async fn a_damaged_payload_counts_as_missing_and_can_be_put_again() {
 }
 
 #[tokio::test]
-async fn room_that_has_to_stay_free_is_not_used() {
+async fn the_disk_reserve_is_not_used() {
     let disk = MemoryDisk::new(8 << 10);
     let store = open(&disk);
     let (reference, bytes) = payload(4, 7 << 10);
@@ -95,22 +95,22 @@ async fn room_that_has_to_stay_free_is_not_used() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_nothing_names_goes_after_a_while_and_what_is_named_stays() {
+async fn only_unreferenced_payloads_are_collected() {
     let disk = MemoryDisk::new(1 << 20);
     let store = open(&disk);
     let grace = Duration::from_secs(60);
-    let (named, unnamed) = (payload(6, 100), payload(7, 100));
-    for (reference, bytes) in [&named, &unnamed] {
+    let (referenced, unreferenced) = (payload(6, 100), payload(7, 100));
+    for (reference, bytes) in [&referenced, &unreferenced] {
         store.put(*reference, bytes).unwrap();
     }
-    let live = BTreeSet::from([named.0.hash]);
+    let live = BTreeSet::from([referenced.0.hash]);
     assert_eq!(store.sweep(&live).unwrap(), 0);
     tokio::time::advance(grace).await;
     assert_eq!(store.sweep(&live).unwrap(), 1);
-    assert!(store.has(named.0) && !store.has(unnamed.0));
+    assert!(store.has(referenced.0) && !store.has(unreferenced.0));
     // It was referenced until now, and `has` restarts the grace period too.
     tokio::time::advance(grace - Duration::from_secs(1)).await;
-    assert!(store.has(named.0));
+    assert!(store.has(referenced.0));
     tokio::time::advance(Duration::from_secs(2)).await;
     assert_eq!(store.sweep(&BTreeSet::new()).unwrap(), 0);
     tokio::time::advance(grace).await;
@@ -119,7 +119,7 @@ async fn what_nothing_names_goes_after_a_while_and_what_is_named_stays() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_claimed_stays_however_long_its_entry_waits() {
+async fn claimed_payloads_are_never_collected() {
     let disk = MemoryDisk::new(1 << 20);
     let store = open(&disk);
     let (reference, bytes) = payload(1, 100);
@@ -136,14 +136,14 @@ async fn what_is_claimed_stays_however_long_its_entry_waits() {
 }
 
 #[tokio::test]
-async fn what_a_node_said_counts_no_more_once_it_refused_an_entry() {
+async fn confirmations_are_cleared_per_node() {
     let store = open(&MemoryDisk::new(1 << 20));
     let (one, _) = payload(1, 100);
     let (two, _) = payload(2, 100);
     for (node, reference) in [(7, one), (7, two), (8, one)] {
-        store.note_elsewhere(node, reference);
+        store.record_confirmation(node, reference);
     }
-    store.forget_elsewhere(7);
-    assert!(!store.is_elsewhere(7, one) && !store.is_elsewhere(7, two));
-    assert!(store.is_elsewhere(8, one));
+    store.clear_confirmations(7);
+    assert!(!store.is_confirmed(7, one) && !store.is_confirmed(7, two));
+    assert!(store.is_confirmed(8, one));
 }

@@ -23,7 +23,7 @@ const ZEROS_FLUSHED_BYTES: u64 = 1 << 20;
 /// A directory of real files.
 #[derive(Debug)]
 pub struct FileDisk {
-    folder: PathBuf,
+    path: PathBuf,
     /// The open directory, for `fsync`.
     directory: File,
     flushes: Option<Histogram>,
@@ -34,14 +34,14 @@ impl FileDisk {
     ///
     /// # Errors
     /// Any I/O error.
-    pub fn open(folder: &Path) -> io::Result<Self> {
-        std::fs::create_dir_all(folder)?;
-        let directory = File::open(folder)?;
-        if let Some(parent) = folder.parent().filter(|parent| parent.is_dir()) {
+    pub fn open(directory_path: &Path) -> io::Result<Self> {
+        std::fs::create_dir_all(directory_path)?;
+        let directory = File::open(directory_path)?;
+        if let Some(parent) = directory_path.parent().filter(|parent| parent.is_dir()) {
             File::open(parent)?.sync_all()?;
         }
         Ok(Self {
-            folder: folder.to_path_buf(),
+            path: directory_path.to_path_buf(),
             directory,
             flushes: None,
         })
@@ -102,15 +102,15 @@ fn reserve(_file: &File, _length_bytes: u64) -> io::Result<bool> {
 
 impl Disk for FileDisk {
     fn create(&self, name: &str, length_bytes: u64, fill: Fill) -> io::Result<Arc<dyn DiskFile>> {
-        let path = self.folder.join(name);
+        let file_path = self.path.join(name);
         let file = OpenOptions::new()
             .read(true)
             .write(true)
             .create_new(true)
-            .open(&path)?;
+            .open(&file_path)?;
         if let Err(error) = Self::fill(&file, length_bytes, fill) {
             // Best effort: the first error is the one to report.
-            let _ = std::fs::remove_file(&path);
+            let _ = std::fs::remove_file(&file_path);
             return Err(error);
         }
         let flushes = self.flushes.clone();
@@ -121,22 +121,22 @@ impl Disk for FileDisk {
         let file = OpenOptions::new()
             .read(true)
             .write(true)
-            .open(self.folder.join(name))?;
+            .open(self.path.join(name))?;
         let flushes = self.flushes.clone();
         Ok(Arc::new(RealFile { file, flushes }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        std::fs::rename(self.folder.join(from), self.folder.join(to))
+        std::fs::rename(self.path.join(from), self.path.join(to))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        std::fs::remove_file(self.folder.join(name))
+        std::fs::remove_file(self.path.join(name))
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for entry in std::fs::read_dir(&self.folder)? {
+        for entry in std::fs::read_dir(&self.path)? {
             // A name that is not UTF-8 cannot be one of ours.
             if let Ok(name) = entry?.file_name().into_string() {
                 names.push(name);

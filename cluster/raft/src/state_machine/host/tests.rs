@@ -47,13 +47,13 @@ async fn a_snapshot_is_built_also_before_the_store_flushed_anything() {
 }
 
 /// A store whose `view` blocks until the test releases it.
-struct Writing {
+struct BlockingStore {
     inner: Box<dyn StateStore>,
     /// Signals that `view` is blocked, and receives the release.
     view: Arc<Mutex<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
 }
 
-struct WritingReader {
+struct BlockingReader {
     inner: Arc<dyn StateReader>,
     view: Arc<Mutex<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
 }
@@ -86,10 +86,10 @@ macro_rules! reads_as_inner {
     };
 }
 
-reads_as_inner!(Writing);
-reads_as_inner!(WritingReader);
+reads_as_inner!(BlockingStore);
+reads_as_inner!(BlockingReader);
 
-impl StateReader for WritingReader {
+impl StateReader for BlockingReader {
     fn committed(&self) -> u64 {
         self.inner.committed()
     }
@@ -102,7 +102,7 @@ impl StateReader for WritingReader {
     }
 }
 
-impl StateStore for Writing {
+impl StateStore for BlockingStore {
     fn put(&mut self, key: &[u8], value: Bytes) {
         self.inner.put(key, value);
     }
@@ -148,7 +148,7 @@ impl StateStore for Writing {
     }
 
     fn reader(&self) -> Arc<dyn StateReader> {
-        Arc::new(WritingReader {
+        Arc::new(BlockingReader {
             inner: self.inner.reader(),
             view: Arc::clone(&self.view),
         })
@@ -166,11 +166,11 @@ impl StateStore for Writing {
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_are_applied_while_a_snapshot_waits_for_the_disk() {
     let stores = MemoryStores::new(FlushMode::EveryUnits(1));
-    let (asks, asked) = mpsc::channel();
-    let (lets, may) = mpsc::channel();
-    let host = host(Box::new(Writing {
+    let (blocked_sender, blocked) = mpsc::channel();
+    let (release, released) = mpsc::channel();
+    let host = host(Box::new(BlockingStore {
         inner: stores.open(GroupId(0)).unwrap(),
-        view: Arc::new(Mutex::new((asks, may))),
+        view: Arc::new(Mutex::new((blocked_sender, released))),
     }));
     let mut machine = StateMachine(Arc::clone(&host));
     let apply = |index: u64| {
@@ -180,7 +180,7 @@ async fn entries_are_applied_while_a_snapshot_waits_for_the_disk() {
     };
     apply(0).await;
     let taken = tokio::spawn(async move { machine.build_snapshot().await });
-    crate::ports::blocking::run(move || asked.recv())
+    crate::ports::blocking::run(move || blocked.recv())
         .await
         .unwrap()
         .unwrap();
@@ -188,7 +188,7 @@ async fn entries_are_applied_while_a_snapshot_waits_for_the_disk() {
     apply(1).await;
     apply(2).await;
     assert_eq!(host.last_applied(), Some(log_id(2)));
-    lets.send(()).unwrap();
+    release.send(()).unwrap();
     let snapshot = taken.await.unwrap().unwrap();
     assert_eq!(snapshot.meta.last_log_id, Some(log_id(2)));
 }

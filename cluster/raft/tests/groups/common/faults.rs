@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use bytes::Bytes;
 use cluster::Body;
 use cluster::engine::model::{Do, ModelEngine};
-use cluster::engine::{Context, Engine, Input, Program, Ran, Run, WorkerFacts};
+use cluster::engine::{Context, Engine, Input, Program, Run, TurnResult, WorkerFacts};
 use cluster::record::{Failure, KeptState, LabelsRecord};
 use transport::Address;
 use vm::CallId;
@@ -18,12 +18,12 @@ pub struct Fault(Arc<AtomicI64>);
 
 impl Fault {
     /// Makes the next turn add `amount` to its worker's count.
-    pub fn strike(&self, amount: i64) {
+    pub fn arm(&self, amount: i64) {
         self.0.store(amount, Ordering::SeqCst);
     }
 
     /// Returns whether the fault has been injected.
-    pub fn has_struck(&self) -> bool {
+    pub fn is_injected(&self) -> bool {
         self.0.load(Ordering::SeqCst) == 0
     }
 
@@ -78,8 +78,8 @@ impl Program for FaultyProgram {
         self.inner.key_of(worker, body, limits, semantics)
     }
 
-    fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
-        self.inner.rest_after_ms(worker, failures)
+    fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
+        self.inner.backoff_after_ms(worker, failures)
     }
 
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule> {
@@ -102,7 +102,7 @@ struct FaultyRun {
 }
 
 impl Run for FaultyRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran {
+    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
         let amount = self.fault.take();
         if amount != 0 {
             let body = Do::body(&[Do::Add(amount)]);
@@ -135,8 +135,8 @@ impl Run for FaultyRun {
         })
     }
 
-    fn go_back_to(&mut self, before: &dyn Run) {
-        self.inner.go_back_to(before);
+    fn roll_back_to(&mut self, before: &dyn Run) {
+        self.inner.roll_back_to(before);
     }
 
     fn kept_states(&self) -> Vec<KeptState> {

@@ -55,7 +55,7 @@ impl Bus for RuledBus {
         deadline: Duration,
     ) -> BusFuture<'_, BusMessage> {
         let fate = (self.rule)(&subject, &payload);
-        let asked = self
+        let request = self
             .inner
             .request(subject.clone(), headers, payload, deadline);
         Box::pin(async move {
@@ -65,14 +65,14 @@ impl Bus for RuledBus {
                     Fate::IsHeld(by) => tokio::time::sleep(by).await,
                     Fate::Passes | Fate::IsLate(_) => {}
                 }
-                let answer = asked.await;
+                let response = request.await;
                 if let Fate::IsLate(by) = fate {
                     tokio::time::sleep(by).await;
                 }
-                answer
+                response
             };
-            let answered = tokio::time::timeout(deadline, late).await;
-            answered.unwrap_or(Err(BusError::Deadline { subject, deadline }))
+            let result = tokio::time::timeout(deadline, late).await;
+            result.unwrap_or(Err(BusError::Deadline { subject, deadline }))
         })
     }
 

@@ -18,9 +18,9 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::{Command, StateHash};
 use cluster_raft::backup::RestorePorts;
 use cluster_raft::membership::discovery::Discovery;
+use cluster_raft::ports::bus_permissions::AllowAll;
 use cluster_raft::ports::disk::{Disk, Fill, MemoryDisk};
 use cluster_raft::ports::http::{HttpClient, NoHttp};
-use cluster_raft::ports::reach::Everything;
 use cluster_raft::ports::{Clock, SystemClock, SystemEntropy};
 use cluster_raft::rpc::Buses;
 use cluster_raft::state_machine::apply_threads::ThreadPool;
@@ -34,7 +34,7 @@ use transport::{Bus, ClusterName, NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
 /// The timeout of any wait, long enough for a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The disks and ports of a node, which outlive its process.
 pub struct Machine {
@@ -105,7 +105,7 @@ impl Machine {
             engine: Arc::clone(&self.engine),
             apply: ThreadPool::start(2).unwrap(),
             http: Arc::clone(&self.http),
-            reach: Arc::new(Everything),
+            bus_permissions: Arc::new(AllowAll),
             spans: Arc::clone(&self.spans),
         }
     }
@@ -143,12 +143,12 @@ impl Machine {
     }
 
     /// Applies `rule` to its outgoing requests.
-    pub fn ask_by(&mut self, rule: Rule) {
+    pub fn set_request_rule(&mut self, rule: Rule) {
         self.rule = Some(rule);
     }
 
     /// Uses `clock` as its clock.
-    pub fn go_by(&mut self, clock: Arc<dyn Clock>) {
+    pub fn set_clock(&mut self, clock: Arc<dyn Clock>) {
         self.clock = clock;
     }
 
@@ -273,7 +273,7 @@ pub async fn start_with(machines: &[Machine], config: impl Fn(u64) -> Config) ->
     let started = futures::future::join_all(starts).await;
     let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
     for node in &nodes {
-        assert!(node.wait_ready(PATIENCE).await, "the cluster gets ready");
+        assert!(node.wait_ready(TIMEOUT).await, "the cluster gets ready");
     }
     nodes
 }
@@ -284,9 +284,9 @@ where
     F: FnMut() -> Fut,
     Fut: Future<Output = bool>,
 {
-    let began = Instant::now();
+    let started_at = Instant::now();
     while !condition().await {
-        assert!(began.elapsed() < PATIENCE, "never: {what}");
+        assert!(started_at.elapsed() < TIMEOUT, "never: {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -302,10 +302,10 @@ pub fn change(number: u64) -> Command {
 
 /// Writes one change to a shard through `node`, and returns the latency.
 pub async fn write(node: &Groups, shard: u32, number: u64) -> Duration {
-    let began = Instant::now();
-    let submitted = node.submit(ShardId(shard), vec![change(number)], PATIENCE);
+    let started_at = Instant::now();
+    let submitted = node.submit(ShardId(shard), vec![change(number)], TIMEOUT);
     submitted.await.unwrap();
-    began.elapsed()
+    started_at.elapsed()
 }
 
 /// Returns the applied entries and the state hash of each shard on a node.

@@ -9,7 +9,7 @@ use cluster_raft::errors::ProposeError;
 use futures::future::join_all;
 
 use super::workers::{address, count, send};
-use super::{PATIENCE, eventually};
+use super::{TIMEOUT, eventually};
 
 pub const SHARDS: u32 = 4;
 /// The number of forwarding counters, and of the sinks that they send to.
@@ -21,51 +21,51 @@ const AT_A_TIME: u64 = 48;
 /// A workload in which each message increments a counter, which then increments its sink.
 pub struct Work {
     pub sequence: u64,
-    pub said: Vec<i64>,
+    pub sent: Vec<i64>,
 }
 
 impl Work {
     pub fn new() -> Self {
         Self {
             sequence: 0,
-            said: vec![0; COUNTERS as usize],
+            sent: vec![0; COUNTERS as usize],
         }
     }
 
     /// Sends `messages` messages to the counters in turn, and waits until all are acknowledged.
-    pub async fn go_on(&mut self, node: &Groups, messages: u64) {
+    pub async fn send_many(&mut self, node: &Groups, messages: u64) {
         let mut left = messages;
         while left > 0 {
             let count = left.min(AT_A_TIME);
             left -= count;
-            let said = (0..count).map(|_| self.say(node)).collect::<Vec<_>>();
-            for submitted in join_all(said).await {
+            let sent = (0..count).map(|_| self.send_one(node)).collect::<Vec<_>>();
+            for submitted in join_all(sent).await {
                 submitted.unwrap();
             }
         }
     }
 
-    fn say<'a>(
+    fn send_one<'a>(
         &mut self,
         node: &'a Groups,
     ) -> impl Future<Output = Result<Vec<Outcome>, ProposeError>> + use<'a> {
         self.sequence += 1;
         let at = self.sequence % COUNTERS;
-        self.said[at as usize] += 1;
+        self.sent[at as usize] += 1;
         let to = address("Counter", at);
         let add = Do::Send("Sink".into(), Some(sink(at)), vec![Do::Add(1)]);
         let body = Do::body(&[Do::Add(1), add]);
         let command = send(node, self.sequence, to.clone(), body);
-        node.submit(shard_of(&to, SHARDS), vec![command], PATIENCE)
+        node.submit(shard_of(&to, SHARDS), vec![command], TIMEOUT)
     }
 
     /// Waits until every sink has exactly the messages that were sent.
     pub async fn await_all(&self, node: &Groups) {
         eventually("all sent messages arrive", || async {
             let counted = self.counted(node).await;
-            let over = counted.iter().zip(&self.said).any(|(got, said)| got > said);
-            assert!(!over, "doubled: {counted:?} of {:?}", self.said);
-            counted == self.said
+            let over = counted.iter().zip(&self.sent).any(|(got, sent)| got > sent);
+            assert!(!over, "doubled: {counted:?} of {:?}", self.sent);
+            counted == self.sent
         })
         .await;
     }

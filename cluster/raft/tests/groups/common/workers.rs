@@ -1,13 +1,13 @@
 //! Helpers that deploy model workers and send to them as a gateway would.
 
-use cluster::command::{Activate, DoorHeader, DoorSequence, Install, SendRequest};
+use cluster::command::{Activate, GatewayHeader, GatewaySequence, Install, SendRequest};
 use cluster::engine::model::{ModelProgram, ModelRun, ModelWorker};
 use cluster::store::StateRead;
 use cluster::{Body, Command, Outcome, ProgramId, query};
 use cluster_raft::Groups;
-use transport::{Address, DoorOrigin, HybridTime, MessageId, Namespace, NodeId, ShardId, Stamp};
+use transport::{Address, GatewayOrigin, HybridTime, MessageId, Namespace, NodeId, ShardId, Stamp};
 
-use super::PATIENCE;
+use super::TIMEOUT;
 
 pub fn address(name: &str, key: u64) -> Address {
     Address::instance(Namespace::default(), name, key.to_string()).unwrap()
@@ -41,11 +41,11 @@ pub async fn deploy(node: &Groups, shards: u32) {
             removed: Vec::new(),
         });
         let done = node
-            .submit(ShardId(shard), vec![install, activate], PATIENCE)
+            .submit(ShardId(shard), vec![install, activate], TIMEOUT)
             .await
             .unwrap();
         assert!(
-            done.iter().all(|one| !matches!(one, Outcome::Refused(_))),
+            done.iter().all(|one| !matches!(one, Outcome::Rejected(_))),
             "{done:?}"
         );
     }
@@ -53,7 +53,7 @@ pub async fn deploy(node: &Groups, shards: u32) {
 
 /// Returns the message id that the gateway of `node` assigns to `sequence`.
 pub fn message_id(node: &Groups, sequence: u64) -> MessageId {
-    MessageId::root(&DoorOrigin {
+    MessageId::root(&GatewayOrigin {
         cluster: node.cluster().unwrap(),
         node: NodeId(node.local()),
         node_incarnation: node.incarnation(),
@@ -65,8 +65,8 @@ pub fn message_id(node: &Groups, sequence: u64) -> MessageId {
 pub fn send(node: &Groups, sequence: u64, to: Address, body: Body) -> Command {
     let id = message_id(node, sequence);
     Command::Send(SendRequest {
-        door: DoorHeader {
-            origin: DoorSequence {
+        gateway: GatewayHeader {
+            origin: GatewaySequence {
                 node: NodeId(node.local()),
                 incarnation: node.incarnation(),
                 sequence,

@@ -15,12 +15,12 @@ fn a_daemon_without_key_starts_when_it_is_deployed() {
 }
 
 #[test]
-fn a_deploy_begins_a_failed_daemon_again() {
+fn a_deploy_restarts_a_failed_daemon() {
     let mut bench = Bench::new();
     let failing = [Do::Add(1), Do::Delay(100, vec![Do::Trap])];
     bench.send("Daemon/default", &failing);
     for _ in 0..3 {
-        bench.pass(100);
+        bench.advance(100);
     }
     assert_eq!(bench.status("Daemon/default"), "failed");
     bench.deploy(&program());
@@ -29,19 +29,19 @@ fn a_deploy_begins_a_failed_daemon_again() {
 }
 
 #[test]
-fn bytes_that_are_no_program_are_refused() {
+fn an_invalid_program_is_rejected() {
     let mut bench = Bench::empty();
     let program = bytes::Bytes::from_static(b"\x01nonsense");
-    let refused = refusal(bench.one(Command::Install(Install { program })));
-    assert_eq!(refused.code, codes::BAD_PROGRAM);
+    let rejected = rejection(bench.one(Command::Install(Install { program })));
+    assert_eq!(rejected.code, codes::BAD_PROGRAM);
     let activate = Activate {
         namespace: Namespace::default(),
         version: 1,
         names: vec![("Counter".into(), ProgramId([1; 32]))],
         removed: Vec::new(),
     };
-    let refused = refusal(bench.one(Command::Activate(activate)));
-    assert_eq!(refused.code, codes::UNKNOWN_PROGRAM);
+    let rejected = rejection(bench.one(Command::Activate(activate)));
+    assert_eq!(rejected.code, codes::UNKNOWN_PROGRAM);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn an_older_activation_changes_nothing() {
 }
 
 #[test]
-fn a_name_that_is_taken_away_is_a_service_until_it_is_given_again() {
+fn an_undeployed_name_is_a_service_until_it_is_deployed_again() {
     let mut bench = Bench::new();
     bench.send("Counter/runs", &[Do::Add(1)]);
     bench.send("Counter/ended", &[Do::Add(1), Do::Complete]);
@@ -99,18 +99,18 @@ fn a_name_that_is_taken_away_is_a_service_until_it_is_given_again() {
 }
 
 #[test]
-fn limits_that_would_stop_the_shard_are_refused() {
+fn limits_that_would_stall_the_shard_are_rejected() {
     let mut bench = Bench::new();
     let limits = crate::limits::ShardLimits {
         timers_per_command: 0,
         ..Default::default()
     };
-    let refused = refusal(bench.one(Command::Configure(Box::new(limits))));
-    assert_eq!(refused.code, codes::BAD_LIMIT);
+    let rejected = rejection(bench.one(Command::Configure(Box::new(limits))));
+    assert_eq!(rejected.code, codes::BAD_LIMIT);
 }
 
 #[test]
-fn a_checkpoint_in_the_middle_of_an_entry_says_the_state_there() {
+fn a_checkpoint_within_an_entry_hashes_the_state_at_that_point() {
     let mut bench = Bench::new();
     let before = bench.send_command("Counter/a", &[Do::Add(1)]);
     let after = bench.send_command("Counter/a", &[Do::Add(1)]);
@@ -164,7 +164,7 @@ fn history_is_bounded_with_its_messages() {
 }
 
 #[test]
-fn programs_that_nobody_asks_for_leave_memory_and_come_back() {
+fn unused_programs_are_evicted_and_reloaded() {
     let mut bench = Bench::empty();
     for number in 0..200 {
         let worker = ModelWorker {

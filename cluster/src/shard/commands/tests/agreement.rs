@@ -11,7 +11,7 @@ fn verdict(unit: u64, hash: Option<u8>) -> Verdict {
     Verdict {
         unit,
         hash: hash.map(|of| StateHash([of; 32])),
-        said: vec![
+        reported: vec![
             (NodeId(1), StateHash([1; 32])),
             (NodeId(2), StateHash([2; 32])),
         ],
@@ -43,20 +43,20 @@ fn a_verdict_is_part_of_the_state_and_survives_a_reopening() {
 }
 
 #[test]
-fn without_a_majority_nothing_is_taken_until_one_is_settled() {
+fn commands_are_rejected_until_there_is_a_majority() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(1_000, vec![Do::Add(1)])]);
     let late = bench.send_command("Counter/b", &[Do::Add(1)]);
     let outcomes = bench.apply(vec![Command::Agreed(verdict(2, None)), late]);
     assert_eq!(outcomes[0], Outcome::Done);
-    assert_eq!(refusal(outcomes[1].clone()).code, codes::DISAGREEMENT);
+    assert_eq!(rejection(outcomes[1].clone()).code, codes::DISAGREEMENT);
     assert!(bench.last.actions.is_empty(), "{:?}", bench.last.actions);
     assert_eq!(bench.shard.rebuild_actions().unwrap(), []);
-    let refused = refusal(bench.send("Counter/a", &[Do::Add(5)]));
-    assert_eq!(refused.code, codes::DISAGREEMENT);
+    let rejected = rejection(bench.send("Counter/a", &[Do::Add(5)]));
+    assert_eq!(rejected.code, codes::DISAGREEMENT);
     bench.now_ms += 5_000;
     assert_eq!(
-        refusal(bench.one(Command::TimerFired)).code,
+        rejection(bench.one(Command::TimerFired)).code,
         codes::DISAGREEMENT
     );
     assert_eq!(
@@ -69,7 +69,7 @@ fn without_a_majority_nothing_is_taken_until_one_is_settled() {
 }
 
 #[test]
-fn an_old_verdict_and_one_without_bounds_change_nothing() {
+fn outdated_and_oversized_verdicts_change_nothing() {
     let mut bench = Bench::new();
     bench.one(Command::Agreed(verdict(9, Some(1))));
     let hash = bench.shard.state_hash();
@@ -77,14 +77,14 @@ fn an_old_verdict_and_one_without_bounds_change_nothing() {
         assert_eq!(bench.one(Command::Agreed(old)), Outcome::Done);
     }
     let mut wide = verdict(10, None);
-    wide.said = vec![(NodeId(1), StateHash([1; 32])); VERDICT_REPLICAS_MAX + 1];
-    let refused = refusal(bench.one(Command::Agreed(wide)));
-    assert_eq!(refused.code, codes::MALFORMED);
+    wide.reported = vec![(NodeId(1), StateHash([1; 32])); VERDICT_REPLICAS_MAX + 1];
+    let rejected = rejection(bench.one(Command::Agreed(wide)));
+    assert_eq!(rejected.code, codes::MALFORMED);
     assert_eq!(bench.shard.state_hash(), hash);
 }
 
 #[test]
-fn checkpoints_say_the_same_wherever_entries_are_split_and_replicas_began_anew() {
+fn checkpoints_do_not_depend_on_batching_or_restarts() {
     for_seeds(20, |seed| {
         let log = Log::new(seed, 80);
         let mut random = Random(seed ^ 0x5eed);
@@ -106,12 +106,12 @@ fn hashes(entries: &[Entry], reopen_after: usize) -> Vec<StateHash> {
         Shard::open_with(identity(1), store, Arc::new(ModelEngine)).unwrap()
     };
     let mut shard = open();
-    let mut said = Vec::new();
+    let mut hashes = Vec::new();
     for (at, entry) in entries.iter().enumerate() {
         let index = at as u64 + 1;
         let applied = shard.apply(index, entry).unwrap();
         shard.store_mut().commit(index).unwrap();
-        said.extend(applied.outcomes.iter().filter_map(|outcome| match outcome {
+        hashes.extend(applied.outcomes.iter().filter_map(|outcome| match outcome {
             Outcome::Checkpoint(hash) => Some(*hash),
             _ => None,
         }));
@@ -120,6 +120,6 @@ fn hashes(entries: &[Entry], reopen_after: usize) -> Vec<StateHash> {
             shard = open();
         }
     }
-    said.push(shard.state_hash());
-    said
+    hashes.push(shard.state_hash());
+    hashes
 }

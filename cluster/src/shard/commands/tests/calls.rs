@@ -1,13 +1,13 @@
 //! Tests of calls and replies within a shard, between shards, and to external services.
 
-use super::scripts::{bench, body, deploy, say};
+use super::scripts::{bench, body, deploy, send_json};
 use super::waits::output;
 use super::*;
 use crate::engine::script::ScriptEngine;
 use crate::entries::command::{ChannelAcked, Deliver, EffectDone, EffectResult};
 use crate::entries::dispatch::Dispatch;
 use crate::record::{HistoryRecord, InstanceStatus, TurnInput, TurnOutcome};
-use crate::replay::{Replay, Replayed};
+use crate::replay::{Replay, ReplayResult};
 
 const LEDGER: &str = "
 export const Ledger = act(self => withState(() => 100, balance => whileLoop(() => waitFor(m => m.amount, m => sequence([
@@ -41,7 +41,7 @@ pub(super) fn last(bench: &Bench, of: &str) -> HistoryRecord {
 }
 
 /// Replays the history of a script's instance.
-pub(super) fn replay(bench: &Bench, of: &str, name: &str, source: &str) -> Replayed {
+pub(super) fn replay(bench: &Bench, of: &str, name: &str, source: &str) -> ReplayResult {
     let source = vm::Source::new(name, source);
     let compiled = compiler::compile(&source, &vm::BuildLimits::default()).unwrap();
     let id = ProgramId(compiled.program.hash().0);
@@ -59,11 +59,11 @@ pub(super) struct Pair(pub(super) [Bench; 2]);
 
 impl Pair {
     pub(super) fn new(sources: &[(&str, &str)]) -> Pair {
-        Pair::with_hot(sources, 0)
+        Pair::with_cache(sources, 0)
     }
 
     /// Creates the pair with a cache budget of `hot` bytes.
-    pub(super) fn with_hot(sources: &[(&str, &str)], hot: usize) -> Pair {
+    pub(super) fn with_cache(sources: &[(&str, &str)], hot: usize) -> Pair {
         let shard = |number: u32| {
             let mut bench = Bench::of(2);
             let store = MemoryStores::new(FlushMode::EveryUnits(1));
@@ -78,8 +78,8 @@ impl Pair {
                 .workers
                 .outbox
                 .records
-                .follow(vm::semantics::LATEST);
-            bench.shard.keep_hot(hot);
+                .set_semantics(vm::semantics::LATEST);
+            bench.shard.set_cache_budget(hot);
             for (name, text) in sources {
                 deploy(&mut bench, name, text);
             }
@@ -138,8 +138,8 @@ fn order(account: &str, extra: &str) -> String {
 #[test]
 fn a_call_is_answered_inside_a_shard() {
     let mut bench = bench(&[("ledger.js", LEDGER), ("shop.js", SHOP)]);
-    say(&mut bench, "Shop/a", &order("x", ""));
-    say(&mut bench, "Shop/a", &order("x", ""));
+    send_json(&mut bench, "Shop/a", &order("x", ""));
+    send_json(&mut bench, "Shop/a", &order("x", ""));
     assert_eq!(output(&bench, "Shop/a"), ["70", "40"]);
     let record = last(&bench, "Shop/a");
     assert!(
@@ -154,9 +154,9 @@ fn a_call_is_answered_between_shards_once() {
         let mut pair = Pair::new(&[("ledger.js", LEDGER), ("shop.js", SHOP)]);
         let shop = format!("Shop/{}", Pair::key_in("Shop", 0));
         let account = Pair::key_in("Ledger", 1);
-        say(&mut pair.0[0], &shop, &order(&account, ""));
+        send_json(&mut pair.0[0], &shop, &order(&account, ""));
         // A message that arrives during the call stays in the mailbox.
-        say(&mut pair.0[0], &shop, &order(&account, ""));
+        send_json(&mut pair.0[0], &shop, &order(&account, ""));
         assert_eq!(pair.0[0].view(&shop).unwrap().mailbox, 1);
         pair.settle(again);
         assert_eq!(output(&pair.0[0], &shop), ["70", "40"]);
@@ -171,11 +171,11 @@ fn a_late_reply_is_noted_and_dropped() {
     let mut pair = Pair::new(&[("ledger.js", LEDGER), ("shop.js", SHOP)]);
     let shop = format!("Shop/{}", Pair::key_in("Shop", 0));
     let account = Pair::key_in("Ledger", 1);
-    say(&mut pair.0[0], &shop, &order(&account, r#", "slow": 5000"#));
+    send_json(&mut pair.0[0], &shop, &order(&account, r#", "slow": 5000"#));
     pair.settle(false);
-    pair.0[0].pass(1000);
+    pair.0[0].advance(1000);
     assert_eq!(output(&pair.0[0], &shop), [r#""no answer""#]);
-    pair.0[1].pass(5000);
+    pair.0[1].advance(5000);
     pair.settle(false);
     assert_eq!(output(&pair.0[0], &shop), [r#""no answer""#]);
     assert_eq!(last(&pair.0[0], &shop).outcome, TurnOutcome::Late);
@@ -185,9 +185,9 @@ fn a_late_reply_is_noted_and_dropped() {
 #[test]
 fn a_reply_to_a_run_that_is_over_starts_no_new_one() {
     let mut bench = bench(&[("ledger.js", LEDGER), ("shop.js", SHOP)]);
-    say(&mut bench, "Shop/a", &order("x", r#", "slow": 500"#));
+    send_json(&mut bench, "Shop/a", &order("x", r#", "slow": 500"#));
     bench.kill("Shop/a");
-    bench.pass(500);
+    bench.advance(500);
     assert_eq!(bench.status("Shop/a"), "killed");
     assert_eq!(bench.dead(), [crate::codes::ENDED]);
 }
@@ -200,10 +200,10 @@ fn the_answer_of_a_service_is_the_reply() {
         .workers
         .outbox
         .records
-        .follow(vm::semantics::LATEST);
-    let door = bench.door();
+        .set_semantics(vm::semantics::LATEST);
+    let gateway = bench.gateway();
     bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to: address("Asker/a"),
         config: None,
         message: None,
@@ -213,13 +213,13 @@ fn the_answer_of_a_service_is_the_reply() {
         .actions
         .iter()
         .find_map(|action| match action {
-            Action::Ask(call) => Some(call.clone()),
+            Action::Dispatch(call) => Some(call.clone()),
             _ => None,
         })
         .unwrap();
     assert_eq!(call.body.data().unwrap().to_json(), r#"{"ask":1}"#);
     // Another message is not the reply.
-    say(&mut bench, "Asker/a", r#"{ "ok": "not this" }"#);
+    send_json(&mut bench, "Asker/a", r#"{ "ok": "not this" }"#);
     for _ in 0..2 {
         bench.one(Command::EffectDone(EffectDone {
             service: call.service.clone(),
@@ -238,7 +238,7 @@ fn the_answer_of_a_service_is_the_reply() {
 }
 
 #[test]
-fn a_reply_whose_turn_fails_is_given_again_after_the_rest() {
+fn a_reply_whose_turn_fails_is_redelivered_after_the_backoff() {
     const FRAGILE: &str = "
 export const Asker = act((self, { outbox }) => whileLoop(() => sequence([
   waitFor(m => m.go, m => call(Bank, m, r => send(outbox, readState(r, r => Date.now() < 1150 ? r.a.b : r.ok)))),
@@ -250,10 +250,10 @@ export const Asker = act((self, { outbox }) => whileLoop(() => sequence([
         .workers
         .outbox
         .records
-        .follow(vm::semantics::LATEST);
-    say(&mut bench, "Asker", r#"{ "go": true }"#);
+        .set_semantics(vm::semantics::LATEST);
+    send_json(&mut bench, "Asker", r#"{ "go": true }"#);
     let call = bench.last.actions.iter().find_map(|action| match action {
-        Action::Ask(call) => Some(call.clone()),
+        Action::Dispatch(call) => Some(call.clone()),
         _ => None,
     });
     let call = call.unwrap();
@@ -271,23 +271,23 @@ export const Asker = act((self, { outbox }) => whileLoop(() => sequence([
         bench.dead().is_empty(),
         "the reply is still held for a retry"
     );
-    bench.pass(100);
-    bench.pass(200);
+    bench.advance(100);
+    bench.advance(200);
     assert_eq!(output(&bench, "Asker/default"), [r#""yes""#]);
     assert!(bench.dead().is_empty());
 }
 
 #[test]
-fn a_history_with_calls_can_be_run_again() {
+fn a_history_with_calls_can_be_replayed() {
     let mut pair = Pair::new(&[("ledger.js", LEDGER), ("shop.js", SHOP)]);
     let shop = format!("Shop/{}", Pair::key_in("Shop", 0));
     let account = Pair::key_in("Ledger", 1);
-    say(&mut pair.0[0], &shop, &order(&account, r#", "slow": 2000"#));
+    send_json(&mut pair.0[0], &shop, &order(&account, r#", "slow": 2000"#));
     pair.settle(false);
-    pair.0[0].pass(1000);
-    pair.0[1].pass(3000);
+    pair.0[0].advance(1000);
+    pair.0[1].advance(3000);
     pair.settle(false);
-    say(&mut pair.0[0], &shop, &order(&account, ""));
+    send_json(&mut pair.0[0], &shop, &order(&account, ""));
     pair.settle(false);
     let ledger = format!("Ledger/{account}");
     for (bench, of, name, source) in [
@@ -320,7 +320,7 @@ export const Desk = act((self, { outbox, fail }) => whileLoop(() => attempt(saga
 
 /// Returns the state hashes and output of two shards after a seeded sequence of messages and delays.
 fn desks(seed: u64, hot: usize, again: bool) -> (Vec<crate::StateHash>, Vec<String>) {
-    let mut pair = Pair::with_hot(&[("ledger.js", LEDGER), ("desk.js", DESK)], hot);
+    let mut pair = Pair::with_cache(&[("ledger.js", LEDGER), ("desk.js", DESK)], hot);
     let desk = format!("Desk/{}", Pair::key_in("Desk", 0));
     let account = Pair::key_in("Ledger", 1);
     let mut random = seed;
@@ -338,13 +338,13 @@ fn desks(seed: u64, hot: usize, again: bool) -> (Vec<crate::StateHash>, Vec<Stri
                 continue;
             }
             5 => {
-                pair.0[0].pass(70);
-                pair.0[1].pass(70);
+                pair.0[0].advance(70);
+                pair.0[1].advance(70);
                 continue;
             }
             _ => format!(r#"{{ "add": {} }}"#, step + 1),
         };
-        say(&mut pair.0[0], &desk, &json);
+        send_json(&mut pair.0[0], &desk, &json);
     }
     pair.settle(again);
     let hashes = pair.0.iter().map(|bench| bench.shard.state_hash());
@@ -352,7 +352,7 @@ fn desks(seed: u64, hot: usize, again: bool) -> (Vec<crate::StateHash>, Vec<Stri
 }
 
 #[test]
-fn desks_come_to_the_same_however_they_are_kept_and_carried() {
+fn results_do_not_depend_on_caching_or_duplicate_batches() {
     let mut undone = 0;
     let mut answered = 0;
     for seed in 0..20 {
@@ -377,16 +377,16 @@ fn a_call_that_a_service_only_acknowledges_gets_null() {
         .workers
         .outbox
         .records
-        .follow(vm::semantics::LATEST);
-    let door = bench.door();
+        .set_semantics(vm::semantics::LATEST);
+    let gateway = bench.gateway();
     bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to: address("Asker/a"),
         config: None,
         message: None,
     }));
     let performed = |action: &Action| match action {
-        Action::Ask(call) => Some(call.clone()),
+        Action::Dispatch(call) => Some(call.clone()),
         _ => None,
     };
     let call: Dispatch = bench.last.actions.iter().find_map(performed).unwrap();

@@ -1,7 +1,7 @@
 //! Tests that a cancelled run undoes its sagas and does not continue.
 
-use super::next_runs::{emitted, follow, replays};
-use super::scripts::{bench as old_bench, say};
+use super::next_runs::{emitted, replays, use_version_2};
+use super::scripts::{bench as old_bench, send_json};
 use super::*;
 use crate::entries::outcome::Outcome;
 
@@ -16,38 +16,38 @@ export const Trip = act((self, { outbox }) => waitFor(m => m.go, () => saga(() =
 
 fn bench(script: &str) -> Bench {
     let mut bench = old_bench(&[("test.js", script)]);
-    follow(&mut bench);
+    use_version_2(&mut bench);
     bench
 }
 
 fn cancel(bench: &mut Bench, target: &str) -> Outcome {
-    let (door, target) = (bench.door(), address(target));
-    bench.one(Command::Cancel(KillRequest { door, target }))
+    let (gateway, target) = (bench.gateway(), address(target));
+    bench.one(Command::Cancel(KillRequest { gateway, target }))
 }
 
 #[test]
 fn a_cancelled_run_undoes_its_sagas_in_reverse_and_ends() {
     let mut bench = bench(TRIP);
-    say(&mut bench, "Trip", r#"{ "go": 1 }"#);
+    send_json(&mut bench, "Trip", r#"{ "go": 1 }"#);
     receipt(cancel(&mut bench, "Trip/a"));
     assert_eq!(bench.status("Trip/a"), "running", "an undo takes its time");
     receipt(cancel(&mut bench, "Trip/a"));
-    bench.pass(100);
-    let said = [r#""hotel""#, r#""car""#, r#""no car""#, r#""no hotel""#];
+    bench.advance(100);
+    let expected = [r#""hotel""#, r#""car""#, r#""no car""#, r#""no hotel""#];
     assert_eq!(
         emitted(&bench, "Trip/a"),
-        said,
+        expected,
         "undone once, despite two cancellations"
     );
     let view = bench.view("Trip/a").unwrap();
     assert_eq!(view.status.as_str(), "killed");
     assert_eq!(view.error.unwrap().code, vm::CANCELLED);
     replays(&bench, "Trip/a");
-    assert!(matches!(cancel(&mut bench, "Trip/a"), Outcome::Refused(_)));
+    assert!(matches!(cancel(&mut bench, "Trip/a"), Outcome::Rejected(_)));
 }
 
 #[test]
-fn sagas_in_branches_are_undone_whoever_waits_last() {
+fn sagas_in_all_branches_are_undone() {
     let script = "
 export const Both = act((self, { outbox }) => waitFor(m => m.go, () => parallel(() => [
   saga(() => sequence(() => [compensate(send(outbox, 1), send(outbox, -1)),
@@ -56,37 +56,37 @@ export const Both = act((self, { outbox }) => waitFor(m => m.go, () => parallel(
 ])), { key: m => 'a' });
 ";
     let mut bench = bench(script);
-    say(&mut bench, "Both", r#"{ "go": 1 }"#);
+    send_json(&mut bench, "Both", r#"{ "go": 1 }"#);
     receipt(cancel(&mut bench, "Both/a"));
     assert_eq!(emitted(&bench, "Both/a"), ["1", "-1"]);
     assert_eq!(bench.status("Both/a"), "killed");
 }
 
 #[test]
-fn a_paused_or_resting_run_is_cancelled_at_once() {
+fn a_paused_run_is_cancelled_immediately() {
     let mut bench = bench(TRIP);
-    say(&mut bench, "Trip", r#"{ "go": 1 }"#);
-    let (door, target) = (bench.door(), address("Trip/a"));
+    send_json(&mut bench, "Trip", r#"{ "go": 1 }"#);
+    let (gateway, target) = (bench.gateway(), address("Trip/a"));
     let pause = crate::entries::command::PauseRequest {
-        door,
+        gateway,
         target,
         paused: true,
     };
     receipt(bench.one(Command::Pause(pause)));
     receipt(cancel(&mut bench, "Trip/a"));
-    bench.pass(100);
+    bench.advance(100);
     assert_eq!(bench.status("Trip/a"), "killed");
 }
 
 #[test]
-fn what_started_a_cancelled_run_does_not_start_another() {
+fn the_message_that_started_a_cancelled_run_starts_no_other() {
     let script = "
 export const Charge = act((self, { outbox }) => saga(() => sequence(() => [
   compensate(send(outbox, 'charged'), send(outbox, 'refunded')),
   race([waitFor(m => m.confirm), delay('1h')]) ])), { key: m => 'a' });
 ";
     let mut bench = bench(&script.replace("race([", "race(() => ["));
-    say(&mut bench, "Charge", "{}");
+    send_json(&mut bench, "Charge", "{}");
     receipt(cancel(&mut bench, "Charge/a"));
     assert_eq!(
         emitted(&bench, "Charge/a"),
@@ -97,17 +97,17 @@ export const Charge = act((self, { outbox }) => saga(() => sequence(() => [
 }
 
 #[test]
-fn a_service_is_asked_no_more_for_a_run_that_was_cancelled() {
+fn cancelling_a_run_abandons_its_service_requests() {
     let script = "
 export const Order = act((self, { complete }) => waitFor(m => m.go, () => call(Bank, { pay: 1 }, complete)), { key: m => 'a' });
 ";
     let mut bench = bench(script);
-    bench.one(Command::Follow(3));
-    say(&mut bench, "Order", r#"{ "go": 1 }"#);
-    let asked = |action: &Action| matches!(action, Action::Ask(_));
-    assert!(bench.last.actions.iter().any(asked));
+    bench.one(Command::SetSemantics(3));
+    send_json(&mut bench, "Order", r#"{ "go": 1 }"#);
+    let is_request = |action: &Action| matches!(action, Action::Dispatch(_));
+    assert!(bench.last.actions.iter().any(is_request));
     receipt(cancel(&mut bench, "Order/a"));
     assert_eq!(bench.status("Order/a"), "killed");
-    let forgotten = |action: &Action| matches!(action, Action::Forget(_));
-    assert!(bench.last.actions.iter().any(forgotten));
+    let is_abandoned = |action: &Action| matches!(action, Action::AbandonRequest(_));
+    assert!(bench.last.actions.iter().any(is_abandoned));
 }

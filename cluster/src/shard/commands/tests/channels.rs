@@ -54,7 +54,7 @@ fn deliver(batch: &ChannelBatch, from: usize, until: usize) -> Command {
 }
 
 #[test]
-fn parcels_are_taken_once_and_in_order() {
+fn parcels_are_accepted_once_and_in_order() {
     let (_, batch) = source();
     assert_eq!((batch.first, batch.parcels.len()), (1, 3));
     let mut target = target();
@@ -79,11 +79,11 @@ fn parcels_are_taken_once_and_in_order() {
 }
 
 #[test]
-fn another_life_of_the_target_refuses() {
+fn a_batch_for_another_incarnation_is_rejected() {
     let (_, mut batch) = source();
     batch.target_incarnation = Incarnation(9);
-    let refused = refusal(target().one(deliver(&batch, 0, 3)));
-    assert_eq!(refused.code, codes::WRONG_INCARNATION);
+    let rejected = rejection(target().one(deliver(&batch, 0, 3)));
+    assert_eq!(rejected.code, codes::WRONG_INCARNATION);
 }
 
 #[test]
@@ -110,12 +110,12 @@ fn parcels_stay_until_they_are_acknowledged() {
 }
 
 #[test]
-fn malformed_parcels_are_refused_whole() {
+fn a_batch_with_a_malformed_parcel_is_rejected() {
     let (_, mut batch) = source();
     batch.parcels[1] = bytes::Bytes::from_static(b"\x02nonsense");
     let mut target = target();
-    let refused = refusal(target.one(deliver(&batch, 0, 3)));
-    assert_eq!(refused.code, codes::MALFORMED);
+    let rejected = rejection(target.one(deliver(&batch, 0, 3)));
+    assert_eq!(rejected.code, codes::MALFORMED);
     assert_eq!(
         target.one(deliver(&batch, 0, 1)),
         Outcome::ChannelExpects(2)
@@ -123,7 +123,7 @@ fn malformed_parcels_are_refused_whole() {
 }
 
 #[test]
-fn a_message_that_cannot_travel_is_a_dead_letter_at_its_sender() {
+fn an_oversized_message_is_a_dead_letter_at_its_sender() {
     let mut bench = Bench::of(2);
     bench.deploy(&program());
     let (here, there) = (key_in(0), key_in(1));
@@ -142,13 +142,14 @@ fn a_message_that_cannot_travel_is_a_dead_letter_at_its_sender() {
 }
 
 #[test]
-fn both_ends_say_how_far_a_channel_is() {
+fn both_ends_report_the_position_of_a_channel() {
     let (source, batch) = source();
     assert_eq!(query::sent(source.shard.store(), ShardId(1)).unwrap(), 3);
     assert_eq!(query::sent(source.shard.store(), ShardId(0)).unwrap(), 0);
     let mut target = target();
-    let taken = |bench: &Bench, from| query::taken(bench.shard.store(), ShardId(from)).unwrap();
-    assert_eq!(taken(&target, 0), 0);
+    let received =
+        |bench: &Bench, from| query::received(bench.shard.store(), ShardId(from)).unwrap();
+    assert_eq!(received(&target, 0), 0);
     let two = Deliver {
         source: ShardId(0),
         source_incarnation: Incarnation(1),
@@ -157,5 +158,5 @@ fn both_ends_say_how_far_a_channel_is() {
         parcels: batch.parcels[..2].to_vec(),
     };
     target.one(Command::Deliver(two));
-    assert_eq!((taken(&target, 0), taken(&target, 1)), (2, 0));
+    assert_eq!((received(&target, 0), received(&target, 1)), (2, 0));
 }

@@ -1,8 +1,8 @@
 //! Tests of children whose result is the reply to a call: across shards, and when the parent stops waiting.
 
 use super::calls::Pair;
-use super::next_runs::{emitted, follow, replays};
-use super::scripts::{bench as old_bench, say};
+use super::next_runs::{emitted, replays, use_version_2};
+use super::scripts::{bench as old_bench, send_json};
 use super::*;
 
 const ORDER: &str = "
@@ -48,7 +48,7 @@ export const Holder = act(() => waitFor(m => m.n, m => forEach([1, 2, 3, 4, 5], 
 
 fn bench(script: &str) -> Bench {
     let mut bench = old_bench(&[("test.js", script)]);
-    follow(&mut bench);
+    use_version_2(&mut bench);
     bench
 }
 
@@ -60,10 +60,10 @@ fn results_come_from_other_shards_once_and_in_the_order_of_the_items() {
         let order = format!("Order/{key}");
         let parts =
             r#"{ "parts": [{ "ms": 30 }, { "ms": 10, "bad": true }, { "ms": 5 }, { "ms": 1 }] }"#;
-        say(&mut pair.0[0], &order, parts);
+        send_json(&mut pair.0[0], &order, parts);
         for _ in 0..60 {
             pair.settle(again);
-            pair.0.iter_mut().for_each(|bench| bench.pass(1));
+            pair.0.iter_mut().for_each(|bench| bench.advance(1));
         }
         assert_eq!(emitted(&pair.0[0], &order), [r#"[60,"broken",10,2]"#]);
         assert_eq!(pair.0[0].status(&order), "completed");
@@ -76,9 +76,9 @@ fn results_come_from_other_shards_once_and_in_the_order_of_the_items() {
 fn a_child_is_cancelled_when_its_parent_is_killed_or_cancelled() {
     for undo in [false, true] {
         let mut bench = bench(TRIP);
-        say(&mut bench, "Trip/a", r#"{ "go": 1 }"#);
-        let (door, target) = (bench.door(), address("Trip/a"));
-        let request = KillRequest { door, target };
+        send_json(&mut bench, "Trip/a", r#"{ "go": 1 }"#);
+        let (gateway, target) = (bench.gateway(), address("Trip/a"));
+        let request = KillRequest { gateway, target };
         receipt(bench.one(match undo {
             false => Command::Kill(request),
             true => Command::Cancel(request),
@@ -89,36 +89,36 @@ fn a_child_is_cancelled_when_its_parent_is_killed_or_cancelled() {
 }
 
 #[test]
-fn a_child_that_a_failed_turn_began_is_cancelled() {
+fn a_child_spawned_by_a_failed_turn_is_cancelled() {
     let mut bench = bench(TRIP);
-    say(&mut bench, "Hasty/a", r#"{ "go": 1 }"#);
+    send_json(&mut bench, "Hasty/a", r#"{ "go": 1 }"#);
     assert_eq!(emitted(&bench, "Hasty/a"), [r#""no hotel""#]);
-    bench.pass(50);
+    bench.advance(50);
     assert_eq!(bench.status("Hasty/a"), "running", "it waits for the next");
     replays(&bench, "Hasty/a");
 }
 
 #[test]
-fn a_parent_that_goes_back_to_its_wait_waits_on_for_its_child() {
+fn a_parent_that_restarts_at_its_wait_still_waits_for_its_child() {
     let mut bench = bench(TRIP);
-    say(&mut bench, "Stubborn/a", r#"{ "go": 1 }"#);
-    say(&mut bench, "Stubborn/a", r#"{ "fail": 1 }"#);
+    send_json(&mut bench, "Stubborn/a", r#"{ "go": 1 }"#);
+    send_json(&mut bench, "Stubborn/a", r#"{ "fail": 1 }"#);
     assert_eq!(emitted(&bench, "Stubborn/a"), [] as [&str; 0]);
-    bench.pass(50);
-    say(&mut bench, "Stubborn/a", r#"{ "fail": 2 }"#);
+    bench.advance(50);
+    send_json(&mut bench, "Stubborn/a", r#"{ "fail": 2 }"#);
     assert_eq!(bench.status("Stubborn/a"), "failed");
     assert_eq!(emitted(&bench, "Stubborn/a"), [r#""no hotel""#]);
     replays(&bench, "Stubborn/a");
 }
 
 #[test]
-fn a_parent_hears_of_a_failure_that_is_larger_than_any_message() {
+fn a_parent_receives_an_oversized_failure_truncated() {
     let mut bench = bench(LOUD);
     assert_eq!(
-        bench.one(Command::Follow(vm::semantics::LATEST)),
+        bench.one(Command::SetSemantics(vm::semantics::LATEST)),
         Outcome::Done
     );
-    say(&mut bench, "Whole/a", r#"{ "n": 900000 }"#);
+    send_json(&mut bench, "Whole/a", r#"{ "n": 900000 }"#);
     let kept = crate::limits::FAILURE_TEXT_BYTES_MAX;
     assert_eq!(emitted(&bench, "Whole/a"), [kept.to_string()]);
 }
@@ -126,11 +126,11 @@ fn a_parent_hears_of_a_failure_that_is_larger_than_any_message() {
 #[test]
 fn a_parent_that_holds_several_large_results_is_read_from_the_store() {
     let mut bench = bench(HOLDER);
-    bench.shard.keep_hot(0);
-    say(&mut bench, "Holder/a", r#"{ "n": 8000000 }"#);
+    bench.shard.set_cache_budget(0);
+    send_json(&mut bench, "Holder/a", r#"{ "n": 8000000 }"#);
     for _ in 0..5 {
         assert_eq!(bench.status("Holder/a"), "running");
-        say(&mut bench, "Holder/a", r#"{ "end": 1 }"#);
+        send_json(&mut bench, "Holder/a", r#"{ "end": 1 }"#);
     }
     assert_eq!(bench.status("Holder/a"), "completed");
 }

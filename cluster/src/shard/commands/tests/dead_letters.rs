@@ -11,13 +11,16 @@ fn a_dead_letter_is_sent_again_once() {
     bench.send("Task/a", &[Do::Add(1)]);
     let (number, _) = query::dead_letters(bench.shard.store(), 0, 10).unwrap()[0].clone();
     bench.start("Task/a", &[]);
-    let door = bench.door();
-    let request = DeadLetterRequest { door, number };
+    let gateway = bench.gateway();
+    let request = DeadLetterRequest { gateway, number };
     receipt(bench.one(Command::RetryDeadLetter(request.clone())));
     assert!(receipt(bench.one(Command::RetryDeadLetter(request))).duplicate);
     assert_eq!(bench.count("Task/a"), 1);
-    let door = bench.door();
-    let gone = refusal(bench.one(Command::RetryDeadLetter(DeadLetterRequest { door, number })));
+    let gateway = bench.gateway();
+    let gone = rejection(bench.one(Command::RetryDeadLetter(DeadLetterRequest {
+        gateway,
+        number,
+    })));
     assert_eq!(gone.code, codes::UNKNOWN_DEAD_LETTER);
 }
 
@@ -36,9 +39,9 @@ fn dead_letters_are_bounded_and_can_be_discarded() {
     let letters = query::dead_letters(bench.shard.store(), 0, 10).unwrap();
     let numbers: Vec<u64> = letters.iter().map(|(number, _)| *number).collect();
     assert_eq!(numbers, [3, 4]);
-    let door = bench.door();
+    let gateway = bench.gateway();
     receipt(bench.one(Command::DiscardDeadLetter(DeadLetterRequest {
-        door,
+        gateway,
         number: 3,
     })));
     assert_eq!(bench.dead().len(), 1);

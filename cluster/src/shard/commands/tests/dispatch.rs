@@ -3,13 +3,13 @@
 mod operator;
 mod withdrawals;
 
-use super::scripts::{bench, body, deploy, say};
+use super::scripts::{bench, body, deploy, send_json};
 use super::waits::output;
 use super::*;
 use crate::codes;
 use crate::engine::script::ScriptEngine;
 use crate::entries::command::{EffectDone, EffectResult};
-use crate::entries::dispatch::{Dispatch, Heard, ServiceError, Word};
+use crate::entries::dispatch::{Dispatch, RequestEvent, ServiceError, ServiceReport};
 use crate::keys;
 
 const CALLER: &str = "
@@ -27,29 +27,29 @@ export const Sender = act(self => whileLoop(() => waitFor(m => m.n, m => send(Ti
 
 fn with_scripts(source: &str) -> Bench {
     let mut bench = bench(&[("a.js", source)]);
-    bench.one(Command::Follow(2));
+    bench.one(Command::SetSemantics(2));
     bench
 }
 
-fn asked(bench: &Bench) -> Vec<Dispatch> {
+fn dispatched(bench: &Bench) -> Vec<Dispatch> {
     let request = |action: &Action| match action {
-        Action::Ask(request) => Some(request.clone()),
+        Action::Dispatch(request) => Some(request.clone()),
         _ => None,
     };
     bench.last.actions.iter().filter_map(request).collect()
 }
 
-fn hear(bench: &mut Bench, request: &Dispatch, word: Word) -> bool {
+fn report(bench: &mut Bench, request: &Dispatch, event: RequestEvent) -> bool {
     let request = request.stamp.id;
-    bench.one(Command::Heard(Heard { request, word })) == Outcome::Wanted(true)
+    bench.one(Command::ServiceReport(ServiceReport { request, event })) == Outcome::Wanted(true)
 }
 
-fn answer(json: &str) -> Word {
-    Word::Answer(Some(body(json)))
+fn answer(json: &str) -> RequestEvent {
+    RequestEvent::Answer(Some(body(json)))
 }
 
-fn error(status: u16) -> Word {
-    Word::Error(ServiceError {
+fn error(status: u16) -> RequestEvent {
+    RequestEvent::Error(ServiceError {
         status: Some(status),
         ..ServiceError::new(codes::SERVICE_ERROR, "it failed", false)
     })
@@ -62,8 +62,8 @@ pub(super) fn result(bench: &Bench, of: &str) -> String {
 }
 
 fn call(bench: &mut Bench, name: &str) -> Dispatch {
-    say(bench, name, r#"{ "item": "lamp" }"#);
-    asked(bench).remove(0)
+    send_json(bench, name, r#"{ "item": "lamp" }"#);
+    dispatched(bench).remove(0)
 }
 
 #[test]
@@ -71,10 +71,10 @@ fn all_attempts_of_a_call_are_one_request_with_one_key() {
     let mut bench = with_scripts(CALLER);
     let mut attempts = vec![call(&mut bench, "Caller/a")];
     for _ in 0..2 {
-        bench.pass(1000);
-        assert!(asked(&bench).is_empty(), "it backs off first");
-        bench.pass(100);
-        attempts.extend(asked(&bench));
+        bench.advance(1000);
+        assert!(dispatched(&bench).is_empty(), "it backs off first");
+        bench.advance(100);
+        attempts.extend(dispatched(&bench));
     }
     let numbers: Vec<u32> = attempts.iter().map(|request| request.attempt).collect();
     assert_eq!(numbers, [1, 2, 3]);
@@ -82,43 +82,55 @@ fn all_attempts_of_a_call_are_one_request_with_one_key() {
     let same = |other: &Dispatch| (other.stamp.id, other.key) == (first.stamp.id, first.key);
     assert!(attempts.iter().all(same));
     assert_eq!(first.until_ms, 1000 + 3 * 1000 + 2 * 100);
-    bench.pass(1000);
+    bench.advance(1000);
     assert_eq!(result(&bench, "Caller/a"), "\"no price\"");
-    assert!(bench.last.actions.contains(&Action::Forget(first.stamp.id)));
-    assert!(!hear(&mut bench, first, answer("1")), "the call has ended");
+    assert!(
+        bench
+            .last
+            .actions
+            .contains(&Action::AbandonRequest(first.stamp.id))
+    );
+    assert!(
+        !report(&mut bench, first, answer("1")),
+        "the call has ended"
+    );
 }
 
 #[test]
 fn the_first_answer_counts_whichever_attempt_it_belongs_to() {
     let mut bench = with_scripts(CALLER);
     let first = call(&mut bench, "Caller/a");
-    bench.pass(1000);
-    bench.pass(100);
-    assert!(hear(&mut bench, &first, answer("{\"cents\":125}")));
-    assert!(!hear(&mut bench, &first, answer("{\"cents\":126}")));
+    bench.advance(1000);
+    bench.advance(100);
+    assert!(report(&mut bench, &first, answer("{\"cents\":125}")));
+    assert!(!report(&mut bench, &first, answer("{\"cents\":126}")));
     assert_eq!(result(&bench, "Caller/a"), "{\"cents\":125}");
     let owed = bench.shard.rebuild_actions().unwrap();
-    assert!(!owed.iter().any(|action| matches!(action, Action::Ask(_))));
+    assert!(
+        !owed
+            .iter()
+            .any(|action| matches!(action, Action::Dispatch(_)))
+    );
 }
 
 #[test]
-fn errors_that_pass_are_asked_again_and_others_end_the_call_at_once() {
+fn transient_errors_are_retried_and_others_end_the_call() {
     let mut bench = with_scripts(CALLER);
     let first = call(&mut bench, "Caller/a");
-    hear(&mut bench, &first, error(503));
+    report(&mut bench, &first, error(503));
     assert_eq!(
         bench.timer(),
         Some(bench.now_ms + 100),
         "the delay is `backoff`"
     );
-    bench.pass(100);
-    let second = asked(&bench).remove(0);
+    bench.advance(100);
+    let second = dispatched(&bench).remove(0);
     assert_eq!((second.attempt, second.key), (2, first.key));
-    hear(&mut bench, &second, error(404));
+    report(&mut bench, &second, error(404));
     assert_eq!(result(&bench, "Caller/a"), "\"no price\"");
 
     let first = call(&mut bench, "Patient/b");
-    hear(&mut bench, &first, error(404));
+    report(&mut bench, &first, error(404));
     let failed = bench.view("Patient/b").unwrap().error.unwrap();
     assert_eq!(
         (failed.code.as_str(), failed.message.as_str()),
@@ -127,90 +139,102 @@ fn errors_that_pass_are_asked_again_and_others_end_the_call_at_once() {
 }
 
 #[test]
-fn a_service_may_say_when_it_is_worth_another_try() {
+fn a_service_can_specify_the_retry_delay() {
     let mut bench = with_scripts(CALLER);
     let first = call(&mut bench, "Patient/a");
-    hear(
+    report(
         &mut bench,
         &first,
-        Word::Error(ServiceError {
+        RequestEvent::Error(ServiceError {
             status: Some(503),
             retry_after_ms: Some(2000),
             ..ServiceError::new(codes::SERVICE_ERROR, "later", false)
         }),
     );
-    bench.pass(1999);
-    assert!(asked(&bench).is_empty());
-    bench.pass(1);
-    assert_eq!(asked(&bench).len(), 1);
+    bench.advance(1999);
+    assert!(dispatched(&bench).is_empty());
+    bench.advance(1);
+    assert_eq!(dispatched(&bench).len(), 1);
 }
 
 #[test]
-fn work_in_progress_is_not_asked_for_again_until_its_time_is_over() {
+fn work_in_progress_is_not_retried_before_its_deadline() {
     let mut bench = with_scripts(CALLER);
     let first = call(&mut bench, "Patient/a");
-    assert!(hear(&mut bench, &first, Word::Working { for_ms: 60_000 }));
+    assert!(report(
+        &mut bench,
+        &first,
+        RequestEvent::Working { for_ms: 60_000 }
+    ));
     assert!(
         bench
             .shard
             .rebuild_actions()
             .unwrap()
             .iter()
-            .all(|action| { !matches!(action, Action::Ask(_)) })
+            .all(|action| { !matches!(action, Action::Dispatch(_)) })
     );
-    bench.pass(60_000);
-    let again = asked(&bench).remove(0);
+    bench.advance(60_000);
+    let again = dispatched(&bench).remove(0);
     assert_eq!((again.attempt, again.stamp.id), (2, first.stamp.id));
-    hear(
+    report(
         &mut bench,
         &again,
-        Word::Working {
+        RequestEvent::Working {
             for_ms: 172_800_000,
         },
     );
     bench.reopen(Arc::new(ScriptEngine));
     bench.now_ms += 172_000_000;
-    assert!(hear(&mut bench, &first, answer("true")));
+    assert!(report(&mut bench, &first, answer("true")));
     assert_eq!(result(&bench, "Patient/a"), "true");
 }
 
 #[test]
-fn a_late_answer_that_comes_again_is_known_from_another_one() {
+fn a_repeated_late_reply_is_distinguished_from_a_different_one() {
     let mut bench = with_scripts(CALLER);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     let request = call(&mut bench, "Patient/a");
-    hear(&mut bench, &request, Word::Working { for_ms: 60_000 });
-    for (said, is_taken) in [("true", true), ("true", true), ("false", false)] {
-        assert_eq!(hear(&mut bench, &request, answer(said)), is_taken, "{said}");
+    report(
+        &mut bench,
+        &request,
+        RequestEvent::Working { for_ms: 60_000 },
+    );
+    for (reply, is_accepted) in [("true", true), ("true", true), ("false", false)] {
+        assert_eq!(
+            report(&mut bench, &request, answer(reply)),
+            is_accepted,
+            "{reply}"
+        );
     }
     assert_eq!(result(&bench, "Patient/a"), "true");
 }
 
 #[test]
-fn a_step_whose_answer_is_posted_leads_to_its_last_request() {
+fn a_webhook_leads_to_the_last_request_of_its_step() {
     const ORDER: &str = "
 export const Order = act((self, { complete }) => attempt(
   call(Http, { url: 'http://a', body: { cents: 5 }, webhook: 'notify' }, complete, { timeout: 1000 }),
   { retry: { attempts: 2, backoff: 10 } }));
 ";
     let mut bench = with_scripts(ORDER);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     let first = call(&mut bench, "Order/a");
-    bench.pass(1000);
-    bench.pass(10);
-    let second = asked(&bench).remove(0);
+    bench.advance(1000);
+    bench.advance(10);
+    let second = dispatched(&bench).remove(0);
     assert_ne!(first.stamp.id, second.stamp.id);
     assert_eq!((first.key, first.token), (second.key, second.token));
     let found = query::request_of_step(bench.shard.store(), first.key).unwrap();
     assert_eq!(found, Some(second.stamp.id));
     // The server may have accepted the first request, whose webhook now leads to the second.
-    assert!(hear(&mut bench, &second, answer("true")));
-    assert!(hear(&mut bench, &second, answer("true")));
+    assert!(report(&mut bench, &second, answer("true")));
+    assert!(report(&mut bench, &second, answer("true")));
     assert_eq!(result(&bench, "Order/a"), "true");
 }
 
 #[test]
-fn a_service_tells_how_far_it_has_come_and_the_call_waits_on() {
+fn a_call_keeps_waiting_after_a_progress_report() {
     const FILM: &str = "
 export const Film = act((self, { outbox, complete }) => withState(() => 0, seen => waitFor(m => m.item, m =>
   sequence([sequence(({ done }) => [call(Encoder, readState(m, m => m.item), r => complete(readState(seen, n => n)), {
@@ -222,45 +246,45 @@ export const Film = act((self, { outbox, complete }) => withState(() => 0, seen 
   })]), send(outbox, 'left')]))));
 ";
     let mut bench = with_scripts(FILM);
-    let far = |percent: u32| Word::Progress {
+    let far = |percent: u32| RequestEvent::Progress {
         for_ms: 30_000,
         body: body(&format!("{{\"percent\":{percent}}}")),
     };
     let request = call(&mut bench, "Film/a");
-    assert!(hear(&mut bench, &request, far(10)));
+    assert!(report(&mut bench, &request, far(10)));
     bench.reopen(Arc::new(ScriptEngine));
-    assert!(hear(&mut bench, &request, far(20)));
-    assert!(hear(&mut bench, &request, answer("true")));
+    assert!(report(&mut bench, &request, far(20)));
+    assert!(report(&mut bench, &request, answer("true")));
     assert_eq!(result(&bench, "Film/a"), "30");
 
     // A progress handler that exits the enclosing commands ends the call, and the service learns of that.
     let request = call(&mut bench, "Film/b");
-    hear(&mut bench, &request, far(95));
+    report(&mut bench, &request, far(95));
     assert_eq!(output(&bench, "Film/b"), ["\"left\""]);
-    assert!(!hear(&mut bench, &request, answer("true")));
+    assert!(!report(&mut bench, &request, answer("true")));
     assert_eq!(bench.timer(), None, "the call's timer is cancelled");
 }
 
 #[test]
-fn history_has_a_line_for_each_attempt_that_came_to_nothing() {
+fn history_records_failed_attempts() {
     let mut bench = with_scripts(CALLER);
     let mut request = call(&mut bench, "Patient/a");
     for _ in 0..8 {
-        hear(&mut bench, &request, error(503));
-        bench.pass(60_000);
-        request = asked(&bench).remove(0);
+        report(&mut bench, &request, error(503));
+        bench.advance(60_000);
+        request = dispatched(&bench).remove(0);
     }
-    hear(&mut bench, &request, answer("125"));
+    report(&mut bench, &request, answer("125"));
     assert_eq!(result(&bench, "Patient/a"), "125");
     let steps = query::history(bench.shard.store(), &address("Patient/a"), 0, 100).unwrap();
-    let said = |step: &crate::record::HistoryRecord| match &step.input {
-        crate::record::TurnInput::Attempt { said, .. } => Some(said.clone()),
+    let reply = |step: &crate::record::HistoryRecord| match &step.input {
+        crate::record::TurnInput::Attempt { note: reply, .. } => Some(reply.clone()),
         _ => None,
     };
-    let said: Vec<String> = steps.iter().filter_map(|(_, step)| said(step)).collect();
+    let reply: Vec<String> = steps.iter().filter_map(|(_, step)| reply(step)).collect();
     let expected = ["200 ms", "400 ms", "800 ms", "1600 ms", "25600 ms"];
     let expected = expected.map(|rest| format!("503 it failed, again in {rest}"));
-    assert_eq!(said, expected);
+    assert_eq!(reply, expected);
     let store = bench.shard.store();
     let limits = vm::Limits::default();
     let mut replay = crate::replay::Replay::new(&ScriptEngine, address("Patient/a"), limits);
@@ -274,72 +298,75 @@ fn history_has_a_line_for_each_attempt_that_came_to_nothing() {
 }
 
 #[test]
-fn what_an_instance_sends_arrives_in_order_and_holds_up_no_other() {
+fn messages_of_an_instance_stay_in_order_and_block_no_other() {
     let mut bench = with_scripts(SENDER);
-    let mut say_all = |from: &str| {
+    let mut send_all = |from: &str| {
         for n in 1..=3 {
-            say(
+            send_json(
                 &mut bench,
                 "Sender",
                 &format!("{{ \"from\": \"{from}\", \"n\": {n} }}"),
             );
             if n > 1 {
-                assert!(asked(&bench).is_empty(), "{n} waits for the one before");
+                assert!(
+                    dispatched(&bench).is_empty(),
+                    "{n} waits for the one before"
+                );
             }
         }
     };
-    say_all("a");
-    say_all("b");
+    send_all("a");
+    send_all("b");
     let owed = bench.shard.rebuild_actions().unwrap();
     let first = |action: &Action| match action {
-        Action::Ask(request) => Some(request.clone()),
+        Action::Dispatch(request) => Some(request.clone()),
         _ => None,
     };
     let first: Vec<Dispatch> = owed.iter().filter_map(first).collect();
     assert_eq!(first.len(), 2, "one of each sender");
-    hear(&mut bench, &first[0], error(503));
-    assert!(asked(&bench).is_empty());
-    bench.pass(200);
-    let again = asked(&bench).remove(0);
+    report(&mut bench, &first[0], error(503));
+    assert!(dispatched(&bench).is_empty());
+    bench.advance(200);
+    let again = dispatched(&bench).remove(0);
     assert_eq!(again.stamp.id, first[0].stamp.id);
     let mut bodies = Vec::new();
     let mut next = Some(again);
     while let Some(request) = next {
         bodies.push(request.body.data().unwrap().to_json());
-        hear(&mut bench, &request, Word::Answer(None));
-        next = asked(&bench).pop();
+        report(&mut bench, &request, RequestEvent::Answer(None));
+        next = dispatched(&bench).pop();
     }
     assert_eq!(bodies, ["1", "2", "3"]);
 }
 
 #[test]
-fn a_message_that_fails_for_good_is_a_dead_letter_that_is_the_same_step_again() {
+fn a_retried_dead_letter_keeps_its_step_key() {
     let mut bench = with_scripts(SENDER);
-    say(&mut bench, "Sender", r#"{ "from": "a", "n": 1 }"#);
-    let first = asked(&bench).remove(0);
-    hear(&mut bench, &first, error(422));
+    send_json(&mut bench, "Sender", r#"{ "from": "a", "n": 1 }"#);
+    let first = dispatched(&bench).remove(0);
+    report(&mut bench, &first, error(422));
     assert_eq!(bench.dead(), [codes::SERVICE_ERROR]);
     let letters = query::dead_letters(bench.shard.store(), 0, 1).unwrap();
-    let (door, number) = (bench.door(), letters[0].0);
-    let request = crate::entries::command::DeadLetterRequest { door, number };
+    let (gateway, number) = (bench.gateway(), letters[0].0);
+    let request = crate::entries::command::DeadLetterRequest { gateway, number };
     bench.one(Command::RetryDeadLetter(request));
-    let again = &asked(&bench)[0];
+    let again = &dispatched(&bench)[0];
     assert_eq!((again.key, first.may_repeat), (first.key, false));
     assert!(again.may_repeat, "the service may have acted before");
 }
 
 #[test]
-fn what_an_attempt_sends_again_says_that_it_may_be_a_repeat() {
+fn a_message_resent_by_attempt_is_marked_as_a_possible_repeat() {
     const AGAIN: &str = "
 export const Again = act((self, { fail }) => waitFor(m => m.n, m =>
   attempt(sequence([send(Till, readState(m, m => m.n)), fail('again')]), { retry: { attempts: 2, backoff: 10 } })));
 ";
     let mut bench = with_scripts(AGAIN);
-    say(&mut bench, "Again/a", r#"{ "n": 1 }"#);
-    let first = asked(&bench).remove(0);
-    hear(&mut bench, &first, Word::Answer(None));
-    bench.pass(10);
-    let again = asked(&bench).remove(0);
+    send_json(&mut bench, "Again/a", r#"{ "n": 1 }"#);
+    let first = dispatched(&bench).remove(0);
+    report(&mut bench, &first, RequestEvent::Answer(None));
+    bench.advance(10);
+    let again = dispatched(&bench).remove(0);
     assert_eq!(again.key, first.key);
     assert_ne!(again.stamp.id, first.stamp.id);
     assert_eq!((first.may_repeat, again.may_repeat), (false, true));
@@ -356,7 +383,11 @@ fn a_worker_that_takes_the_name_of_a_service_leaves_no_timers_of_its_requests() 
         let owner = keys::encode_record(&address("Prices"));
         all.iter().filter(|(_, of)| *of == owner).count()
     };
-    hear(&mut bench, &request, Word::Working { for_ms: 60_000 });
+    report(
+        &mut bench,
+        &request,
+        RequestEvent::Working { for_ms: 60_000 },
+    );
     assert_eq!(timers(&bench), 1);
     deploy(&mut bench, "prices.js", PRICES);
     assert_eq!(result(&bench, "Patient/a"), "125");
@@ -364,10 +395,10 @@ fn a_worker_that_takes_the_name_of_a_service_leaves_no_timers_of_its_requests() 
 }
 
 #[test]
-fn a_service_is_asked_more_at_a_time_as_it_answers() {
+fn concurrency_adapts_to_the_responses_of_a_service() {
     let mut bench = with_scripts(SENDER);
     for from in 0..40 {
-        say(
+        send_json(
             &mut bench,
             "Sender",
             &format!("{{ \"from\": {from}, \"n\": 1 }}"),
@@ -376,7 +407,7 @@ fn a_service_is_asked_more_at_a_time_as_it_answers() {
     let owed = |bench: &Bench| {
         let actions = bench.shard.rebuild_actions().unwrap().into_iter();
         let requests = actions.filter_map(|action| match action {
-            Action::Ask(request) => Some(request),
+            Action::Dispatch(request) => Some(request),
             _ => None,
         });
         requests.collect::<Vec<Dispatch>>()
@@ -384,63 +415,63 @@ fn a_service_is_asked_more_at_a_time_as_it_answers() {
     assert_eq!(owed(&bench).len(), 16);
     for _ in 0..4 {
         let first = owed(&bench).remove(0);
-        hear(&mut bench, &first, Word::Answer(None));
+        report(&mut bench, &first, RequestEvent::Answer(None));
     }
     assert_eq!(owed(&bench).len(), 20);
     let first = owed(&bench).remove(0);
-    hear(&mut bench, &first, error(429));
+    report(&mut bench, &first, error(429));
     while owed(&bench).len() > 10 {
         let first = owed(&bench).remove(0);
-        let silent = Word::Silence {
+        let no_response = RequestEvent::NoResponse {
             attempt: first.attempt,
             reason: "nothing".to_owned(),
         };
         let before = owed(&bench).len();
-        hear(&mut bench, &first, silent);
+        report(&mut bench, &first, no_response);
         let first = owed(&bench).remove(0);
-        hear(&mut bench, &first, Word::Answer(None));
+        report(&mut bench, &first, RequestEvent::Answer(None));
         assert!(owed(&bench).len() < before);
     }
 }
 
 #[test]
-fn what_a_service_never_answers_holds_up_no_other_sender() {
+fn an_unanswered_request_blocks_no_other_sender() {
     let mut bench = with_scripts(SENDER);
-    say(&mut bench, "Sender", r#"{ "from": "a", "n": 1 }"#);
-    let mut request = asked(&bench).remove(0);
-    let silence = |request: &Dispatch| Word::Silence {
+    send_json(&mut bench, "Sender", r#"{ "from": "a", "n": 1 }"#);
+    let mut request = dispatched(&bench).remove(0);
+    let no_response = |request: &Dispatch| RequestEvent::NoResponse {
         attempt: request.attempt,
         reason: "timed out".to_owned(),
     };
     // A lone request is retried immediately, until the window has shrunk to one.
     for attempt in 2..=8 {
-        let word = silence(&request);
-        hear(&mut bench, &request, word);
-        request = asked(&bench).remove(0);
+        let event = no_response(&request);
+        report(&mut bench, &request, event);
+        request = dispatched(&bench).remove(0);
         assert_eq!(request.attempt, attempt);
     }
-    say(&mut bench, "Sender", r#"{ "from": "b", "n": 2 }"#);
-    assert!(asked(&bench).is_empty(), "the window is full");
-    let word = silence(&request);
-    hear(&mut bench, &request, word);
-    let other = asked(&bench).remove(0);
+    send_json(&mut bench, "Sender", r#"{ "from": "b", "n": 2 }"#);
+    assert!(dispatched(&bench).is_empty(), "the window is full");
+    let event = no_response(&request);
+    report(&mut bench, &request, event);
+    let other = dispatched(&bench).remove(0);
     assert_eq!(other.body.data().unwrap().to_json(), "2");
-    hear(&mut bench, &other, Word::Answer(None));
-    assert_eq!(asked(&bench)[0].stamp.id, request.stamp.id);
+    report(&mut bench, &other, RequestEvent::Answer(None));
+    assert_eq!(dispatched(&bench)[0].stamp.id, request.stamp.id);
 }
 
 #[test]
-fn what_waited_in_the_queue_of_an_earlier_version_goes_on() {
+fn queued_messages_survive_the_upgrade_to_version_2() {
     let mut bench = bench(&[("a.js", SENDER)]);
     for n in 1..=3 {
-        say(
+        send_json(
             &mut bench,
             "Sender",
             &format!("{{ \"from\": \"a\", \"n\": {n} }}"),
         );
     }
-    bench.one(Command::Follow(2));
-    let first = asked(&bench);
+    bench.one(Command::SetSemantics(2));
+    let first = dispatched(&bench);
     assert_eq!(first.len(), 1);
     // A result from a version 1 leader still counts.
     bench.one(Command::EffectDone(EffectDone {
@@ -449,7 +480,7 @@ fn what_waited_in_the_queue_of_an_earlier_version_goes_on() {
         attempt: 0,
         result: EffectResult::Acknowledged,
     }));
-    let second = asked(&bench).remove(0);
+    let second = dispatched(&bench).remove(0);
     assert_eq!(second.body.data().unwrap().to_json(), "2");
     assert_eq!(
         second.key.0, second.stamp.id.0,
@@ -466,9 +497,9 @@ fn the_end_of_a_worker_withdraws_its_calls() {
         bench
             .last
             .actions
-            .contains(&Action::Forget(request.stamp.id))
+            .contains(&Action::AbandonRequest(request.stamp.id))
     );
-    assert!(!hear(&mut bench, &request, answer("1")));
+    assert!(!report(&mut bench, &request, answer("1")));
 }
 
 #[test]
@@ -481,12 +512,12 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.id, m =>
   ]), { retry: { attempts: 5, backoff: 10 }, otherwise: e => complete(readState(e, e => e.status)) })));
 ";
     let mut bench = with_scripts(ORDER);
-    say(&mut bench, "Order/a", r#"{ "id": 7 }"#);
-    let paid = asked(&bench).remove(0);
-    hear(&mut bench, &paid, Word::Answer(None));
-    let stock = asked(&bench).remove(0);
+    send_json(&mut bench, "Order/a", r#"{ "id": 7 }"#);
+    let paid = dispatched(&bench).remove(0);
+    report(&mut bench, &paid, RequestEvent::Answer(None));
+    let stock = dispatched(&bench).remove(0);
     // The call would retry a transient error until its timeout, but this error is permanent.
-    hear(&mut bench, &stock, error(404));
+    report(&mut bench, &stock, error(404));
     assert_eq!(result(&bench, "Order/a"), "404", "no further attempt");
     assert!(output(&bench, "Order/a").is_empty());
 }
@@ -501,46 +532,46 @@ export const Caller = act((self, { complete }) => waitFor(m => m.item, m =>
 ";
     let mut bench = with_scripts(CALLER);
     assert_eq!(
-        bench.one(Command::Follow(vm::semantics::LATEST)),
+        bench.one(Command::SetSemantics(vm::semantics::LATEST)),
         Outcome::Done
     );
     let first = call(&mut bench, "Caller/a");
     // The script's `unless` overrides the service's classification of an error as permanent.
     for status in [503, 404] {
-        let asked_last = asked(&bench).pop().unwrap();
-        assert!(hear(&mut bench, &asked_last, error(status)));
-        assert!(asked(&bench).is_empty(), "it backs off first");
-        bench.pass(100);
-        let again = asked(&bench).remove(0);
+        let latest = dispatched(&bench).pop().unwrap();
+        assert!(report(&mut bench, &latest, error(status)));
+        assert!(dispatched(&bench).is_empty(), "it backs off first");
+        bench.advance(100);
+        let again = dispatched(&bench).remove(0);
         assert_eq!(again.key, first.key, "it is the same step");
         assert!(again.may_repeat);
     }
-    let third = asked(&bench).remove(0);
-    bench.pass(1000);
-    bench.pass(100);
-    let fourth = asked(&bench).remove(0);
+    let third = dispatched(&bench).remove(0);
+    bench.advance(1000);
+    bench.advance(100);
+    let fourth = dispatched(&bench).remove(0);
     assert_eq!(fourth.stamp.id, third.stamp.id, "the request is still open");
-    hear(&mut bench, &fourth, error(400));
+    report(&mut bench, &fourth, error(400));
     assert_eq!(result(&bench, "Caller/a"), "400");
 
     // A retry delay beyond the script's time limit makes the error permanent.
     let busy = |retry_after_ms| {
-        Word::Error(ServiceError {
+        RequestEvent::Error(ServiceError {
             status: Some(503),
             retry_after_ms: Some(retry_after_ms),
             ..ServiceError::new(codes::SERVICE_ERROR, "later", false)
         })
     };
     let patient = call(&mut bench, "Caller/c");
-    hear(&mut bench, &patient, busy(900));
-    bench.pass(899);
-    assert!(asked(&bench).is_empty(), "later than its backoff");
-    bench.pass(1);
-    let again = asked(&bench).remove(0);
-    hear(&mut bench, &again, busy(100_000_000_000));
+    report(&mut bench, &patient, busy(900));
+    bench.advance(899);
+    assert!(dispatched(&bench).is_empty(), "later than its backoff");
+    bench.advance(1);
+    let again = dispatched(&bench).remove(0);
+    report(&mut bench, &again, busy(100_000_000_000));
     assert_eq!(result(&bench, "Caller/c"), "503");
 
     let last = call(&mut bench, "Caller/b");
-    hear(&mut bench, &last, answer("125"));
+    report(&mut bench, &last, answer("125"));
     assert_eq!(result(&bench, "Caller/b"), "125");
 }

@@ -20,7 +20,7 @@ fn a_panic_in_the_engine_is_a_failure_of_the_worker() {
     bench.send("Counter/a", &[Do::Add(1)]);
     bench.send("Counter/a", &[Do::Panic]);
     assert_eq!(bench.dead(), [codes::INTERNAL]);
-    bench.pass(100);
+    bench.advance(100);
     bench.send("Counter/a", &[Do::Add(1)]);
     assert_eq!(bench.count("Counter/a"), 2);
 }
@@ -32,7 +32,7 @@ fn too_many_failures_of_a_timer_end_the_run_and_the_next_has_its_state() {
     bench.send("Daemon/default", &failing);
     for _ in 0..3 {
         assert_eq!(bench.status("Daemon/default"), "running");
-        bench.pass(100);
+        bench.advance(100);
     }
     assert_eq!(bench.status("Daemon/default"), "failed");
     bench.send("Daemon/default", &[Do::Add(1)]);
@@ -41,7 +41,7 @@ fn too_many_failures_of_a_timer_end_the_run_and_the_next_has_its_state() {
 }
 
 #[test]
-fn what_a_failed_turn_did_stands_and_the_state_goes_back() {
+fn a_failed_turn_keeps_its_effects_and_rolls_back_its_state() {
     let mut bench = Bench::new();
     bench.send(
         "Counter/a",
@@ -51,17 +51,17 @@ fn what_a_failed_turn_did_stands_and_the_state_goes_back() {
             Do::Fail,
         ],
     );
-    bench.pass(100);
+    bench.advance(100);
     assert_eq!((bench.count("Counter/a"), bench.count("Counter/b")), (0, 5));
     assert!(bench.dead().is_empty());
 }
 
 #[test]
-fn a_failed_timer_is_given_again_after_the_rest() {
+fn a_failed_timer_is_retried_after_the_backoff() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(10, vec![Do::Trap])]);
     for _ in 0..4 {
-        bench.pass(100);
+        bench.advance(100);
     }
     assert_eq!(bench.status("Counter/a"), "failed");
 }
@@ -77,7 +77,7 @@ fn an_ephemeral_worker_stays_failed_and_rejects_messages() {
 }
 
 #[test]
-fn a_watched_child_tells_its_end() {
+fn a_watched_child_reports_its_end() {
     let mut bench = Bench::new();
     bench.start("Task/a", &[Do::Spawn(true, vec![Do::Complete])]);
     let history = query::history(bench.shard.store(), &address("Task/a"), 0, 10).unwrap();
@@ -114,12 +114,12 @@ fn a_failure_before_the_first_wait_ends_it() {
 }
 
 #[test]
-fn what_ended_is_forgotten_in_time() {
+fn an_ended_run_is_removed_after_its_retention() {
     let mut bench = Bench::new();
     bench.start("Task/a", &[Do::Emit(vec![]), Do::Complete]);
     assert_eq!(bench.status("Task/a"), "completed");
     let started = receipt(bench.start("Task/b", &[Do::Complete]));
-    bench.pass(crate::limits::ShardLimits::default().ended_ms);
+    bench.advance(crate::limits::ShardLimits::default().ended_ms);
     assert_eq!(bench.status("Task/a"), "none");
     assert_eq!(
         query::message(bench.shard.store(), started.message).unwrap(),
@@ -158,7 +158,7 @@ fn a_full_mailbox_makes_dead_letters() {
         bench.send("Counter/a", &[Do::Add(1)]);
     }
     assert_eq!(bench.dead(), [codes::MAILBOX_FULL, codes::MAILBOX_FULL]);
-    bench.pass(1000);
+    bench.advance(1000);
     assert_eq!(bench.count("Counter/a"), 2);
 }
 
@@ -196,16 +196,16 @@ fn a_bare_name_kills_the_one_instance_of_a_worker_without_key() {
     let instance = receipt(outcome).instance;
     assert_eq!(instance, Some(address("Daemon/default")));
     assert_eq!(bench.status("Daemon/default"), "killed");
-    assert_eq!(refusal(bench.kill("Daemon")).code, codes::ENDED);
+    assert_eq!(rejection(bench.kill("Daemon")).code, codes::ENDED);
     bench.send("Counter/default", &[Do::Add(1)]);
-    let keyed = refusal(bench.kill("Counter"));
+    let keyed = rejection(bench.kill("Counter"));
     assert_eq!(keyed.code, codes::UNKNOWN_INSTANCE);
     assert!(keyed.message.contains("Counter/KEY"), "{}", keyed.message);
     assert_eq!(bench.status("Counter/default"), "running");
 }
 
 #[test]
-fn the_one_instance_of_a_name_is_killed_where_the_name_is_at_home() {
+fn the_default_instance_is_killed_in_the_home_shard() {
     let count = (2..).find(|count| crate::shard_of(&address("Daemon"), *count) == ShardId(0));
     let mut bench = Bench::of(count.unwrap());
     bench.deploy(&program());

@@ -1,6 +1,6 @@
 //! Tests that replays from the start and from frames compute the same past states.
 
-use super::scripts::{bench, say};
+use super::scripts::{bench, send_json};
 use super::*;
 use crate::engine::script::ScriptEngine;
 use crate::keys;
@@ -16,9 +16,9 @@ export const Purse = act(() => withState(() => ({ coins: 0, names: [] }), purse 
 
 fn purse(steps: u64) -> Bench {
     let mut bench = bench(&[("purse.js", PURSE)]);
-    bench.one(Command::Follow(2));
+    bench.one(Command::SetSemantics(2));
     for n in 1..steps {
-        say(&mut bench, "Purse", &format!("{{ \"n\": {n} }}"));
+        send_json(&mut bench, "Purse", &format!("{{ \"n\": {n} }}"));
     }
     bench
 }
@@ -65,7 +65,7 @@ fn any_past_state_is_computed_from_the_frame_before_it() {
 }
 
 #[test]
-fn a_frame_goes_with_the_steps_that_go_on_from_it() {
+fn a_frame_is_removed_with_the_steps_that_follow_it() {
     let mut bench = purse(2 * FRAME_EVERY + 40);
     let frames = |bench: &Bench| {
         let (from, until) = ([keys::FRAME], [keys::FRAME + 1]);
@@ -80,7 +80,7 @@ fn a_frame_goes_with_the_steps_that_go_on_from_it() {
     bench.one(Command::Configure(Box::new(limits)));
     let before = bench.view("Purse/a").unwrap().history_first;
     for n in 1..=FRAME_EVERY + 100 {
-        say(&mut bench, "Purse", &format!("{{ \"n\": {n} }}"));
+        send_json(&mut bench, "Purse", &format!("{{ \"n\": {n} }}"));
     }
     let view = bench.view("Purse/a").unwrap();
     assert!(view.history_first > before);

@@ -71,7 +71,7 @@ fn kept(bench: &Bench, of: &str) -> u64 {
 }
 
 #[test]
-fn the_oldest_records_of_messages_go_when_there_are_too_many() {
+fn the_oldest_message_records_are_removed_beyond_the_limit() {
     let mut bench = limited(|limits| limits.message_records = 5);
     let killed: Vec<Receipt> = (0..8).map(|_| note(&mut bench)).collect();
     assert_eq!((noted(&bench), rows(&bench, keys::MESSAGE_AGE)), (5, 5));
@@ -87,12 +87,12 @@ fn the_oldest_records_of_messages_go_when_there_are_too_many() {
 }
 
 #[test]
-fn records_of_messages_go_when_they_are_old_and_never_hold_a_command_up() {
+fn expired_message_records_are_removed_in_bounded_batches() {
     let mut bench = limited(|limits| limits.message_ms = 1000);
     for _ in 0..100 {
         note(&mut bench);
     }
-    bench.pass(500);
+    bench.advance(500);
     note(&mut bench);
     bench.now_ms += 500;
     bench.one(Command::Continue);
@@ -100,7 +100,7 @@ fn records_of_messages_go_when_they_are_old_and_never_hold_a_command_up() {
     bench.one(Command::Continue);
     assert_eq!(noted(&bench), 1, "one is not old enough");
     bench.reopen(Arc::new(ModelEngine));
-    bench.pass(500);
+    bench.advance(500);
     assert_eq!((noted(&bench), rows(&bench, keys::MESSAGE_AGE)), (0, 0));
 }
 
@@ -114,7 +114,7 @@ fn a_message_that_was_applied_since_is_kept_with_its_step() {
         record.map(|record| record.fate)
     };
     assert_eq!(fate(&bench), Some(MessageFate::Waiting));
-    bench.pass(100);
+    bench.advance(100);
     for _ in 0..3 {
         note(&mut bench);
     }
@@ -122,13 +122,13 @@ fn a_message_that_was_applied_since_is_kept_with_its_step() {
 }
 
 #[test]
-fn history_of_ended_runs_goes_first_and_what_they_gave_stays() {
+fn ended_runs_are_pruned_first_and_keep_their_results() {
     let mut bench = Bench::new();
     for _ in 0..50 {
         bench.send("Counter/a", &[Do::Add(1)]);
     }
     for task in ["Task/old", "Task/new"] {
-        bench.pass(10);
+        bench.advance(10);
         bench.start(task, &[Do::Emit(vec![]), Do::Complete]);
     }
     let before = query::history_size(bench.shard.store()).unwrap();
@@ -141,7 +141,7 @@ fn history_of_ended_runs_goes_first_and_what_they_gave_stays() {
     let gone = bench.view("Task/old").unwrap();
     assert_eq!((gone.status.as_str(), gone.emitted), ("completed", 1));
     assert!(gone.result.is_some());
-    bench.pass(ShardLimits::default().ended_ms);
+    bench.advance(ShardLimits::default().ended_ms);
     assert_eq!(
         bench.status("Task/old"),
         "none",
@@ -172,7 +172,7 @@ fn instances_that_run_keep_their_newest_steps() {
 }
 
 #[test]
-fn a_walk_goes_on_where_a_command_stopped() {
+fn pruning_continues_from_its_cursor() {
     let mut bench = limited(|limits| limits.command_instructions = u64::MAX);
     for counter in 0..40 {
         let command = bench.send_command(&format!("Counter/{counter:02}"), &[Do::Add(1)]);
@@ -193,7 +193,7 @@ fn a_walk_goes_on_where_a_command_stopped() {
 }
 
 #[test]
-fn keys_that_no_walk_gave_do_no_harm() {
+fn invalid_cursors_are_harmless() {
     let mut bench = Bench::new();
     for _ in 0..20 {
         bench.send("Counter/a", &[Do::Add(1)]);
@@ -207,7 +207,7 @@ fn keys_that_no_walk_gave_do_no_harm() {
 }
 
 #[test]
-fn records_of_messages_come_last_of_their_kind() {
+fn new_message_records_sort_after_older_ones() {
     let mut bench = Bench::new();
     let first = receipt(bench.send("Counter/a", &[Do::Add(1)])).message;
     for _ in 0..50 {
@@ -222,7 +222,7 @@ fn records_of_messages_come_last_of_their_kind() {
 }
 
 #[test]
-fn what_another_version_wrote_is_refused_and_says_so() {
+fn a_record_of_another_format_version_is_reported() {
     let mut store = MemoryStores::new(FlushMode::EveryUnits(1))
         .open(GroupId(1))
         .unwrap();
@@ -230,7 +230,7 @@ fn what_another_version_wrote_is_refused_and_says_so() {
     bytes[0] -= 1;
     store.put(&[keys::META], bytes.into());
     store.commit(1).unwrap();
-    let refused = Shard::open(identity(1), store).err().unwrap().to_string();
+    let rejected = Shard::open(identity(1), store).err().unwrap().to_string();
     let wanted = format!("encoded with version {}", transport::codec::VERSION - 1);
-    assert!(refused.contains(&wanted), "{refused}");
+    assert!(rejected.contains(&wanted), "{rejected}");
 }

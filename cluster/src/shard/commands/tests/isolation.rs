@@ -1,7 +1,7 @@
 //! Tests of fair scheduling, commands for all instances of a worker, and quotas.
 
 use super::next_runs::emitted;
-use super::scripts::{self, body, deploy, say, states};
+use super::scripts::{self, body, deploy, send_json, states};
 use super::*;
 use crate::codes;
 use crate::engine::script::ScriptEngine;
@@ -11,7 +11,7 @@ use crate::entries::command::{
 };
 use crate::entries::outcome::Controlled;
 use crate::message::{Message, Parcel};
-use crate::record::{Allowance, Quota, Standing};
+use crate::record::{Allowance, DisplayStatus, Quota};
 
 const SCRIPT: &str = "
 export const Loop = act(self => whileLoop(() => waitFor(() => true, m => send(self, m))), { key: m => m.key });
@@ -39,7 +39,7 @@ const SHARE: u64 = 2_000;
 fn bench() -> Bench {
     let mut bench = scripts::bench(&[("test.js", SCRIPT)]);
     bench.apply(vec![
-        Command::Follow(vm::semantics::LATEST),
+        Command::SetSemantics(vm::semantics::LATEST),
         Command::Share(SHARE),
     ]);
     bench
@@ -90,7 +90,7 @@ fn control(
 
 /// Applies an action as a gateway would. Returns the sweep and the number of instances that it changed.
 fn act(bench: &mut Bench, name: &str, action: WorkerAction) -> (Sweep, u64) {
-    let stamp = bench.door().stamp;
+    let stamp = bench.gateway().stamp;
     let operation = stamp.id;
     let mut sweep = Sweep {
         name: address(name),
@@ -110,10 +110,10 @@ fn act(bench: &mut Bench, name: &str, action: WorkerAction) -> (Sweep, u64) {
     }
 }
 
-fn try_say(bench: &mut Bench, to: &str, json: &str) -> Outcome {
-    let (door, to, body) = (bench.door(), address(to), body(json));
+fn try_send(bench: &mut Bench, to: &str, json: &str) -> Outcome {
+    let (gateway, to, body) = (bench.gateway(), address(to), body(json));
     bench.one(Command::Send(SendRequest {
-        door,
+        gateway,
         to,
         from: None,
         body,
@@ -121,9 +121,9 @@ fn try_say(bench: &mut Bench, to: &str, json: &str) -> Outcome {
 }
 
 fn try_start(bench: &mut Bench, to: &str) -> Outcome {
-    let (door, to) = (bench.door(), address(to));
+    let (gateway, to) = (bench.gateway(), address(to));
     bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to,
         config: None,
         message: None,
@@ -133,7 +133,7 @@ fn try_start(bench: &mut Bench, to: &str) -> Outcome {
 /// Builds another shard's first delivery, for `Log/a`.
 fn delivery(bench: &mut Bench, source: u32, n: u32) -> Command {
     let parcel = Parcel::Message(Message {
-        stamp: bench.door().stamp,
+        stamp: bench.gateway().stamp,
         from: Some(address("Other/x")),
         to: address("Log/a"),
         program: None,
@@ -165,11 +165,11 @@ fn set_quota(bench: &mut Bench, quota: Quota) {
 fn a_neighbour_runs_at_once_beside_every_kind_of_runaway() {
     let mut bench = bench();
     for runaway in ["Loop", "Tree", "Ping"] {
-        say(&mut bench, runaway, r#"{"key":"a"}"#);
+        send_json(&mut bench, runaway, r#"{"key":"a"}"#);
     }
     for n in 0..20 {
         assert!(!drain(&mut bench, 3));
-        let receipt = say(&mut bench, "Log", &format!(r#"{{"key":"a","n":{n}}}"#));
+        let receipt = send_json(&mut bench, "Log", &format!(r#"{{"key":"a","n":{n}}}"#));
         assert!(matches!(receipt.progress, Progress::Applied { .. }));
         assert!(bench.shard.spent() < 500, "it ran no job of a runaway");
     }
@@ -180,7 +180,7 @@ fn lanes_take_turns_however_long_they_are() {
     let mut bench = bench();
     receipt(try_start(&mut bench, "Tree"));
     drain(&mut bench, 50);
-    say(&mut bench, "Loop", r#"{"key":"a"}"#);
+    send_json(&mut bench, "Loop", r#"{"key":"a"}"#);
     for _ in 0..5 {
         let before = steps(&bench, "Loop/a");
         drain(&mut bench, 1);
@@ -192,9 +192,9 @@ fn lanes_take_turns_however_long_they_are() {
 fn long_turns_of_one_entry_are_spread_over_slices() {
     let mut bench = bench();
     let mut send = |to: &str| {
-        let (door, to, body) = (bench.door(), address(to), body("{}"));
+        let (gateway, to, body) = (bench.gateway(), address(to), body("{}"));
         Command::Send(SendRequest {
-            door,
+            gateway,
             to,
             from: None,
             body,
@@ -227,17 +227,17 @@ fn a_backlog_slows_only_the_clients_of_its_worker() {
     bench.one(Command::Configure(Box::new(limits)));
     receipt(try_start(&mut bench, "Tree"));
     drain(&mut bench, 10);
-    assert_eq!(refusal(try_start(&mut bench, "Tree")).code, codes::BUSY);
-    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    assert_eq!(rejection(try_start(&mut bench, "Tree")).code, codes::BUSY);
+    send_json(&mut bench, "Log/a", r#"{"n":1}"#);
 }
 
 #[test]
 fn a_loop_does_not_survive_the_kill_or_cancel_of_its_instance() {
     for command in [Command::Kill, Command::Cancel] {
         let mut bench = bench();
-        say(&mut bench, "Loop", r#"{"key":"a"}"#);
-        let (door, target) = (bench.door(), address("Loop/a"));
-        receipt(bench.one(command(KillRequest { door, target })));
+        send_json(&mut bench, "Loop", r#"{"key":"a"}"#);
+        let (gateway, target) = (bench.gateway(), address("Loop/a"));
+        receipt(bench.one(command(KillRequest { gateway, target })));
         assert!(drain(&mut bench, 5));
         assert_eq!(bench.status("Loop/a"), "killed");
         assert_eq!(bench.dead(), [codes::KILLED]);
@@ -250,10 +250,10 @@ fn before_version_4_a_loop_revives_its_instance() {
     let mut limits = bench.shard.limits().clone();
     limits.command_instructions = SHARE;
     bench.apply(vec![
-        Command::Follow(3),
+        Command::SetSemantics(3),
         Command::Configure(Box::new(limits)),
     ]);
-    say(&mut bench, "Loop", r#"{"key":"a"}"#);
+    send_json(&mut bench, "Loop", r#"{"key":"a"}"#);
     receipt(bench.kill("Loop/a"));
     assert_eq!(bench.status("Loop/a"), "running");
 }
@@ -264,17 +264,17 @@ fn stopping_all_instances_ends_every_kind_of_runaway() {
         for (name, running) in [("Loop", 5), ("Tree", 0), ("Ping", 1)] {
             let mut bench = bench();
             for key in 0..5 {
-                say(&mut bench, name, &format!(r#"{{"key":"{key}"}}"#));
+                send_json(&mut bench, name, &format!(r#"{{"key":"{key}"}}"#));
             }
             assert!(!drain(&mut bench, 10));
             assert_eq!(act(&mut bench, name, action).1, running, "{name}");
             bench.reopen(Arc::new(ScriptEngine));
             assert!(drain(&mut bench, 100), "{name} survives {action:?}");
-            let census = query::census(bench.shard.store(), None, None)
+            let counts = query::instance_counts(bench.shard.store(), None, None)
                 .unwrap()
                 .unwrap();
             assert!(
-                census
+                counts
                     .iter()
                     .all(|(of, it)| of.name() != name || it.running() == 0)
             );
@@ -305,7 +305,7 @@ fn no_queued_request_is_sent_while_all_instances_are_being_killed() {
     for key in 10..50 {
         receipt(try_start(&mut bench, &format!("Payer/{key}")));
     }
-    let (name, stamp) = (address("Payer"), bench.door().stamp);
+    let (name, stamp) = (address("Payer"), bench.gateway().stamp);
     let sweep = Sweep {
         name,
         stamp,
@@ -319,7 +319,7 @@ fn no_queued_request_is_sent_while_all_instances_are_being_killed() {
             .last
             .actions
             .iter()
-            .any(|action| matches!(action, Action::Ask(_)))
+            .any(|action| matches!(action, Action::Dispatch(_)))
     );
     assert!(
         drain(&mut bench, 0),
@@ -348,7 +348,7 @@ fn cancelling_all_instances_of_a_paused_worker_undoes_their_sagas() {
         "Booking",
         WorkerAction::Cancel { within_ms: None },
     );
-    bench.pass(10);
+    bench.advance(10);
     assert!(drain(&mut bench, 5));
     for key in keys {
         assert_eq!(
@@ -361,32 +361,35 @@ fn cancelling_all_instances_of_a_paused_worker_undoes_their_sagas() {
 #[test]
 fn a_message_in_flight_is_a_dead_letter_but_new_work_and_retries_run() {
     let mut bench = bench();
-    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    send_json(&mut bench, "Log/a", r#"{"n":1}"#);
     let in_flight = delivery(&mut bench, 1, 2);
     let (sweep, _) = act(&mut bench, "Log", WorkerAction::Kill);
     // The clock of this gateway is behind the fence.
-    say(&mut bench, "Log/a", r#"{"n":3}"#);
+    send_json(&mut bench, "Log/a", r#"{"n":3}"#);
     bench.one(in_flight);
     assert_eq!(bench.dead(), [codes::KILLED]);
     let late_repeat = controlled(slice(&mut bench, Work::Sweep(Box::new(sweep))));
     assert_eq!(late_repeat.instances, 0);
     let number = query::dead_letters(bench.shard.store(), 0, 1).unwrap()[0].0;
-    let door = bench.door();
-    receipt(bench.one(Command::RetryDeadLetter(DeadLetterRequest { door, number })));
+    let gateway = bench.gateway();
+    receipt(bench.one(Command::RetryDeadLetter(DeadLetterRequest {
+        gateway,
+        number,
+    })));
     assert_eq!(states(&bench, "Log/a"), ["[3,2]"]);
 }
 
 #[test]
 fn the_fence_of_a_gateway_that_failed_expires() {
     let mut bench = bench();
-    let operation = bench.door().stamp.id;
+    let operation = bench.gateway().stamp.id;
     control(&mut bench, "Log", operation, WorkerAction::Kill.change());
     assert_eq!(
-        refusal(try_say(&mut bench, "Log/a", "{}")).code,
+        rejection(try_send(&mut bench, "Log/a", "{}")).code,
         codes::BUSY
     );
-    bench.pass(61_000);
-    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    bench.advance(61_000);
+    send_json(&mut bench, "Log/a", r#"{"n":1}"#);
     assert_eq!(states(&bench, "Log/a"), ["[1]"]);
 }
 
@@ -406,24 +409,27 @@ fn a_watching_parent_learns_that_its_queued_child_was_killed() {
 #[test]
 fn a_paused_worker_keeps_its_work_in_order_across_a_restart() {
     let mut bench = bench();
-    say(&mut bench, "Log/a", r#"{"n":0}"#);
+    send_json(&mut bench, "Log/a", r#"{"n":0}"#);
     assert_eq!(act(&mut bench, "Log", WorkerAction::Pause).1, 1);
-    assert_eq!(bench.view("Log/a").unwrap().standing(), Standing::Paused);
+    assert_eq!(
+        bench.view("Log/a").unwrap().display_status(),
+        DisplayStatus::Paused
+    );
     for (n, to) in [(1, "Log"), (2, "Log/a"), (3, "Log"), (4, "Log/new")] {
-        let receipt = say(&mut bench, to, &format!(r#"{{"key":"a","n":{n}}}"#));
+        let receipt = send_json(&mut bench, to, &format!(r#"{{"key":"a","n":{n}}}"#));
         assert!(receipt.instance.is_some() && receipt.progress == Progress::Queued);
     }
     assert_eq!(
-        refusal(try_start(&mut bench, "Log/b")).code,
+        rejection(try_start(&mut bench, "Log/b")).code,
         codes::WORKER_PAUSED
     );
-    let (door, target) = (bench.door(), address("Log/a"));
+    let (gateway, target) = (bench.gateway(), address("Log/a"));
     let resume_one = Command::Pause(PauseRequest {
-        door,
+        gateway,
         target,
         paused: false,
     });
-    assert_eq!(refusal(bench.one(resume_one)).code, codes::WORKER_PAUSED);
+    assert_eq!(rejection(bench.one(resume_one)).code, codes::WORKER_PAUSED);
     bench.reopen(Arc::new(ScriptEngine));
     assert!(drain(&mut bench, 0), "a paused lane needs no slices");
     assert_eq!(bench.status("Log/new"), "none");
@@ -447,7 +453,7 @@ fn queued_starts_take_the_program_of_a_migration() {
         "a deploy alone changes no queued start"
     );
     let to = query::active_program(bench.shard.store(), &Namespace::default(), "Tree");
-    let operation = bench.door().stamp.id;
+    let operation = bench.gateway().stamp.id;
     let open = control(
         &mut bench,
         "Tree",
@@ -481,20 +487,20 @@ fn the_quota_of_instances_counts_all_shards_and_refuses_only_new_runs() {
         Namespace::default(),
         allowance,
     )));
-    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    send_json(&mut bench, "Log/a", r#"{"n":1}"#);
     receipt(try_start(&mut bench, "Parent/p"));
     assert_eq!(
         bench.view("Parent/p").unwrap().result,
         Some(body(r#""failed""#))
     );
     assert_eq!(bench.dead(), [codes::QUOTA]);
-    say(&mut bench, "Log/b", r#"{"n":1}"#);
+    send_json(&mut bench, "Log/b", r#"{"n":1}"#);
     assert_eq!(
-        refusal(try_say(&mut bench, "Log/c", "{}")).code,
+        rejection(try_send(&mut bench, "Log/c", "{}")).code,
         codes::QUOTA
     );
-    assert_eq!(refusal(try_start(&mut bench, "Log/c")).code, codes::QUOTA);
-    say(&mut bench, "Log/a", r#"{"n":2}"#);
+    assert_eq!(rejection(try_start(&mut bench, "Log/c")).code, codes::QUOTA);
+    send_json(&mut bench, "Log/a", r#"{"n":2}"#);
     receipt(bench.kill("Log/b"));
     receipt(try_start(&mut bench, "Log/c"));
 }
@@ -509,7 +515,7 @@ fn the_quota_of_turns_delays_work_to_the_next_second() {
             ..Quota::default()
         },
     );
-    say(&mut bench, "Loop", r#"{"key":"a"}"#);
+    send_json(&mut bench, "Loop", r#"{"key":"a"}"#);
     for second in 1..=3 {
         assert!(drain(&mut bench, 10));
         assert_eq!(steps(&bench, "Loop/a"), 30 * second);
@@ -517,12 +523,12 @@ fn the_quota_of_turns_delays_work_to_the_next_second() {
             at_ms: bench.now_ms + 1000,
         };
         assert!(bench.shard.rebuild_actions().unwrap().contains(&timer));
-        let refused = refusal(try_say(&mut bench, "Log/a", "{}"));
+        let rejected = rejection(try_send(&mut bench, "Log/a", "{}"));
         assert_eq!(
-            (refused.code.as_str(), refused.retry_after_ms),
+            (rejected.code.as_str(), rejected.retry_after_ms),
             (codes::QUOTA, Some(1000))
         );
-        bench.pass(1000);
+        bench.advance(1000);
         assert!(bench.last.actions.contains(&Action::Continue));
     }
 }
@@ -540,7 +546,7 @@ fn the_quota_of_bytes_holds_a_runaway_and_a_kill_still_drains_it() {
     receipt(try_start(&mut bench, "Tree"));
     assert!(drain(&mut bench, 100));
     assert_eq!(
-        refusal(try_say(&mut bench, "Log/a", "{}")).code,
+        rejection(try_send(&mut bench, "Log/a", "{}")).code,
         codes::QUOTA
     );
     let (mut stored, mut cursor) = (0, None);
@@ -557,5 +563,5 @@ fn the_quota_of_bytes_holds_a_runaway_and_a_kill_still_drains_it() {
     assert!(drain(&mut bench, 100));
     assert!(query::backlogs(bench.shard.store()).unwrap().is_empty());
     set_quota(&mut bench, Quota::default());
-    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    send_json(&mut bench, "Log/a", r#"{"n":1}"#);
 }

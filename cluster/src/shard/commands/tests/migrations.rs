@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::next_runs::{emitted, follow, replays};
-use super::scripts::{bench as old_bench, deploy, say, states};
+use super::next_runs::{emitted, replays, use_version_2};
+use super::scripts::{bench as old_bench, deploy, send_json, states};
 use super::*;
 use crate::engine::script;
 use crate::entries::command::Migrate;
@@ -35,7 +35,7 @@ fn migrate(bench: &mut Bench, name: &str, script: &str) -> u64 {
     from.dedup();
     let from = from.into_iter().filter(|from| *from != to);
     let plans = from.map(|from| {
-        let accepted = vm::migration::Accepted::default();
+        let accepted = vm::migration::AcceptedRisks::default();
         let plan = vm::migration::Plan::new(&program(bench, from), &new, name, accepted);
         (from, Bytes::from(plan.unwrap().encode()))
     });
@@ -62,15 +62,15 @@ fn migrate(bench: &mut Bench, name: &str, script: &str) -> u64 {
 
 fn bench(script: &str) -> Bench {
     let mut bench = old_bench(&[("test.js", script)]);
-    follow(&mut bench);
+    use_version_2(&mut bench);
     bench
 }
 
 #[test]
-fn instances_keep_their_state_and_do_what_the_new_script_says() {
+fn instances_keep_their_state_and_run_the_new_script() {
     let mut bench = bench(COUNTER);
     for key in 0..600 {
-        say(
+        send_json(
             &mut bench,
             "Counter",
             &format!(r#"{{ "key": "k{key}", "add": 3 }}"#),
@@ -83,7 +83,7 @@ fn instances_keep_their_state_and_do_what_the_new_script_says() {
         0,
         "they are already migrated"
     );
-    say(&mut bench, "Counter", r#"{ "key": "k7", "add": 2 }"#);
+    send_json(&mut bench, "Counter", r#"{ "key": "k7", "add": 2 }"#);
     assert_eq!(emitted(&bench, "Counter/k7"), ["3", "7"]);
     replays(&bench, "Counter/k7");
     bench.reopen(Arc::new(script::ScriptEngine));
@@ -91,15 +91,15 @@ fn instances_keep_their_state_and_do_what_the_new_script_says() {
     assert_eq!(states(&bench, "Counter/k599"), ["3"]);
     // Migrate back.
     assert_eq!(migrate(&mut bench, "Counter", COUNTER), 600);
-    say(&mut bench, "Counter", r#"{ "key": "k7", "add": 1 }"#);
+    send_json(&mut bench, "Counter", r#"{ "key": "k7", "add": 1 }"#);
     assert_eq!(emitted(&bench, "Counter/k7"), ["3", "7", "8"]);
 }
 
 #[test]
 fn the_last_deploy_decides_which_program_instances_have() {
     let mut bench = bench(COUNTER);
-    bench.one(Command::Follow(3));
-    say(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#);
+    bench.one(Command::SetSemantics(3));
+    send_json(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#);
     let first = bench.view("Counter/a").unwrap().program;
     let twice = COUNTER.replace("n + m.add", "n + 2 * m.add");
     assert_eq!(migrate(&mut bench, "Counter", &twice), 1);
@@ -109,7 +109,7 @@ fn the_last_deploy_decides_which_program_instances_have() {
         plans: Vec::new(),
         after: None,
     }));
-    assert_eq!(refusal(late).code, crate::codes::SUPERSEDED);
+    assert_eq!(rejection(late).code, crate::codes::SUPERSEDED);
 }
 
 #[test]
@@ -119,7 +119,7 @@ const Counter = act(() => waitFor(m => m.end));
 export const Parent = act(() => sequence(() => [spawn(Counter), waitFor(m => m.end)]), { daemon: true });
 ";
     let mut bench = bench(parent);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     let to = query::active_program(bench.shard.store(), &Namespace::default(), "Parent");
     deploy(&mut bench, "other.js", COUNTER);
     let moved = bench.one(Command::Migrate(Migrate {
@@ -132,15 +132,15 @@ export const Parent = act(() => sequence(() => [spawn(Counter), waitFor(m => m.e
 }
 
 #[test]
-fn what_waits_is_offered_to_the_new_script() {
+fn the_mailbox_is_offered_to_the_new_script() {
     let order = "
 export const Order = act((self, { outbox }) => sequence(() => [
   waitFor(m => m.paid, m => send(outbox, 'ship'), { others: 'keep' }),
   waitFor(m => m.note, m => send(outbox, 'noted')), delay(1000)]), { key: m => 'a' });
 ";
     let mut bench = bench(order);
-    say(&mut bench, "Order", r#"{ "note": 1 }"#);
-    say(&mut bench, "Order", r#"{ "free": 1 }"#);
+    send_json(&mut bench, "Order", r#"{ "note": 1 }"#);
+    send_json(&mut bench, "Order", r#"{ "free": 1 }"#);
     assert_eq!(emitted(&bench, "Order/a"), Vec::<String>::new());
     let free = order.replace("m => m.paid", "m => m.paid || m.free");
     assert_eq!(migrate(&mut bench, "Order", &free), 1);
@@ -149,60 +149,60 @@ export const Order = act((self, { outbox }) => sequence(() => [
 }
 
 #[test]
-fn a_rest_after_a_failure_is_over_at_once() {
+fn a_migration_ends_a_backoff() {
     let clock = "
 export const Clock = act((self, { outbox }) => withState(() => 5, seen => sequence(() => [
   delay(1000), modifyState(seen, n => n.not.there), send(outbox, seen), waitFor(m => m.end)])),
   { key: m => 'a', restart: { attempts: 9, backoff: 3600000 } });
 ";
     let mut bench = bench(clock);
-    say(&mut bench, "Clock", "{}");
-    bench.pass(1000);
-    assert!(bench.view("Clock/a").unwrap().rests_until_ms.is_some());
+    send_json(&mut bench, "Clock", "{}");
+    bench.advance(1000);
+    assert!(bench.view("Clock/a").unwrap().backoff_until_ms.is_some());
     assert_eq!(
         migrate(&mut bench, "Clock", &clock.replace("n.not.there", "n + 1")),
         1
     );
     assert_eq!(emitted(&bench, "Clock/a"), ["6"]);
-    assert_eq!(bench.view("Clock/a").unwrap().rests_until_ms, None);
+    assert_eq!(bench.view("Clock/a").unwrap().backoff_until_ms, None);
 }
 
 #[test]
-fn an_instance_that_cannot_move_goes_on_as_it_is() {
+fn an_instance_that_cannot_migrate_continues_unchanged() {
     let mut bench = bench(COUNTER);
-    say(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#);
+    send_json(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#);
     let other = "export const Counter = act(() => waitFor(m => m.other, m => noop()), { key: m => m.key });";
     assert_eq!(migrate(&mut bench, "Counter", other), 0);
-    say(&mut bench, "Counter/a", r#"{ "key": "a", "add": 2 }"#);
+    send_json(&mut bench, "Counter/a", r#"{ "key": "a", "add": 2 }"#);
     assert_eq!(emitted(&bench, "Counter/a"), ["3", "5"]);
 }
 
 #[test]
-fn runs_that_wait_for_a_place_hear_of_another_limit() {
+fn a_new_limit_applies_to_waiting_runs() {
     let job = "
 export const Job = act((self, { outbox }) => sequence(() => [send(outbox, 'begins'), waitFor(m => m.end)]), { limit: { runs: 1 } });
 ";
     let mut bench = bench(job);
     let all = ["Job/1", "Job/2", "Job/3", "Job/4"];
     for job in all {
-        say(&mut bench, job, r#"{ "go": 1 }"#);
+        send_json(&mut bench, job, r#"{ "go": 1 }"#);
     }
-    let begun = |bench: &Bench| {
-        let begun = all.iter().filter(|job| !emitted(bench, job).is_empty());
-        begun.count()
+    let started = |bench: &Bench| {
+        let started = all.iter().filter(|job| !emitted(bench, job).is_empty());
+        started.count()
     };
-    assert_eq!(begun(&bench), 1);
+    assert_eq!(started(&bench), 1);
     let more = job.replace("runs: 1", "runs: 3");
     assert_eq!(migrate(&mut bench, "Job", &more), 4);
-    assert_eq!(begun(&bench), 3);
-    say(&mut bench, "Job/1", r#"{ "end": 1 }"#);
-    assert_eq!(begun(&bench), 4);
+    assert_eq!(started(&bench), 3);
+    send_json(&mut bench, "Job/1", r#"{ "end": 1 }"#);
+    assert_eq!(started(&bench), 4);
 }
 
 #[test]
 fn a_deploy_is_no_consequence_of_a_message() {
     let mut bench = bench(COUNTER);
-    let added = say(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#).message;
+    let added = send_json(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#).message;
     let story = |bench: &Bench| query::story(bench.shard.store(), added, None, 100).unwrap();
     let before = story(&bench);
     assert!(!before.is_empty());
@@ -212,7 +212,7 @@ fn a_deploy_is_no_consequence_of_a_message() {
 }
 
 #[test]
-fn what_was_converted_goes_back_until_it_does_something() {
+fn a_converted_state_can_be_rolled_back_until_the_next_turn() {
     let page = "
 export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page => whileLoop(() => waitFor(m => m.add,
   m => sequence(() => [modifyState(page, p => ({ ...p, n: p.n + 1 })), send(outbox, page)])))), { key: m => m.key });
@@ -220,7 +220,7 @@ export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page =
     let mut bench = bench(page);
     for key in ["a", "b"] {
         let message = format!(r#"{{ "key": "{key}", "add": 1 }}"#);
-        say(&mut bench, "Page", &message);
+        send_json(&mut bench, "Page", &message);
     }
     let of = |migrate: &str| {
         page.replace(
@@ -236,7 +236,7 @@ export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page =
     assert_eq!(states(&bench, "Page/a"), [r#"{"n":1}"#]);
     assert_eq!(migrate(&mut bench, "Page", &of("{ n: old.m * 2 }")), 2);
     assert_eq!(states(&bench, "Page/a"), [r#"{"n":null}"#]);
-    say(&mut bench, "Page", r#"{ "key": "b", "add": 1 }"#);
+    send_json(&mut bench, "Page", r#"{ "key": "b", "add": 1 }"#);
     bench.reopen(Arc::new(script::ScriptEngine));
     assert_eq!(
         migrate(&mut bench, "Page", page),
@@ -244,7 +244,7 @@ export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page =
         "`b` has had a turn since"
     );
     assert_eq!(states(&bench, "Page/a"), [r#"{"n":1}"#]);
-    say(&mut bench, "Page", r#"{ "key": "a", "add": 1 }"#);
+    send_json(&mut bench, "Page", r#"{ "key": "a", "add": 1 }"#);
     assert_eq!(emitted(&bench, "Page/a"), [r#"{"n":1}"#, r#"{"n":2}"#]);
     replays(&bench, "Page/a");
     assert_eq!(migrate(&mut bench, "Page", &of("{ n: old.n * 2 }")), 2);

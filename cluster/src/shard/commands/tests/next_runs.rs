@@ -1,6 +1,6 @@
 //! Tests that mailbox messages and the state of a daemon carry over to the next run.
 
-use super::scripts::{bench as old_bench, deploy, say, states};
+use super::scripts::{bench as old_bench, deploy, send_json, states};
 use super::*;
 use crate::codes;
 use crate::engine::script::ScriptEngine;
@@ -31,17 +31,17 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.n, m => 
 
 fn bench(sources: &[(&str, &str)]) -> Bench {
     let mut bench = old_bench(sources);
-    follow(&mut bench);
+    use_version_2(&mut bench);
     bench
 }
 
-pub(super) fn follow(bench: &mut Bench) {
-    assert_eq!(bench.one(Command::Follow(2)), Outcome::Done);
+pub(super) fn use_version_2(bench: &mut Bench) {
+    assert_eq!(bench.one(Command::SetSemantics(2)), Outcome::Done);
 }
 
 fn restart(bench: &mut Bench, target: &str) -> Outcome {
-    let (door, target) = (bench.door(), address(target));
-    bench.one(Command::Restart(RestartRequest { door, target }))
+    let (gateway, target) = (bench.gateway(), address(target));
+    bench.one(Command::Restart(RestartRequest { gateway, target }))
 }
 
 pub(super) fn emitted(bench: &Bench, of: &str) -> Vec<String> {
@@ -61,7 +61,7 @@ pub(super) fn replays(bench: &Bench, of: &str) {
     for (step, record) in &history {
         if let TurnInput::Start { program, .. }
         | TurnInput::Restart { program, .. }
-        | TurnInput::Moved { program, .. } = &record.input
+        | TurnInput::Migrated { program, .. } = &record.input
         {
             let bytes = store.get(&crate::keys::program(*program)).unwrap().unwrap();
             replay.add_program(*program, &bytes).unwrap();
@@ -70,28 +70,28 @@ pub(super) fn replays(bench: &Bench, of: &str) {
     }
     assert_eq!(replay.replayed().first_difference, None);
     let turns = history.iter().map(|(_, record)| &record.input);
-    let turns = turns.filter(|input| !matches!(input, TurnInput::Moved { .. }));
+    let turns = turns.filter(|input| !matches!(input, TurnInput::Migrated { .. }));
     assert_eq!(replay.replayed().turns, turns.count() as u64);
 }
 
 #[test]
 fn no_number_of_bad_messages_ends_a_daemon() {
     let mut bench = bench(&[("purse.js", PURSE)]);
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
     for _ in 0..25 {
-        say(&mut bench, "Purse/ann", "{}");
+        send_json(&mut bench, "Purse/ann", "{}");
     }
     assert_eq!(bench.dead().len(), 25);
     assert!(bench.view("Purse/ann").unwrap().error.is_some());
     // No time has passed, so there was no backoff.
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
     assert_eq!(states(&bench, "Purse/ann"), ["501"]);
     assert_eq!(bench.view("Purse/ann").unwrap().error, None);
     replays(&bench, "Purse/ann");
 }
 
 #[test]
-fn a_worker_that_begins_anew_rests_before_it_however_often() {
+fn a_restart_from_the_start_always_follows_a_backoff() {
     let from_start = PURSE.replace(
         "daemon: true",
         "daemon: true, restart: { from: 'start', attempts: 2 }",
@@ -99,21 +99,21 @@ fn a_worker_that_begins_anew_rests_before_it_however_often() {
     let mut bench = bench(&[("purse.js", &from_start)]);
     for cents in [500, 7, 30] {
         let message = format!(r#"{{ "amount": {{ "cents": {cents} }} }}"#);
-        say(&mut bench, "Purse/ann", "{}");
-        say(&mut bench, "Purse/ann", &message);
+        send_json(&mut bench, "Purse/ann", "{}");
+        send_json(&mut bench, "Purse/ann", &message);
         assert_eq!(
             bench.view("Purse/ann").unwrap().mailbox,
             1,
             "it is backing off"
         );
-        bench.pass(100);
+        bench.advance(100);
         assert_eq!(states(&bench, "Purse/ann"), [cents.to_string()]);
     }
     replays(&bench, "Purse/ann");
 }
 
 #[test]
-fn a_worker_that_fails_on_each_reply_gives_up_after_its_attempts() {
+fn a_worker_that_fails_on_each_reply_ends_after_its_attempts() {
     let source = "
 export const Price = act((self, { outbox }) => whileLoop(() => waitFor(m => true, m => sequence(() => [
   send(outbox, 'asked'), reply(m, 9)]))), { daemon: true });
@@ -123,16 +123,16 @@ export const Hurried = act((self, { fail }) => call(Price, {}, price => fail('to
   { restart: { from: 'start', attempts: 3 } });
 ";
     let mut bench = bench(&[("price.js", source)]);
-    bench.one(Command::Follow(3));
-    say(&mut bench, "Hurried/a", "{}");
+    bench.one(Command::SetSemantics(3));
+    send_json(&mut bench, "Hurried/a", "{}");
     for _ in 0..20 {
-        bench.pass(60_000);
+        bench.advance(60_000);
     }
     assert_eq!(bench.status("Hurried/a"), "failed");
     assert_eq!(emitted(&bench, "Price/default").len(), 3);
-    say(&mut bench, "Careful/a", "{}");
+    send_json(&mut bench, "Careful/a", "{}");
     for _ in 0..20 {
-        bench.pass(1000);
+        bench.advance(1000);
     }
     assert_eq!(bench.status("Careful/a"), "failed");
     assert_eq!(
@@ -143,7 +143,7 @@ export const Hurried = act((self, { fail }) => call(Price, {}, price => fail('to
 }
 
 #[test]
-fn a_message_that_no_run_takes_begins_one() {
+fn a_message_that_no_run_accepts_starts_only_one() {
     let source = "
 export const Till = act((self, { outbox }) => whileLoop(() => waitFor(m => m.pay, m => sequence(() => [
   send(outbox, 'paid'), reply(m, 1)]))), { daemon: true });
@@ -151,12 +151,12 @@ export const Hasty = act((self, { complete }) => sequence(() => [call(Till, { pa
 export const Slow = act((self, { outbox }) => sequence(() => [delay(100), send(outbox, 'done')]), { daemon: true, key: m => m.id });
 ";
     let mut bench = bench(&[("till.js", source)]);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     for name in ["Hasty", "Slow"] {
-        say(&mut bench, name, r#"{ "id": 1 }"#);
+        send_json(&mut bench, name, r#"{ "id": 1 }"#);
     }
     for _ in 0..20 {
-        bench.pass(100);
+        bench.advance(100);
     }
     assert_eq!(emitted(&bench, "Till/default").len(), 1);
     assert_eq!(emitted(&bench, "Slow/1").len(), 1);
@@ -175,42 +175,42 @@ export const Slow = act((self, { outbox }) => sequence(() => [delay(100), send(o
 }
 
 #[test]
-fn a_daemon_that_refuses_messages_rests_longer_each_time_and_keeps_its_state() {
+fn a_failing_daemon_backs_off_longer_each_time_and_keeps_its_state() {
     let source = "
 export const Count = act((self, { fail }) => withState(() => 0, n => whileLoop(() => waitFor(m => true, m =>
   sequence(() => [modifyState(n, n => n + 1), whenState(readState(m, m => m.bad), fail('bad'))])))),
   { daemon: true, restart: { attempts: 3 } });
 ";
     let mut bench = bench(&[("count.js", source)]);
-    say(&mut bench, "Count", "{}");
-    for rest_ms in [100, 200] {
-        say(&mut bench, "Count", r#"{ "bad": true }"#);
-        let rests_until = bench.view("Count/default").unwrap().rests_until_ms;
-        assert_eq!(rests_until, Some(bench.now_ms + rest_ms));
-        bench.pass(rest_ms);
+    send_json(&mut bench, "Count", "{}");
+    for backoff_ms in [100, 200] {
+        send_json(&mut bench, "Count", r#"{ "bad": true }"#);
+        let backoff_until = bench.view("Count/default").unwrap().backoff_until_ms;
+        assert_eq!(backoff_until, Some(bench.now_ms + backoff_ms));
+        bench.advance(backoff_ms);
     }
-    say(&mut bench, "Count", r#"{ "bad": true }"#);
+    send_json(&mut bench, "Count", r#"{ "bad": true }"#);
     assert_eq!(bench.status("Count/default"), "failed");
     assert_eq!(
         bench.dead(),
         Vec::<String>::new(),
         "it accepted the messages"
     );
-    say(&mut bench, "Count", "{}");
+    send_json(&mut bench, "Count", "{}");
     assert_eq!(states(&bench, "Count/default"), ["2"]);
     replays(&bench, "Count/default");
 }
 
 #[test]
-fn what_waits_at_the_end_of_a_run_begins_the_next_whenever_it_came() {
+fn mailbox_messages_start_the_next_run_regardless_of_timing() {
     for pause_ms in [0, 100, 299, 300, 301, 1000] {
         let mut bench = bench(&[("order.js", ORDER)]);
         for n in 1..=5 {
-            say(&mut bench, "Order/ann", &format!(r#"{{ "n": {n} }}"#));
-            bench.pass(pause_ms);
+            send_json(&mut bench, "Order/ann", &format!(r#"{{ "n": {n} }}"#));
+            bench.advance(pause_ms);
         }
         for _ in 0..10 {
-            bench.pass(300);
+            bench.advance(300);
         }
         let took = emitted(&bench, "Order/ann");
         assert_eq!(took, ["1", "2", "3", "4", "5"], "{pause_ms} ms apart");
@@ -221,26 +221,26 @@ fn what_waits_at_the_end_of_a_run_begins_the_next_whenever_it_came() {
 }
 
 #[test]
-fn what_no_run_takes_is_a_dead_letter_in_order() {
+fn unaccepted_messages_become_dead_letters_in_order() {
     let rejects = ORDER.replace(
         "key: m => m.customer",
         "key: m => m.customer, reuse: 'reject'",
     );
     let mut bench = bench(&[("order.js", &rejects)]);
     for n in 1..=3 {
-        say(&mut bench, "Order/ann", &format!(r#"{{ "n": {n} }}"#));
+        send_json(&mut bench, "Order/ann", &format!(r#"{{ "n": {n} }}"#));
     }
-    bench.pass(300);
-    say(&mut bench, "Order/ann", r#"{ "n": 4 }"#);
+    bench.advance(300);
+    send_json(&mut bench, "Order/ann", r#"{ "n": 4 }"#);
     assert_eq!(emitted(&bench, "Order/ann"), ["1"]);
     let left = codes::MAILBOX_LEFT;
     assert_eq!(bench.dead(), [left, left, codes::ENDED]);
 }
 
 #[test]
-fn what_waits_for_a_killed_daemon_begins_its_next_run() {
+fn the_mailbox_of_a_killed_daemon_starts_its_next_run() {
     let mut bench = Bench::new();
-    follow(&mut bench);
+    use_version_2(&mut bench);
     bench.send("Counter/a", &[Do::Add(1), Do::Delay(1000, vec![])]);
     for amount in [10, 100] {
         bench.send("Counter/a", &[Do::Add(amount)]);
@@ -258,36 +258,36 @@ fn a_run_that_ends_at_its_start_leaves_the_rest_to_the_next() {
     let source = "export const Once = act((self, { complete }) => complete(), { daemon: true, key: m => m.k });";
     let mut bench = bench(&[("once.js", source)]);
     for _ in 0..3 {
-        say(&mut bench, "Once/a", "{}");
+        send_json(&mut bench, "Once/a", "{}");
     }
     assert_eq!(bench.dead(), [codes::ENDED; 3]);
 }
 
 #[test]
-fn a_daemon_that_fails_by_itself_gives_up_and_keeps_its_state() {
+fn a_daemon_that_exhausts_its_restarts_keeps_its_state() {
     let mut bench = bench(&[("clock.js", CLOCK)]);
-    say(&mut bench, "Clock", r#"{ "add": 5 }"#);
-    bench.pass(60_000);
+    send_json(&mut bench, "Clock", r#"{ "add": 5 }"#);
+    bench.advance(60_000);
     assert_eq!(
         bench.status("Clock/default"),
         "running",
         "it is backing off"
     );
-    bench.pass(10);
+    bench.advance(10);
     assert_eq!(bench.status("Clock/default"), "failed");
-    bench.pass(2 * crate::limits::ShardLimits::default().ended_ms);
+    bench.advance(2 * crate::limits::ShardLimits::default().ended_ms);
     assert_eq!(states(&bench, "Clock/default"), ["5"], "long after");
-    say(&mut bench, "Clock", r#"{ "add": 1 }"#);
+    send_json(&mut bench, "Clock", r#"{ "add": 1 }"#);
     assert_eq!(states(&bench, "Clock/default"), ["6"]);
     replays(&bench, "Clock/default");
 }
 
 #[test]
-fn a_mended_script_goes_on_with_the_state_also_after_one_that_was_not() {
+fn a_fixed_script_inherits_the_state_even_after_a_broken_one() {
     let mut bench = bench(&[("clock.js", CLOCK)]);
-    say(&mut bench, "Clock", r#"{ "add": 5 }"#);
-    bench.pass(60_000);
-    bench.pass(10);
+    send_json(&mut bench, "Clock", r#"{ "add": 5 }"#);
+    bench.advance(60_000);
+    bench.advance(10);
     let broken = CLOCK.replace(
         "sequence(() => [",
         "sequence(() => [whenState(computeState(seen, n => n.x.y), noop()),",
@@ -301,8 +301,8 @@ fn a_mended_script_goes_on_with_the_state_also_after_one_that_was_not() {
         &CLOCK.replace("n.not.there", "n + 100"),
     );
     assert_eq!(bench.status("Clock/default"), "running");
-    say(&mut bench, "Clock", r#"{ "add": 1 }"#);
-    bench.pass(60_000);
+    send_json(&mut bench, "Clock", r#"{ "add": 1 }"#);
+    bench.advance(60_000);
     assert_eq!(bench.status("Clock/default"), "completed");
 }
 
@@ -310,9 +310,9 @@ fn a_mended_script_goes_on_with_the_state_also_after_one_that_was_not() {
 fn a_daemon_is_found_by_the_state_that_a_failed_start_leaves() {
     let labelled = CLOCK.replace("restart:", "labels: n => ({ seen: n }), restart:");
     let mut bench = bench(&[("clock.js", &labelled)]);
-    say(&mut bench, "Clock", r#"{ "add": 5 }"#);
-    bench.pass(60_000);
-    bench.pass(10);
+    send_json(&mut bench, "Clock", r#"{ "add": 5 }"#);
+    bench.advance(60_000);
+    bench.advance(10);
     let seen = |bench: &Bench| {
         let found = query::labels(bench.shard.store(), &address("Clock/default"));
         found.unwrap().labels.get("seen").cloned()
@@ -328,19 +328,19 @@ fn a_daemon_is_found_by_the_state_that_a_failed_start_leaves() {
 }
 
 #[test]
-fn a_daemon_that_rests_goes_on_in_the_mended_script() {
+fn a_daemon_in_backoff_continues_in_the_fixed_script() {
     let mut bench = bench(&[("clock.js", CLOCK)]);
-    say(&mut bench, "Clock", r#"{ "add": 5 }"#);
-    bench.pass(60_000);
+    send_json(&mut bench, "Clock", r#"{ "add": 5 }"#);
+    bench.advance(60_000);
     deploy(
         &mut bench,
         "clock.js",
         &CLOCK.replace("n.not.there", "n + 100"),
     );
-    bench.pass(10);
-    say(&mut bench, "Clock", r#"{ "add": 1 }"#);
+    bench.advance(10);
+    send_json(&mut bench, "Clock", r#"{ "add": 1 }"#);
     assert_eq!(states(&bench, "Clock/default"), ["6"]);
-    bench.pass(60_000);
+    bench.advance(60_000);
     assert_eq!(bench.status("Clock/default"), "completed");
     replays(&bench, "Clock/default");
 }
@@ -348,9 +348,9 @@ fn a_daemon_that_rests_goes_on_in_the_mended_script() {
 #[test]
 fn a_restart_takes_the_new_script_and_keeps_state_and_mailbox() {
     let mut bench = bench(&[("purse.js", PURSE)]);
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
     deploy(&mut bench, "purse.js", &PURSE.replace("n + m", "n + 2 * m"));
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
     assert_eq!(
         states(&bench, "Purse/ann"),
         ["501"],
@@ -359,7 +359,7 @@ fn a_restart_takes_the_new_script_and_keeps_state_and_mailbox() {
     let before = bench.view("Purse/ann").unwrap().run;
     receipt(restart(&mut bench, "Purse/ann"));
     assert_ne!(bench.view("Purse/ann").unwrap().run, before);
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
     assert_eq!(states(&bench, "Purse/ann"), ["503"]);
     replays(&bench, "Purse/ann");
 }
@@ -368,8 +368,8 @@ fn a_restart_takes_the_new_script_and_keeps_state_and_mailbox() {
 fn a_restart_brings_back_the_state_of_a_run_that_was_killed() {
     for version in [2, 3] {
         let mut bench = bench(&[("purse.js", PURSE)]);
-        bench.one(Command::Follow(version));
-        say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
+        bench.one(Command::SetSemantics(version));
+        send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
         bench.kill("Purse/ann");
         receipt(restart(&mut bench, "Purse/ann"));
         let kept = version == 3;
@@ -378,7 +378,7 @@ fn a_restart_brings_back_the_state_of_a_run_that_was_killed() {
             [["0", "500"][usize::from(kept)]]
         );
         bench.kill("Purse/ann");
-        say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
+        send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
         assert_eq!(
             states(&bench, "Purse/ann"),
             ["1"],
@@ -388,87 +388,90 @@ fn a_restart_brings_back_the_state_of_a_run_that_was_killed() {
 }
 
 #[test]
-fn a_restart_goes_well_with_a_large_configuration_and_a_large_state() {
+fn a_restart_handles_a_large_configuration_and_state() {
     const LARGE: &str = "
 export const Large = act(() => withState(() => [], all => whileLoop(() => waitFor(m => m.n, m =>
   modifyState(all, readState(m, m => () => Array(m.n).fill(0.1)))))), { key: m => m.key });
 ";
     let mut bench = bench(&[("large.js", LARGE)]);
     assert_eq!(
-        bench.one(Command::Follow(vm::semantics::LATEST)),
+        bench.one(Command::SetSemantics(vm::semantics::LATEST)),
         Outcome::Done
     );
-    let (door, to) = (bench.door(), address("Large/a"));
+    let (gateway, to) = (bench.gateway(), address("Large/a"));
     let config = vm::Data::array(vec![vm::Data::Number(0.1); 900_000]).unwrap();
     receipt(bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to,
         config: Some(Body::from_data(config)),
         message: None,
     })));
-    say(&mut bench, "Large/a", r#"{ "n": 1040000 }"#);
+    send_json(&mut bench, "Large/a", r#"{ "n": 1040000 }"#);
     receipt(restart(&mut bench, "Large/a"));
-    say(&mut bench, "Large/a", r#"{ "n": 2 }"#);
+    send_json(&mut bench, "Large/a", r#"{ "n": 2 }"#);
     assert_eq!(states(&bench, "Large/a"), ["[0.1,0.1]"]);
 }
 
 #[test]
-fn a_daemon_that_gave_up_in_an_earlier_version_is_restarted_with_its_state() {
+fn a_daemon_that_failed_in_an_earlier_version_restarts_with_its_state() {
     let mut bench = old_bench(&[("purse.js", PURSE)]);
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
     for _ in 0..10 {
-        say(&mut bench, "Purse/ann", "{}");
-        bench.pass(60_000);
+        send_json(&mut bench, "Purse/ann", "{}");
+        bench.advance(60_000);
     }
     assert_eq!(bench.status("Purse/ann"), "failed");
-    follow(&mut bench);
+    use_version_2(&mut bench);
     receipt(restart(&mut bench, "Purse/ann"));
     assert_eq!(states(&bench, "Purse/ann"), ["500"]);
 }
 
 #[test]
-fn a_kill_ends_what_a_failed_daemon_keeps() {
+fn a_kill_discards_the_state_of_a_failed_daemon() {
     let mut bench = bench(&[("clock.js", CLOCK)]);
-    say(&mut bench, "Clock", r#"{ "add": 5 }"#);
-    bench.pass(60_000);
-    bench.pass(10);
+    send_json(&mut bench, "Clock", r#"{ "add": 5 }"#);
+    bench.advance(60_000);
+    bench.advance(10);
     receipt(bench.kill("Clock/default"));
     assert_eq!(bench.status("Clock/default"), "killed");
-    assert_eq!(refusal(bench.kill("Clock/default")).code, codes::ENDED);
+    assert_eq!(rejection(bench.kill("Clock/default")).code, codes::ENDED);
     receipt(restart(&mut bench, "Clock/default"));
     assert_eq!(states(&bench, "Clock/default"), ["0"]);
-    say(&mut bench, "Clock", r#"{ "add": 1 }"#);
+    send_json(&mut bench, "Clock", r#"{ "add": 1 }"#);
     assert_eq!(states(&bench, "Clock/default"), ["1"]);
 }
 
 #[test]
-fn state_stays_where_the_name_is_a_reactive_function_now() {
+fn state_is_retained_if_the_name_becomes_a_reactive_function() {
     let mut bench = bench(&[("purse.js", PURSE), ("clock.js", CLOCK)]);
-    say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
-    say(&mut bench, "Clock", r#"{ "add": 5 }"#);
-    bench.pass(60_000);
+    send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
+    send_json(&mut bench, "Clock", r#"{ "add": 5 }"#);
+    bench.advance(60_000);
     for (file, name) in [("purse.js", "Purse"), ("clock.js", "Clock")] {
         let source = format!("export const {name} = reactive(() => 1);");
         deploy(&mut bench, file, &source);
     }
-    let refused = refusal(restart(&mut bench, "Purse/ann"));
-    assert_eq!(refused.code, codes::REACTIVE);
+    let rejected = rejection(restart(&mut bench, "Purse/ann"));
+    assert_eq!(rejected.code, codes::REACTIVE);
     assert_eq!(bench.status("Purse/ann"), "running");
     assert_eq!(states(&bench, "Purse/ann"), ["500"]);
     // An instance in backoff continues with its current script.
-    bench.pass(10);
+    bench.advance(10);
     assert_eq!(bench.status("Clock/default"), "failed");
     assert_eq!(states(&bench, "Clock/default"), ["5"]);
 }
 
 #[test]
-fn a_restart_of_what_has_no_next_run_is_refused() {
+fn a_restart_of_a_missing_or_completed_instance_is_rejected() {
     let mut bench = bench(&[("order.js", ORDER)]);
     assert_eq!(
-        refusal(restart(&mut bench, "Order/none")).code,
+        rejection(restart(&mut bench, "Order/none")).code,
         codes::UNKNOWN_INSTANCE
     );
-    say(&mut bench, "Order/ann", r#"{ "n": 1 }"#);
-    bench.pass(300);
-    assert_eq!(refusal(restart(&mut bench, "Order/ann")).code, codes::ENDED);
+    send_json(&mut bench, "Order/ann", r#"{ "n": 1 }"#);
+    bench.advance(300);
+    assert_eq!(
+        rejection(restart(&mut bench, "Order/ann")).code,
+        codes::ENDED
+    );
 }

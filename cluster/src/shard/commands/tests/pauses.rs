@@ -5,17 +5,17 @@ use crate::codes;
 use crate::entries::command::PauseRequest;
 
 fn pause(bench: &mut Bench, target: &str, paused: bool) -> Outcome {
-    let door = bench.door();
+    let gateway = bench.gateway();
     let target = address(target);
     bench.one(Command::Pause(PauseRequest {
-        door,
+        gateway,
         target,
         paused,
     }))
 }
 
 #[test]
-fn what_comes_while_it_holds_still_is_taken_in_order_when_it_goes_on() {
+fn messages_queue_during_a_pause_and_are_delivered_in_order() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Add(1)]);
     receipt(pause(&mut bench, "Counter/a", true));
@@ -37,12 +37,12 @@ fn what_comes_while_it_holds_still_is_taken_in_order_when_it_goes_on() {
 }
 
 #[test]
-fn a_timer_that_comes_due_meanwhile_fires_when_it_goes_on() {
+fn a_timer_due_during_a_pause_fires_on_resume() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(500, vec![Do::Add(1)])]);
     bench.send("Counter/a", &[Do::Add(10)]);
     receipt(pause(&mut bench, "Counter/a", true));
-    bench.pass(600);
+    bench.advance(600);
     assert_eq!(bench.count("Counter/a"), 0);
     receipt(pause(&mut bench, "Counter/a", false));
     assert_eq!(
@@ -57,10 +57,10 @@ fn a_timer_that_is_not_due_yet_fires_in_its_time() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(500, vec![Do::Add(1)])]);
     receipt(pause(&mut bench, "Counter/a", true));
-    bench.pass(100);
+    bench.advance(100);
     receipt(pause(&mut bench, "Counter/a", false));
     assert_eq!(bench.count("Counter/a"), 0);
-    bench.pass(400);
+    bench.advance(400);
     assert_eq!(bench.count("Counter/a"), 1);
 }
 
@@ -68,18 +68,18 @@ fn a_timer_that_is_not_due_yet_fires_in_its_time() {
 fn fails_until(bench: &mut Bench, at_ms: u64) {
     let timer = Do::Delay(1, vec![Do::TrapBefore(at_ms)]);
     bench.send("Counter/a", &[timer]);
-    bench.pass(1);
-    assert!(bench.view("Counter/a").unwrap().rests_until_ms.is_some());
+    bench.advance(1);
+    assert!(bench.view("Counter/a").unwrap().backoff_until_ms.is_some());
 }
 
 #[test]
-fn a_pause_outlasts_a_rest_and_a_rest_a_pause() {
+fn pause_and_backoff_end_independently() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Add(1)]);
     fails_until(&mut bench, 1_100);
     receipt(pause(&mut bench, "Counter/a", true));
     bench.send("Counter/a", &[Do::Add(10)]);
-    bench.pass(100);
+    bench.advance(100);
     assert_eq!(
         bench.count("Counter/a"),
         1,
@@ -92,7 +92,7 @@ fn a_pause_outlasts_a_rest_and_a_rest_a_pause() {
     bench.send("Counter/a", &[Do::Add(100)]);
     receipt(pause(&mut bench, "Counter/a", false));
     assert_eq!(bench.count("Counter/a"), 11, "it is still backing off");
-    bench.pass(1_000);
+    bench.advance(1_000);
     assert_eq!(bench.count("Counter/a"), 111);
 }
 
@@ -103,7 +103,7 @@ fn a_killed_one_is_not_paused_in_its_next_run() {
     receipt(pause(&mut bench, "Counter/a", true));
     receipt(bench.kill("Counter/a"));
     assert_eq!(bench.status("Counter/a"), "killed");
-    let ended = refusal(pause(&mut bench, "Counter/a", true));
+    let ended = rejection(pause(&mut bench, "Counter/a", true));
     assert_eq!(ended.code, codes::ENDED);
     bench.send("Counter/a", &[Do::Add(5)]);
     assert_eq!(bench.count("Counter/a"), 5);
@@ -111,11 +111,11 @@ fn a_killed_one_is_not_paused_in_its_next_run() {
 }
 
 #[test]
-fn what_is_no_instance_is_not_paused() {
+fn pausing_a_missing_instance_is_rejected() {
     let mut bench = Bench::new();
     for target in ["Counter/none", "Counter"] {
-        let refused = refusal(pause(&mut bench, target, true));
-        assert_eq!(refused.code, codes::UNKNOWN_INSTANCE, "{target}");
+        let rejected = rejection(pause(&mut bench, target, true));
+        assert_eq!(rejected.code, codes::UNKNOWN_INSTANCE, "{target}");
     }
 }
 
@@ -127,11 +127,11 @@ export const Buy = act((self, { complete }) => call(Till, { pay: 1 }, complete, 
 ";
     for version in [2, 3] {
         let mut bench = super::scripts::bench(&[("shop.js", SHOP)]);
-        bench.one(Command::Follow(version));
-        super::scripts::say(&mut bench, "Buy/a", "{}");
+        bench.one(Command::SetSemantics(version));
+        super::scripts::send_json(&mut bench, "Buy/a", "{}");
         pause(&mut bench, "Buy/a", true);
-        bench.pass(100);
-        bench.pass(900);
+        bench.advance(100);
+        bench.advance(900);
         pause(&mut bench, "Buy/a", false);
         let result = bench.view("Buy/a").unwrap().result.unwrap();
         let expected = [r#""late""#, r#""paid""#][usize::from(version == 3)];

@@ -7,7 +7,7 @@ use super::random::{Log, Random, for_seeds};
 use super::*;
 use crate::keys;
 use crate::message::Parcel;
-use crate::record::{Census, Standing};
+use crate::record::{DisplayStatus, InstanceCounts};
 use crate::store::{Pair, StateStore};
 use crate::system::SystemEntry;
 
@@ -46,7 +46,7 @@ fn outcomes(applied: &[Applied]) -> Vec<Outcome> {
 #[test]
 fn entries_split_anywhere_give_equal_state_and_outcomes() {
     for_seeds(SEEDS, |seed| {
-        let log = Log::new(seed, LENGTH).of_few_messages();
+        let log = Log::new(seed, LENGTH).with_few_message_records();
         let (mut whole, mut split) = (open(store()), open(store()));
         let mut random = Random(seed ^ 0xffff);
         let one = run(&mut whole, &log.entries(|_| false), 1);
@@ -60,7 +60,7 @@ fn entries_split_anywhere_give_equal_state_and_outcomes() {
 #[test]
 fn a_copy_and_the_tail_equal_replaying_all() {
     for_seeds(SEEDS, |seed| {
-        let log = Log::new(seed, LENGTH).of_few_messages();
+        let log = Log::new(seed, LENGTH).with_few_message_records();
         let entries = log.entries(|at| at % 3 == 0);
         let at = Random(seed).below(entries.len() as u64) as usize;
         let mut whole = open(store());
@@ -85,11 +85,11 @@ fn a_copy_and_the_tail_equal_replaying_all() {
 }
 
 #[test]
-fn what_is_in_memory_changes_nothing() {
+fn the_cache_does_not_affect_results() {
     for_seeds(SEEDS, |seed| {
         let entries = Log::new(seed, LENGTH).entries(|_| false);
         let (mut all, mut few) = (open(store()), open(store()));
-        few.keep_hot(1);
+        few.set_cache_budget(1);
         few.observe(true);
         let one = run(&mut all, &entries, 1);
         let two = run(&mut few, &entries, 1);
@@ -100,9 +100,9 @@ fn what_is_in_memory_changes_nothing() {
 }
 
 #[test]
-fn what_is_counted_of_history_is_what_is_there() {
+fn the_history_size_matches_the_store() {
     for_seeds(SEEDS, |seed| {
-        let log = Log::new(seed, 2 * LENGTH).of_few_messages();
+        let log = Log::new(seed, 2 * LENGTH).with_few_message_records();
         let mut shard = open(store());
         run(&mut shard, &log.entries(|_| false), 1);
         let size = query::history_size(shard.store()).unwrap();
@@ -123,25 +123,25 @@ fn what_is_counted_of_history_is_what_is_there() {
 }
 
 #[test]
-fn what_instances_do_is_counted() {
+fn instances_are_counted_by_status() {
     let listed = Cell::new(0);
     for_seeds(SEEDS, |seed| {
         let log = Log::new(seed, LENGTH);
         let mut shard = open(store());
         run(&mut shard, &log.entries(|at| at % 3 == 0), 1);
-        listed.update(|listed| listed + compare_census(&shard));
+        listed.update(|listed| listed + check_counts(&shard));
     });
     let listed = listed.into_inner();
     assert!(listed > SEEDS, "{listed} instances were listed");
 }
 
 /// Compares a shard's counts and status index with its instances, and returns the number of indexed instances.
-pub(super) fn compare_census(shard: &Shard) -> u64 {
+pub(super) fn check_counts(shard: &Shard) -> u64 {
     let (reader, namespace) = (shard.store(), Namespace::default());
-    let Some(counted) = query::census(reader, Some(&namespace), None).unwrap() else {
+    let Some(counted) = query::instance_counts(reader, Some(&namespace), None).unwrap() else {
         return 0;
     };
-    let mut expected = BTreeMap::<Address, Census>::new();
+    let mut expected = BTreeMap::<Address, InstanceCounts>::new();
     let mut backlog = BTreeMap::<Address, u64>::new();
     let mut after = None;
     loop {
@@ -150,7 +150,7 @@ pub(super) fn compare_census(shard: &Shard) -> u64 {
         after = Some(last.address.clone());
         for view in &page {
             let name = expected.entry(view.address.without_key()).or_default();
-            *name.of(view.standing()) += 1;
+            *name.of(view.display_status()) += 1;
             if view.mailbox > 0 {
                 *backlog.entry(view.address.without_key()).or_default() += view.mailbox;
             }
@@ -159,11 +159,17 @@ pub(super) fn compare_census(shard: &Shard) -> u64 {
     assert!(query::backlog(reader).unwrap().into_iter().eq(backlog));
     assert!(counted.into_iter().eq(expected.clone()));
     let mut listed = 0;
-    for standing in Standing::ALL.into_iter().filter(|one| one.is_listed()) {
+    for display_status in DisplayStatus::ALL
+        .into_iter()
+        .filter(|one| one.is_indexed())
+    {
         let all = (&namespace, None);
-        let found = query::standing(reader, standing, all, None, 1000).unwrap();
-        let count: u64 = expected.values_mut().map(|name| *name.of(standing)).sum();
-        assert_eq!(found.unwrap().len() as u64, count, "{standing:?}");
+        let found = query::instances_by_status(reader, display_status, all, None, 1000).unwrap();
+        let count: u64 = expected
+            .values_mut()
+            .map(|name| *name.of(display_status))
+            .sum();
+        assert_eq!(found.unwrap().len() as u64, count, "{display_status:?}");
         listed += count;
     }
     listed
@@ -214,7 +220,7 @@ fn decoders_are_total() {
 }
 
 #[test]
-fn damaged_entries_are_read_or_refused() {
+fn decoding_damaged_entries_never_panics() {
     for_seeds(20, |seed| {
         let mut random = Random(seed);
         for entry in Log::new(seed, 30).entries(|_| false) {

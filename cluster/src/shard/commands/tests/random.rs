@@ -106,29 +106,29 @@ pub(super) struct Log {
 impl Log {
     pub(super) fn new(seed: u64, length: usize) -> Log {
         let mut random = Random(seed);
-        let mut maker = Maker {
+        let mut generator = Generator {
             sequence: 0,
             delivered: 1,
             time_ms: 1000,
             sent: Vec::new(),
         };
-        let mut commands = maker.deploy();
+        let mut commands = generator.deploy();
         let mut stamp = EntryStamp::default();
         while commands.len() < length {
             if random.below(3) == 0 {
-                maker.time_ms += random.below(150);
+                generator.time_ms += random.below(150);
                 stamp.entropy =
                     (u128::from(random.next()) << 64 | u128::from(random.next())).to_le_bytes();
             }
-            stamp.time_ms = maker.time_ms;
-            let command = maker.command(&mut random);
+            stamp.time_ms = generator.time_ms;
+            let command = generator.command(&mut random);
             commands.push((stamp, command));
         }
         Log { commands }
     }
 
     /// Sets low limits on message records.
-    pub(super) fn of_few_messages(mut self) -> Log {
+    pub(super) fn with_few_message_records(mut self) -> Log {
         let (_, Command::Configure(limits)) = &mut self.commands[0] else {
             panic!("a log begins with limits");
         };
@@ -155,14 +155,14 @@ impl Log {
     }
 }
 
-struct Maker {
+struct Generator {
     sequence: u64,
     delivered: u64,
     time_ms: u64,
     sent: Vec<Command>,
 }
 
-impl Maker {
+impl Generator {
     fn deploy(&mut self) -> Vec<(EntryStamp, Command)> {
         let bytes = program().encode();
         let id = ProgramId(*blake3::hash(&bytes).as_bytes());
@@ -170,7 +170,7 @@ impl Maker {
         let limits = ShardLimits {
             command_instructions: 2000,
             chain_hops: 50,
-            door_window: 8,
+            gateway_window: 8,
             output_count: 5,
             history_steps: 6,
             dead_letters: 5,
@@ -199,9 +199,9 @@ impl Maker {
         commands.map(|command| (stamp, command)).to_vec()
     }
 
-    fn door(&mut self) -> DoorHeader {
+    fn gateway(&mut self) -> GatewayHeader {
         self.sequence += 1;
-        door(self.sequence, self.time_ms)
+        gateway(self.sequence, self.time_ms)
     }
 
     /// Returns a command for fair scheduling, operator control or quotas.
@@ -217,7 +217,7 @@ impl Maker {
             cancel,
         ]);
         // Few operations, so that fences are also closed and repeated.
-        let stamp = door(random.below(2), self.time_ms).stamp;
+        let stamp = gateway(random.below(2), self.time_ms).stamp;
         let instructions = random.below(3000);
         let slice = |work| Command::Slice(Slice { instructions, work });
         let control = |change| {
@@ -255,32 +255,32 @@ impl Maker {
         let command = match random.below(28) {
             25..=27 => self.isolation(random),
             0..=7 => Command::Send(SendRequest {
-                door: self.door(),
+                gateway: self.gateway(),
                 to: address(random.pick(&NAMES)),
                 from: None,
                 body: Do::body(&list(random, 2)),
             }),
             8 => Command::Start(StartRequest {
-                door: self.door(),
+                gateway: self.gateway(),
                 to: address(random.pick(&["Task", "Task/t", "Counter/b"])),
                 config: Some(Do::body(&list(random, 2))),
                 message: Some(Do::body(&list(random, 1))),
             }),
             9 => Command::Kill(KillRequest {
-                door: self.door(),
+                gateway: self.gateway(),
                 target: address(random.pick(&NAMES)),
             }),
             21 => Command::Pause(PauseRequest {
-                door: self.door(),
+                gateway: self.gateway(),
                 target: address(random.pick(&NAMES)),
                 paused: random.below(2) == 0,
             }),
             22 | 23 => Command::Restart(RestartRequest {
-                door: self.door(),
+                gateway: self.gateway(),
                 target: address(random.pick(&NAMES)),
             }),
             // Logs start in version 1, and most upgrade to the latest.
-            24 => Command::Follow(vm::semantics::LATEST),
+            24 => Command::SetSemantics(vm::semantics::LATEST),
             10..=12 => Command::TimerFired,
             13 => Command::Continue,
             14 => match random.below(3) {
@@ -306,7 +306,7 @@ impl Maker {
             _ => {
                 let key = random.below(3).to_string();
                 Command::Send(SendRequest {
-                    door: with_key(self.door(), &key, random.below(2) as u8),
+                    gateway: with_key(self.gateway(), &key, random.below(2) as u8),
                     to: address("Counter/a"),
                     from: None,
                     body: Do::body(&[Do::Add(1)]),
@@ -321,7 +321,7 @@ impl Maker {
         let first = (self.delivered + random.below(3)).saturating_sub(1).max(1);
         self.delivered = first + 2;
         let parcel = |number: u64, to: &str, body: Vec<Do>| {
-            let stamp = door(1_000_000 + number, 1000).stamp;
+            let stamp = gateway(1_000_000 + number, 1000).stamp;
             let parcel = match number % 5 {
                 0 => Parcel::Kill(Kill {
                     stamp,
@@ -363,7 +363,7 @@ impl Maker {
         ];
         Command::EffectDone(EffectDone {
             service: address("Mail"),
-            message: door(sequence, 0).stamp.id,
+            message: gateway(sequence, 0).stamp.id,
             attempt: 0,
             result: random.pick(&results),
         })
@@ -376,6 +376,6 @@ fn verdict(random: &mut Random) -> Verdict {
     Verdict {
         unit: 1 + random.below(100),
         hash: Some(hash),
-        said: vec![(NodeId(1), hash), (NodeId(2), hash)],
+        reported: vec![(NodeId(1), hash), (NodeId(2), hash)],
     }
 }

@@ -1,13 +1,13 @@
 //! Runs each kind of worker with random messages and timing, to check that the cache does not affect results.
 
-use super::next_runs::{emitted, follow};
+use super::next_runs::{emitted, use_version_2};
 use super::random::{Random, for_seeds};
-use super::scripts::{bench, say};
+use super::scripts::{bench, send_json};
 use super::*;
 
 const SEEDS: u64 = 100;
 const MESSAGES: u64 = 12;
-const BEGAN_MS: u64 = 1_000;
+const START_MS: u64 = 1_000;
 
 /// A worker that follows the instructions in each message and then emits its state.
 const SCRIPT: &str = "
@@ -46,7 +46,7 @@ fn messages(random: &mut Random) -> Vec<(u64, String)> {
     let mut at_ms = 0;
     let mut one = |_| {
         at_ms += random.below(40);
-        let what = match random.below(10) {
+        let fields = match random.below(10) {
             0..=2 => String::new(),
             3 | 4 => format!(r#", "rest": {}"#, 1 + random.below(60)),
             5 => r#", "trap": true"#.to_owned(),
@@ -55,33 +55,33 @@ fn messages(random: &mut Random) -> Vec<(u64, String)> {
             8 => format!(r#", "rest": 5, "end": {}"#, random.below(2) == 0),
             _ => format!(
                 r#", "rest": 5, "until": {}"#,
-                BEGAN_MS + at_ms + random.below(60)
+                START_MS + at_ms + random.below(60)
             ),
         };
         (
             at_ms,
-            format!(r#"{{ "add": {}{what} }}"#, 1 + random.below(9)),
+            format!(r#"{{ "add": {}{fields} }}"#, 1 + random.below(9)),
         )
     };
     (0..MESSAGES).map(&mut one).collect()
 }
 
 /// Runs the messages in a shard with the given cache budget.
-fn run(script: &str, messages: &[(u64, String)], hot_bytes: usize) -> Bench {
+fn run(script: &str, messages: &[(u64, String)], cache_bytes: usize) -> Bench {
     let mut bench = bench(&[]);
-    bench.shard.keep_hot(hot_bytes);
-    follow(&mut bench);
+    bench.shard.set_cache_budget(cache_bytes);
+    use_version_2(&mut bench);
     super::scripts::deploy(&mut bench, "w.js", script);
     for (at_ms, message) in messages {
-        pass_to(&mut bench, BEGAN_MS + at_ms);
-        say(&mut bench, "W/default", message);
+        advance_to(&mut bench, START_MS + at_ms);
+        send_json(&mut bench, "W/default", message);
     }
-    pass_to(&mut bench, BEGAN_MS + 100_000);
+    advance_to(&mut bench, START_MS + 100_000);
     bench
 }
 
 /// Fires each timer at its time.
-fn pass_to(bench: &mut Bench, to_ms: u64) {
+fn advance_to(bench: &mut Bench, to_ms: u64) {
     let due = |bench: &Bench| {
         let actions = bench.shard.rebuild_actions().unwrap().into_iter();
         let mut timers = actions.filter_map(|action| match action {
@@ -98,7 +98,7 @@ fn pass_to(bench: &mut Bench, to_ms: u64) {
 }
 
 #[test]
-fn a_shard_that_reads_its_workers_anew_each_time_does_the_same() {
+fn a_shard_without_a_cache_computes_the_same_state() {
     for_seeds(SEEDS, |seed| {
         let mut random = Random(seed);
         let script = SCRIPT.replace("OPTIONS", random.pick(&OPTIONS));

@@ -1,7 +1,7 @@
 //! Tests of reactive functions within a shard, between shards, and across failures, ends and restarts.
 
 use super::calls::{Pair, history, last};
-use super::scripts::{bench, body, deploy, say, states};
+use super::scripts::{bench, body, deploy, send_json, states};
 use super::waits::output;
 use super::*;
 use crate::codes;
@@ -45,12 +45,12 @@ fn values(bench: &Bench, of: &str) -> Vec<String> {
 }
 
 fn read(bench: &mut Bench, name: &str, arguments: &str) -> Outcome {
-    let door = bench.door();
+    let gateway = bench.gateway();
     let arguments = body(arguments);
     let key = vm::reactive::instance_key(&arguments.data().unwrap());
     let source = address(name).with_key(key).unwrap();
     bench.one(Command::Read(ReadRequest {
-        door,
+        gateway,
         source,
         arguments,
     }))
@@ -59,23 +59,23 @@ fn read(bench: &mut Bench, name: &str, arguments: &str) -> Outcome {
 #[test]
 fn a_worker_waits_for_a_function_of_a_state() {
     let mut bench = bench(SOURCES);
-    say(&mut bench, "Account", &add("ann", 10));
-    say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    send_json(&mut bench, "Account", &add("ann", 10));
+    send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
     let exposure = r#"Exposure/["ann"]"#;
     assert_eq!(values(&bench, exposure), ["20"]);
     assert_eq!(output(&bench, "Alarm/a"), [] as [&str; 0]);
-    say(&mut bench, "Account", &add("ann", 0));
+    send_json(&mut bench, "Account", &add("ann", 0));
     assert_eq!(
         history(&bench, exposure).len(),
         2,
         "an unchanged state is not published"
     );
-    say(&mut bench, "Account", &add("ann", 45));
+    send_json(&mut bench, "Account", &add("ann", 45));
     assert_eq!(values(&bench, exposure), ["20", "110"]);
     assert_eq!(output(&bench, "Alarm/a"), ["110"]);
-    let told = last(&bench, exposure);
-    let TurnInput::Told { from, version, .. } = &told.input else {
-        panic!("{told:?}");
+    let update = last(&bench, exposure);
+    let TurnInput::SourceUpdate { from, version, .. } = &update.input else {
+        panic!("{update:?}");
     };
     assert_eq!(*from, Some(address("Account/ann")));
     assert_eq!(*version, history(&bench, "Account/ann").len() as u64);
@@ -84,14 +84,14 @@ fn a_worker_waits_for_a_function_of_a_state() {
 #[test]
 fn the_causes_lead_from_the_worker_through_the_function_to_the_worker() {
     let mut bench = bench(SOURCES);
-    say(&mut bench, "Account", &add("ann", 1));
-    say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
-    let sent = say(&mut bench, "Account", &add("ann", 99));
-    let told = last(&bench, "Alarm/a").stamp;
-    assert_eq!(told.root, sent.message);
+    send_json(&mut bench, "Account", &add("ann", 1));
+    send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    let sent = send_json(&mut bench, "Account", &add("ann", 99));
+    let update = last(&bench, "Alarm/a").stamp;
+    assert_eq!(update.root, sent.message);
     let story = query::story(bench.shard.store(), sent.message, None, 100).unwrap();
     let by_id = |id| story.iter().find(|message| message.stamp.id == id).unwrap();
-    let through = by_id(told.cause.unwrap());
+    let through = by_id(update.cause.unwrap());
     assert_eq!(through.to, address(r#"Exposure/["ann"]"#));
     let first = by_id(through.stamp.cause.unwrap());
     assert_eq!(
@@ -101,19 +101,19 @@ fn the_causes_lead_from_the_worker_through_the_function_to_the_worker() {
 }
 
 #[test]
-fn readers_and_sources_in_other_shards_are_told_once() {
+fn readers_in_other_shards_receive_each_value_once() {
     for again in [false, true] {
         let mut pair = Pair::new(SOURCES);
         let account = Pair::key_in("Account", 1);
         let alarm = format!("Alarm/{}", Pair::key_in("Alarm", 0));
-        say(
+        send_json(
             &mut pair.0[0],
             &alarm,
             &format!(r#"{{ "id": "{account}" }}"#),
         );
         pair.settle(again);
         for amount in [10, 0, 20, 30] {
-            say(
+            send_json(
                 &mut pair.0[1],
                 &format!("Account/{account}"),
                 &add(&account, amount),
@@ -137,19 +137,19 @@ fn without_a_reader_it_ends_after_a_minute_and_reads_nothing() {
         Outcome::Accepted(_)
     ));
     assert_eq!(values(&bench, exposure), ["0"]);
-    bench.pass(59_000);
+    bench.advance(59_000);
     assert_eq!(bench.status(exposure), "running");
     // Another read keeps it running for another minute.
     assert!(matches!(
         read(&mut bench, "Exposure", r#"["ann"]"#),
         Outcome::Accepted(_)
     ));
-    bench.pass(59_000);
+    bench.advance(59_000);
     assert_eq!(bench.status(exposure), "running");
-    bench.pass(1_000);
+    bench.advance(1_000);
     assert_eq!(bench.status(exposure), "completed");
     let steps = history(&bench, exposure).len();
-    say(&mut bench, "Account", &add("ann", 1));
+    send_json(&mut bench, "Account", &add("ann", 1));
     assert_eq!(history(&bench, exposure).len(), steps);
     assert!(!bench.shard.workers.sources.is_read(&address("Account/ann")));
     read(&mut bench, "Exposure", r#"["ann"]"#);
@@ -157,37 +157,37 @@ fn without_a_reader_it_ends_after_a_minute_and_reads_nothing() {
 }
 
 #[test]
-fn a_reader_holds_it_and_leaves_it() {
+fn a_reader_keeps_a_function_running_until_it_ends() {
     let mut bench = bench(SOURCES);
     let exposure = r#"Exposure/["ann"]"#;
-    say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
-    bench.pass(200_000);
+    send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    bench.advance(200_000);
     assert_eq!(bench.status(exposure), "running");
     bench.kill("Alarm/a");
-    bench.pass(59_000);
+    bench.advance(59_000);
     assert_eq!(bench.status(exposure), "running");
     // A reader that arrives in time keeps it running.
-    say(&mut bench, "Alarm/b", r#"{ "id": "ann" }"#);
-    bench.pass(100_000);
+    send_json(&mut bench, "Alarm/b", r#"{ "id": "ann" }"#);
+    bench.advance(100_000);
     assert_eq!(bench.status(exposure), "running");
     bench.kill("Alarm/b");
-    bench.pass(60_000);
+    bench.advance(60_000);
     assert_eq!(bench.status(exposure), "completed");
 }
 
 #[test]
 fn a_reader_whose_shard_lost_it_costs_one_message() {
     let mut bench = bench(SOURCES);
-    say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
     // Simulate a lost unsubscribe.
-    let (place, mut instance) = bench
+    let (handle, mut instance) = bench
         .shard
         .workers
         .take(&address("Alarm/a"))
         .unwrap()
         .unwrap();
     instance.record.sources.clear();
-    bench.shard.workers.hot.put(place, instance);
+    bench.shard.workers.cache.put(handle, instance);
     bench.kill("Alarm/a");
     assert!(
         bench
@@ -196,7 +196,7 @@ fn a_reader_whose_shard_lost_it_costs_one_message() {
             .sources
             .is_read(&address(r#"Exposure/["ann"]"#))
     );
-    say(&mut bench, "Account", &add("ann", 1));
+    send_json(&mut bench, "Account", &add("ann", 1));
     assert!(
         !bench
             .shard
@@ -208,17 +208,17 @@ fn a_reader_whose_shard_lost_it_costs_one_message() {
 }
 
 #[test]
-fn a_source_that_ends_and_begins_again_is_told_so() {
+fn readers_see_a_source_end_and_restart() {
     let mut bench = bench(SOURCES);
     read(&mut bench, "Exposure", r#"["ann"]"#);
-    say(&mut bench, "Account", &add("ann", 5));
-    say(
+    send_json(&mut bench, "Account", &add("ann", 5));
+    send_json(
         &mut bench,
         "Account",
         r#"{ "id": "ann", "close": true, "add": 0 }"#,
     );
     // An ended run exposes its last state until the next one starts.
-    say(&mut bench, "Account", &add("ann", 7));
+    send_json(&mut bench, "Account", &add("ann", 7));
     assert_eq!(
         values(&bench, r#"Exposure/["ann"]"#),
         ["0", "10", "0", "14"]
@@ -236,25 +236,25 @@ fn an_instance_that_is_removed_is_undefined_to_its_readers() {
              export const Looks = act(self => waitForValue(Has('ann'), v => false));",
         ),
     ]);
-    let door = bench.door();
+    let gateway = bench.gateway();
     let to = address("Looks/a");
     let (config, message) = (None, None);
     bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to,
         config,
         message,
     }));
-    say(&mut bench, "Account", &add("ann", 5));
+    send_json(&mut bench, "Account", &add("ann", 5));
     bench.kill("Account/ann");
     assert_eq!(values(&bench, r#"Has/["ann"]"#), ["false", "true"]);
-    bench.pass(bench.shard.limits().ended_ms);
+    bench.advance(bench.shard.limits().ended_ms);
     assert_eq!(bench.status("Account/ann"), "none");
     assert_eq!(values(&bench, r#"Has/["ann"]"#), ["false", "true", "false"]);
 }
 
 #[test]
-fn a_failing_turn_tells_nothing_and_a_value_is_given_again_after_the_rest() {
+fn a_failed_turn_publishes_nothing_and_a_value_is_redelivered_after_the_backoff() {
     let fragile = "
 export const N = act((self, { fail }) => withState(() => 0, n => whileLoop(() => waitFor(m => true, m => sequence([
   modifyState(n, computeState([m], m => s => m.n)), whenState(readState(m, m => m.bad), fail('bad')),
@@ -268,15 +268,15 @@ export const Eager = act((self, { outbox }) => whileLoop(() =>
         last(&bench, "Eager/default").outcome,
         TurnOutcome::Trapped(_)
     ));
-    say(&mut bench, "N", r#"{ "n": 3 }"#);
+    send_json(&mut bench, "N", r#"{ "n": 3 }"#);
     assert_eq!(output(&bench, "Eager/default"), [] as [&str; 0]);
-    bench.pass(100);
-    bench.pass(200);
+    bench.advance(100);
+    bench.advance(200);
     // The value that arrived during the backoff replaced the earlier one.
     assert_eq!(output(&bench, "Eager/default"), ["6"]);
     read(&mut bench, "Twice", "[]");
     let before = values(&bench, "Twice/[]");
-    say(&mut bench, "N", r#"{ "n": 9, "bad": true }"#);
+    send_json(&mut bench, "N", r#"{ "n": 9, "bad": true }"#);
     assert_eq!(
         values(&bench, "Twice/[]"),
         before,
@@ -297,9 +297,9 @@ export const Hen = reactive((get, n) => get(Egg(n)) + 1);
         let at = crate::shard_of(&address(&egg), 2).0 as usize;
         read(&mut pair.0[at], "Egg", &format!("[{n}]"));
         pair.settle(n % 2 == 0);
-        let told = values(&pair.0[at], &egg);
-        assert!(told.last().unwrap().contains("E0342"), "{told:?}");
-        assert!(told.len() <= 2, "{told:?}");
+        let update = values(&pair.0[at], &egg);
+        assert!(update.last().unwrap().contains("E0342"), "{update:?}");
+        assert!(update.len() <= 2, "{update:?}");
         assert!(pair.0[at].view(&egg).unwrap().step < 10);
     }
 }
@@ -313,21 +313,24 @@ fn an_effect_is_a_call_to_a_service() {
         .workers
         .outbox
         .records
-        .follow(vm::semantics::LATEST);
+        .set_semantics(vm::semantics::LATEST);
     read(&mut bench, "Rate", r#"["EURUSD"]"#);
-    let asked = bench.last.actions.iter().find_map(|action| match action {
-        Action::Ask(call) => Some(call.clone()),
+    let request = bench.last.actions.iter().find_map(|action| match action {
+        Action::Dispatch(call) => Some(call.clone()),
         _ => None,
     });
-    let asked = asked.unwrap();
-    assert_eq!(asked.service, address("Rates"));
-    assert_eq!(asked.body.data().unwrap().to_json(), r#"{"pair":"EURUSD"}"#);
+    let request = request.unwrap();
+    assert_eq!(request.service, address("Rates"));
+    assert_eq!(
+        request.body.data().unwrap().to_json(),
+        r#"{"pair":"EURUSD"}"#
+    );
     assert_eq!(values(&bench, r#"Rate/["EURUSD"]"#), [] as [&str; 0]);
     for _ in 0..2 {
         bench.one(Command::EffectDone(EffectDone {
-            service: asked.service.clone(),
-            message: asked.stamp.id,
-            attempt: asked.attempt,
+            service: request.service.clone(),
+            message: request.stamp.id,
+            attempt: request.attempt,
             result: EffectResult::Answer(body(r#"{ "cents": 108 }"#)),
         }));
     }
@@ -340,15 +343,15 @@ fn clocks_tick_in_shard_time() {
     let mut bench = bench(&[("second.js", text)]);
     bench.now_ms = 5_300;
     read(&mut bench, "Second", "[]");
-    bench.pass(699);
-    bench.pass(1);
-    bench.pass(2_500);
+    bench.advance(699);
+    bench.advance(1);
+    bench.advance(2_500);
     assert_eq!(values(&bench, "Second/[]"), ["5", "6", "8"]);
     assert_eq!(bench.timer(), Some(9_000));
 }
 
 #[test]
-fn a_deploy_brings_what_is_read_into_the_new_program() {
+fn a_deploy_moves_subscribed_functions_to_the_new_program() {
     let mut bench = bench(&[("account.js", ACCOUNT)]);
     let uses = "export const Uses = act((self, { outbox }) => waitForValue(Total(), v => v > 10, v => send(outbox, v)));";
     let total = |factor: u32| {
@@ -358,12 +361,12 @@ fn a_deploy_brings_what_is_read_into_the_new_program() {
     };
     deploy(&mut bench, "one.js", &total(1));
     deploy(&mut bench, "uses.js", uses);
-    say(&mut bench, "Account", &add("ann", 4));
-    let door = bench.door();
+    send_json(&mut bench, "Account", &add("ann", 4));
+    let gateway = bench.gateway();
     let to = address("Uses/a");
     let (config, message) = (None, None);
     bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to,
         config,
         message,
@@ -375,7 +378,7 @@ fn a_deploy_brings_what_is_read_into_the_new_program() {
 }
 
 #[test]
-fn a_name_that_is_deployed_later_is_told_to_who_waits_for_it() {
+fn a_function_deployed_later_reaches_its_waiting_readers() {
     let mut bench = bench(&[(
         "safe.js",
         "export const Safe = reactive(get => { try { return get(Later()) } catch (e) { return e.code } });",
@@ -391,36 +394,36 @@ fn a_name_that_is_deployed_later_is_told_to_who_waits_for_it() {
 }
 
 #[test]
-fn what_is_no_reactive_function_is_refused() {
+fn confusing_workers_and_reactive_functions_is_rejected() {
     let mut bench = bench(SOURCES);
-    let refused = read(&mut bench, "Account", r#"["ann"]"#);
-    assert_eq!(refusal(refused).code, codes::REACTIVE);
-    let refused = read(&mut bench, "Nothing", "[]");
-    assert_eq!(refusal(refused).code, codes::UNKNOWN_WORKER);
-    let door = bench.door();
+    let rejected = read(&mut bench, "Account", r#"["ann"]"#);
+    assert_eq!(rejection(rejected).code, codes::REACTIVE);
+    let rejected = read(&mut bench, "Nothing", "[]");
+    assert_eq!(rejection(rejected).code, codes::UNKNOWN_WORKER);
+    let gateway = bench.gateway();
     let to = address("Exposure");
     let (config, message) = (None, None);
-    let refused = bench.one(Command::Start(StartRequest {
-        door,
+    let rejected = bench.one(Command::Start(StartRequest {
+        gateway,
         to,
         config,
         message,
     }));
-    assert_eq!(refusal(refused).code, codes::REACTIVE);
+    assert_eq!(rejection(rejected).code, codes::REACTIVE);
     for to in ["Exposure", r#"Exposure/["ann"]"#] {
-        let door = bench.door();
-        let refused = bench.one(Command::Send(SendRequest {
-            door,
+        let gateway = bench.gateway();
+        let rejected = bench.one(Command::Send(SendRequest {
+            gateway,
             to: address(to),
             from: None,
             body: body("1"),
         }));
-        assert_eq!(refusal(refused).code, codes::REACTIVE);
+        assert_eq!(rejection(rejected).code, codes::REACTIVE);
     }
 }
 
 #[test]
-fn too_many_readers_are_told_an_error() {
+fn excess_readers_receive_an_error() {
     let mut bench = bench(&[(
         "many.js",
         "export const One = reactive(get => 1);
@@ -433,7 +436,7 @@ fn too_many_readers_are_told_an_error() {
     };
     bench.one(Command::Configure(Box::new(limits)));
     for reader in ["1", "2", "3"] {
-        say(&mut bench, "Reader", reader);
+        send_json(&mut bench, "Reader", reader);
     }
     assert_eq!(bench.status("Reader/2"), "running");
     assert_eq!(output(&bench, "Reader/3"), [r#""E-source-full""#]);
@@ -442,7 +445,7 @@ fn too_many_readers_are_told_an_error() {
 #[test]
 fn subscriptions_are_part_of_the_story() {
     let mut bench = bench(SOURCES);
-    let sent = say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    let sent = send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
     let story = query::story(bench.shard.store(), sent.message, None, 100).unwrap();
     let subscribed =
         |message: &&crate::record::MessageRecord| message.fate == MessageFate::Subscribed;
@@ -465,7 +468,7 @@ export const Watch = act((self, { outbox }) => whileLoop(() => waitFor(m => m.li
   waitForValue(Even(readState(m, m => m.limit)), v => v, v => send(outbox, 'even'), { timeout: 200, otherwise: send(outbox, 'late') }),
   { otherwise: e => send(outbox, readState(e, e => e.message)) }))), { key: m => m.watch });
 ";
-    let mut pair = Pair::with_hot(&[("account.js", ACCOUNT), ("mesh.js", mesh)], hot);
+    let mut pair = Pair::with_cache(&[("account.js", ACCOUNT), ("mesh.js", mesh)], hot);
     let watch = format!("Watch/{}", Pair::key_in("Watch", 0));
     let mut random = seed;
     let accounts = ["a", "b", "c", "d"];
@@ -477,10 +480,14 @@ export const Watch = act((self, { outbox }) => whileLoop(() => waitFor(m => m.li
         let to = format!("Account/{account}");
         let at = crate::shard_of(&address(&to), 2).0 as usize;
         match random >> 61 {
-            0 => drop(say(&mut pair.0[at], &to, r#"{ "close": true, "add": 0 }"#)),
+            0 => drop(send_json(
+                &mut pair.0[at],
+                &to,
+                r#"{ "close": true, "add": 0 }"#,
+            )),
             1 | 2 => {
                 let limit = 5 + 10 * (random >> 50 & 1);
-                say(
+                send_json(
                     &mut pair.0[0],
                     &watch,
                     &format!(r#"{{ "limit": {limit} }}"#),
@@ -488,15 +495,15 @@ export const Watch = act((self, { outbox }) => whileLoop(() => waitFor(m => m.li
             }
             3 => pair.settle(again),
             4 => {
-                pair.0[0].pass(70);
-                pair.0[1].pass(70);
+                pair.0[0].advance(70);
+                pair.0[1].advance(70);
             }
             5 => {
                 let ms = [70, 70_000][usize::from(random >> 45 & 7 == 0)];
-                pair.0[0].pass(ms);
-                pair.0[1].pass(ms);
+                pair.0[0].advance(ms);
+                pair.0[1].advance(ms);
             }
-            _ => drop(say(
+            _ => drop(send_json(
                 &mut pair.0[at],
                 &to,
                 &add(account, (random >> 33 & 3) as i64),
@@ -505,7 +512,7 @@ export const Watch = act((self, { outbox }) => whileLoop(() => waitFor(m => m.li
         if reopen {
             pair.0.iter_mut().for_each(|bench| {
                 bench.reopen(Arc::new(ScriptEngine));
-                bench.shard.keep_hot(hot);
+                bench.shard.set_cache_budget(hot);
             });
         }
     }
@@ -515,7 +522,7 @@ export const Watch = act((self, { outbox }) => whileLoop(() => waitFor(m => m.li
 }
 
 #[test]
-fn meshes_come_to_the_same_however_they_are_kept_carried_and_opened() {
+fn results_do_not_depend_on_caching_duplicate_batches_or_restarts() {
     let mut seen = std::collections::BTreeMap::new();
     for seed in 0..20 {
         let cold = mesh(seed, 0, false, false);
@@ -538,11 +545,11 @@ fn meshes_come_to_the_same_however_they_are_kept_carried_and_opened() {
 }
 
 #[test]
-fn a_history_of_a_reactive_function_can_be_run_again() {
+fn the_history_of_a_reactive_function_can_be_replayed() {
     let mut bench = bench(SOURCES);
-    say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
     for amount in [5, 5, 60] {
-        say(&mut bench, "Account", &add("ann", amount));
+        send_json(&mut bench, "Account", &add("ann", amount));
     }
     for of in [r#"Exposure/["ann"]"#, "Alarm/a", "Account/ann"] {
         let mut replay = Replay::new(&ScriptEngine, address(of), vm::Limits::default());
@@ -565,7 +572,7 @@ fn a_history_of_a_reactive_function_can_be_run_again() {
 #[test]
 fn a_subscription_that_comes_twice_is_one() {
     let mut bench = bench(SOURCES);
-    say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
+    send_json(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
     let run = bench.view("Alarm/a").unwrap().run;
     let reader = crate::record::ReaderRecord {
         source: address(r#"Exposure/["ann"]"#),
@@ -597,14 +604,14 @@ fn a_subscription_that_comes_twice_is_one() {
 }
 
 #[test]
-fn a_refused_message_leaves_the_same_state_whatever_is_cached() {
+fn a_rejected_message_leaves_the_same_state_whatever_is_cached() {
     let hash = |cache_bytes: usize| {
         let sender = r#"export const Sender = act(() => send(worker("Exposure", '["ann"]'), 1));"#;
         let mut bench = bench(&[SOURCES, &[("sender.js", sender)]].concat());
-        bench.shard.keep_hot(cache_bytes);
+        bench.shard.set_cache_budget(cache_bytes);
         read(&mut bench, "Exposure", r#"["ann"]"#);
-        bench.pass(1_000);
-        say(&mut bench, "Sender", "1");
+        bench.advance(1_000);
+        send_json(&mut bench, "Sender", "1");
         assert_eq!(
             bench.dead().last().unwrap(),
             vm::codes::REACTIVE_MISUSED.code

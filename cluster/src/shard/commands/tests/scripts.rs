@@ -72,10 +72,10 @@ pub(super) fn body(json: &str) -> Body {
     Body::from_data(vm::Data::from_json(json, &vm::Limits::default()).unwrap())
 }
 
-pub(super) fn say(bench: &mut Bench, to: &str, json: &str) -> Receipt {
-    let door = bench.door();
+pub(super) fn send_json(bench: &mut Bench, to: &str, json: &str) -> Receipt {
+    let gateway = bench.gateway();
     receipt(bench.one(Command::Send(SendRequest {
-        door,
+        gateway,
         to: address(to),
         from: None,
         body: body(json),
@@ -96,7 +96,7 @@ export const Loud = act(() => withState(() => 2000000, n => whileLoop(() => wait
   { labels: n => { throw new Error('x'.repeat(n)); } });
 ";
     let mut bench = bench(&[("loud.js", source)]);
-    say(&mut bench, "Loud/a", "{}");
+    send_json(&mut bench, "Loud/a", "{}");
     let found = query::labels(bench.shard.store(), &address("Loud/a")).unwrap();
     let kept = crate::limits::FAILURE_TEXT_BYTES_MAX;
     assert_eq!(found.error.map(|why| why.len()), Some(kept));
@@ -105,10 +105,10 @@ export const Loud = act(() => withState(() => 2000000, n => whileLoop(() => wait
 #[test]
 fn a_counter_counts_for_each_key() {
     let mut bench = bench(&[("counter.js", COUNTER)]);
-    say(&mut bench, "Counter", r#"{ "name": "a", "add": 2 }"#);
-    say(&mut bench, "Counter/a", r#"{ "add": 40 }"#);
-    say(&mut bench, "Counter", r#"{ "name": "b", "add": 1 }"#);
-    say(&mut bench, "Counter/a", r#"{ "noise": true }"#);
+    send_json(&mut bench, "Counter", r#"{ "name": "a", "add": 2 }"#);
+    send_json(&mut bench, "Counter/a", r#"{ "add": 40 }"#);
+    send_json(&mut bench, "Counter", r#"{ "name": "b", "add": 1 }"#);
+    send_json(&mut bench, "Counter/a", r#"{ "noise": true }"#);
     assert_eq!(states(&bench, "Counter/a"), ["42"]);
     assert_eq!(states(&bench, "Counter/b"), ["1"]);
     let history = query::history(bench.shard.store(), &address("Counter/a"), 0, 10).unwrap();
@@ -119,9 +119,9 @@ fn a_counter_counts_for_each_key() {
 #[test]
 fn a_counter_survives_being_stored() {
     let mut bench = bench(&[("counter.js", COUNTER)]);
-    bench.shard.keep_hot(0);
+    bench.shard.set_cache_budget(0);
     for _ in 0..5 {
-        say(&mut bench, "Counter/a", r#"{ "add": 1 }"#);
+        send_json(&mut bench, "Counter/a", r#"{ "add": 1 }"#);
     }
     assert_eq!(states(&bench, "Counter/a"), ["5"]);
 }
@@ -129,7 +129,7 @@ fn a_counter_survives_being_stored() {
 #[test]
 fn a_token_goes_around_a_ring() {
     let mut bench = bench(&[("ring.js", RING)]);
-    let sent = say(
+    let sent = send_json(
         &mut bench,
         "Ring/0",
         r#"{ "at": 0, "size": 10, "hops": 100 }"#,
@@ -148,11 +148,11 @@ fn a_token_goes_around_a_ring() {
 }
 
 #[test]
-fn a_parent_hears_of_its_child_and_completes() {
+fn a_parent_receives_the_exit_of_its_child_and_completes() {
     let mut bench = bench(&[("parent.js", PARENT)]);
-    let door = bench.door();
+    let gateway = bench.gateway();
     let started = receipt(bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to: address("Parent/p"),
         config: None,
         message: None,
@@ -165,28 +165,28 @@ fn a_parent_hears_of_its_child_and_completes() {
         r#"{"status":"completed","result":42}"#
     );
     assert_eq!(bench.status("Parent/p"), "running");
-    bench.pass(1000);
+    bench.advance(1000);
     let view = bench.view("Parent/p").unwrap();
     assert_eq!(view.status, InstanceStatus::Completed);
     assert_eq!(view.result.unwrap().data().unwrap().to_json(), "42");
 }
 
 #[test]
-fn a_script_error_undoes_the_turn_and_says_where() {
+fn a_script_error_rolls_back_the_turn_and_reports_its_location() {
     let mut bench = bench(&[("fragile.js", FRAGILE)]);
-    say(&mut bench, "Fragile", "{}");
-    say(&mut bench, "Fragile", r#"{ "bad": {} }"#);
+    send_json(&mut bench, "Fragile", "{}");
+    send_json(&mut bench, "Fragile", r#"{ "bad": {} }"#);
     let (_, letter) = query::dead_letters(bench.shard.store(), 0, 10).unwrap()[0].clone();
     assert!(letter.cause.code.starts_with("E03"), "{:?}", letter.cause);
     assert_eq!(letter.cause.stack[0].file, "fragile.js");
     assert_eq!(letter.cause.stack[0].line, 4);
-    bench.pass(100);
-    say(&mut bench, "Fragile", "{}");
+    bench.advance(100);
+    send_json(&mut bench, "Fragile", "{}");
     assert_eq!(states(&bench, "Fragile/default"), ["2"]);
 }
 
 #[test]
-fn the_transfer_that_ships_does_what_it_says() {
+fn the_transfer_example_completes() {
     let mut bench = bench(&[
         (
             "transfer.js",
@@ -201,7 +201,7 @@ fn the_transfer_that_ships_does_what_it_says() {
             include_str!("../../../../../examples/transfer/notification.js"),
         ),
     ]);
-    let sent = say(
+    let sent = send_json(
         &mut bench,
         "FundTransfer",
         r#"{ "type": "INITIATE_TRANSFER", "id": "t-1", "from": "alice", "to": "bob", "amount": 1250 }"#,
@@ -223,8 +223,8 @@ export const Other = act(() => whileLoop(() => waitFor(m => true)), { daemon: tr
 #[test]
 fn a_story_names_each_input_by_its_type_or_kind() {
     let mut bench = bench(&[("story.js", STORY)]);
-    let root = say(&mut bench, "Task", r#"{ "type": "go" }"#).message;
-    bench.pass(10);
+    let root = send_json(&mut bench, "Task", r#"{ "type": "go" }"#).message;
+    bench.advance(10);
     let store = bench.shard.store();
     let story = query::story(store, root, None, 100).unwrap();
     let mine = story.iter().filter(|one| one.stamp.root == root);

@@ -10,7 +10,7 @@ fn a_start_runs_once_for_a_key() {
     let started = receipt(bench.start("Task/one", &[Do::Add(3)]));
     assert_eq!(started.instance, Some(address("Task/one")));
     assert_eq!(bench.count("Task/one"), 3);
-    assert_eq!(refusal(bench.start("Task/one", &[])).code, codes::RUNNING);
+    assert_eq!(rejection(bench.start("Task/one", &[])).code, codes::RUNNING);
     bench.send("Task/one", &[Do::Complete]);
     assert_eq!(bench.status("Task/one"), "completed");
     receipt(bench.start("Task/one", &[Do::Add(4)]));
@@ -28,7 +28,7 @@ fn a_start_without_key_gets_a_fresh_one() {
     let second = receipt(bench.start("Task", &[])).instance.unwrap();
     assert_ne!(first, second);
     assert!(first.key().unwrap().starts_with('~'));
-    let reserved = refusal(bench.start(&first.to_string(), &[]));
+    let reserved = rejection(bench.start(&first.to_string(), &[]));
     assert_eq!(reserved.code, codes::RESERVED_KEY);
 }
 
@@ -50,10 +50,10 @@ fn a_message_to_the_bare_name_of_a_task_is_the_first_of_a_run_of_its_own() {
 }
 
 #[test]
-fn an_unknown_worker_is_refused() {
+fn an_unknown_worker_is_rejected() {
     let mut bench = Bench::new();
     assert_eq!(
-        refusal(bench.start("Nobody/x", &[])).code,
+        rejection(bench.start("Nobody/x", &[])).code,
         codes::UNKNOWN_WORKER
     );
 }
@@ -61,9 +61,9 @@ fn an_unknown_worker_is_refused() {
 #[test]
 fn the_first_message_of_a_start_comes_after_it() {
     let mut bench = Bench::new();
-    let door = bench.door();
+    let gateway = bench.gateway();
     let started = receipt(bench.one(Command::Start(StartRequest {
-        door,
+        gateway,
         to: address("Task/m"),
         config: Some(Do::body(&[Do::Add(1)])),
         message: Some(Do::body(&[Do::Add(10)])),
@@ -77,25 +77,25 @@ fn the_first_message_of_a_start_comes_after_it() {
 }
 
 #[test]
-fn a_kill_ends_a_run_and_what_waits_is_a_dead_letter() {
+fn a_kill_ends_a_run_and_its_mailbox_becomes_dead_letters() {
     let mut bench = Bench::new();
     bench.start("Task/a", &[Do::Delay(1000, vec![])]);
     bench.send("Task/a", &[Do::Add(1)]);
     receipt(bench.kill("Task/a"));
     assert_eq!(bench.status("Task/a"), "killed");
     assert_eq!(bench.dead(), [codes::MAILBOX_LEFT]);
-    assert_eq!(refusal(bench.kill("Task/a")).code, codes::ENDED);
+    assert_eq!(rejection(bench.kill("Task/a")).code, codes::ENDED);
     assert_eq!(
-        refusal(bench.kill("Counter/z")).code,
+        rejection(bench.kill("Counter/z")).code,
         codes::UNKNOWN_INSTANCE
     );
-    bench.pass(1000);
+    bench.advance(1000);
     bench.start("Task/a", &[Do::Add(7)]);
     assert_eq!(bench.count("Task/a"), 7, "a new run");
 }
 
 #[test]
-fn a_message_for_runs_that_there_are_starts_none() {
+fn a_message_for_an_existing_run_starts_none() {
     let mut bench = Bench::new();
     let existing = |bench: &mut Bench| {
         let Command::Send(request) = bench.send_command("Counter/a", &[Do::Add(1)]) else {
@@ -103,17 +103,17 @@ fn a_message_for_runs_that_there_are_starts_none() {
         };
         bench.one(Command::SendExisting(request))
     };
-    let refused = |outcome: Outcome| match outcome {
-        Outcome::Refused(refusal) => refusal.code,
+    let rejected = |outcome: Outcome| match outcome {
+        Outcome::Rejected(rejection) => rejection.code,
         other => panic!("not rejected: {other:?}"),
     };
-    assert_eq!(refused(existing(&mut bench)), crate::codes::ENDED);
+    assert_eq!(rejected(existing(&mut bench)), crate::codes::ENDED);
     assert_eq!(bench.status("Counter/a"), "none");
     bench.send("Counter/a", &[Do::Add(1)]);
     assert!(matches!(existing(&mut bench), Outcome::Accepted(_)));
     assert_eq!(bench.count("Counter/a"), 2);
     bench.kill("Counter/a");
-    assert_eq!(refused(existing(&mut bench)), crate::codes::ENDED);
+    assert_eq!(rejected(existing(&mut bench)), crate::codes::ENDED);
     assert_eq!(bench.status("Counter/a"), "killed");
     assert!(bench.dead().is_empty(), "its client got a rejection");
 }

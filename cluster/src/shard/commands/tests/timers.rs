@@ -10,10 +10,10 @@ fn a_delay_keeps_messages_and_then_takes_them_in_order() {
     bench.send("Counter/a", &[Do::Add(10)]);
     bench.send("Counter/a", &[Do::Add(100)]);
     assert_eq!(bench.view("Counter/a").unwrap().mailbox, 2);
-    bench.pass(499);
+    bench.advance(499);
     assert_eq!(bench.count("Counter/a"), 0);
     assert_eq!(bench.timer(), Some(1500), "announced again");
-    bench.pass(1);
+    bench.advance(1);
     assert_eq!(bench.count("Counter/a"), 111);
     assert_eq!(bench.view("Counter/a").unwrap().mailbox, 0);
 }
@@ -26,11 +26,11 @@ fn timers_fire_once_and_in_order_of_due_time() {
     bench.send("Counter/early", &[Do::Delay(10, log("early"))]);
     bench.now_ms += 100;
     bench.apply(vec![Command::TimerFired, Command::TimerFired]);
-    let news = |action: &Action| match action {
-        Action::Output(news) => Some(news.instance.to_string()),
+    let event = |action: &Action| match action {
+        Action::Output(event) => Some(event.instance.to_string()),
         _ => None,
     };
-    let order: Vec<String> = bench.last.actions.iter().filter_map(news).collect();
+    let order: Vec<String> = bench.last.actions.iter().filter_map(event).collect();
     assert_eq!(order, ["Counter/early", "Counter/late"]);
 }
 
@@ -69,7 +69,7 @@ fn time_never_goes_back() {
 }
 
 #[test]
-fn a_new_leader_knows_what_is_due() {
+fn a_new_leader_rebuilds_the_timer() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(500, vec![])]);
     let actions = bench.shard.rebuild_actions().unwrap();
@@ -77,27 +77,27 @@ fn a_new_leader_knows_what_is_due() {
 }
 
 #[test]
-fn a_new_leader_looks_in_time_though_the_first_timer_was_cancelled() {
+fn a_new_leader_checks_in_time_after_the_first_timer_was_cancelled() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(500, vec![])]);
     bench.kill("Counter/a");
     let owed = bench.shard.rebuild_actions().unwrap();
     bench.send("Counter/b", &[Do::Delay(1000, vec![Do::Add(1)])]);
     // Either the new timer is announced, or the leader checks before it is due.
-    let told = bench.timer();
-    let looks = owed.iter().find_map(|action| match action {
+    let announced = bench.timer();
+    let rebuilt = owed.iter().find_map(|action| match action {
         Action::Timer { at_ms } => Some(*at_ms),
         _ => None,
     });
     assert!(
-        told.or(looks).is_some_and(|at| at <= 2000),
+        announced.or(rebuilt).is_some_and(|at| at <= 2000),
         "{:?}",
-        (told, looks)
+        (announced, rebuilt)
     );
 }
 
 #[test]
-fn a_run_that_ends_leaves_only_the_timer_of_what_is_kept_of_it() {
+fn an_ended_run_leaves_only_its_retention_timer() {
     let mut bench = Bench::new();
     bench.send("Counter/a", &[Do::Delay(1_000_000, vec![])]);
     bench.send("Counter/b", &[Do::Trap]);
@@ -107,7 +107,7 @@ fn a_run_that_ends_leaves_only_the_timer_of_what_is_kept_of_it() {
     let timers = bench.shard.store().scan(&[family], Some(&[family + 1]), 10);
     let timers = timers.unwrap();
     assert_eq!(timers.len(), 2, "one for each ended run");
-    bench.pass(crate::limits::ShardLimits::default().ended_ms);
+    bench.advance(crate::limits::ShardLimits::default().ended_ms);
     assert_eq!(bench.status("Counter/a"), "none");
     assert_eq!(bench.timer(), None);
 }

@@ -2,7 +2,7 @@
 
 use super::calls::{Pair, history, replay};
 use super::dispatch::result;
-use super::scripts::{bench, deploy, say};
+use super::scripts::{bench, deploy, send_json};
 use super::waits::output;
 use super::*;
 use crate::entries::command::{DeadLetterRequest, RestartRequest};
@@ -26,95 +26,99 @@ export const Plain = act((self, { complete }) => waitFor(m => m.ask, m =>
   call(worker('Till', readState(m, m => m.till)), readState(m, m => m.ask), complete)), { key: m => m.shop });
 ";
 
-fn ask(way: &str, till: &str) -> String {
+fn request(way: &str, till: &str) -> String {
     format!(r#"{{ "till": "{till}", "ask": {{ "way": "{way}" }} }}"#)
 }
 
 fn shop() -> Bench {
     let mut bench = bench(&[("shop.js", SHOP)]);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     bench
 }
 
 /// Returns the result of the last call.
-fn heard(bench: &Bench) -> String {
+fn last_result(bench: &Bench) -> String {
     output(bench, "Buy/a").pop().unwrap_or_default()
 }
 
 #[test]
-fn a_call_hears_at_once_that_its_worker_has_failed() {
+fn a_call_fails_immediately_when_its_worker_fails() {
     for (way, code) in [("throws", "E0301"), ("fails", "E0305")] {
         let mut bench = shop();
-        say(&mut bench, "Buy/a", &ask(way, "x"));
+        send_json(&mut bench, "Buy/a", &request(way, "x"));
         let begin = format!(r#"{{"code":"E-no-reply","message":"Till/x gives no reply: [{code}] "#);
         assert!(
-            heard(&bench).starts_with(&begin),
+            last_result(&bench).starts_with(&begin),
             "{way}: {}",
-            heard(&bench)
+            last_result(&bench)
         );
         let value = r#","passing":true,"value":{"declined":true}}"#;
-        assert_eq!(heard(&bench).ends_with(value), way == "fails");
+        assert_eq!(last_result(&bench).ends_with(value), way == "fails");
     }
 }
 
 #[test]
-fn a_worker_that_goes_on_may_choose_not_to_answer() {
+fn a_running_worker_may_choose_not_to_answer() {
     let mut bench = shop();
-    say(&mut bench, "Buy/a", &ask("goes on", "x"));
-    assert_eq!(heard(&bench), "");
-    say(&mut bench, "Buy/b", &ask("completes", "y"));
-    let told = output(&bench, "Buy/b").pop().unwrap();
-    assert!(told.contains("it completed without a `reply`"), "{told}");
+    send_json(&mut bench, "Buy/a", &request("goes on", "x"));
+    assert_eq!(last_result(&bench), "");
+    send_json(&mut bench, "Buy/b", &request("completes", "y"));
+    let error = output(&bench, "Buy/b").pop().unwrap();
+    assert!(error.contains("it completed without a `reply`"), "{error}");
 }
 
 #[test]
-fn a_call_that_says_nothing_fails_where_no_dead_letter_is_left() {
+fn a_plain_call_fails_only_on_a_failure_without_a_dead_letter() {
     let mut bench = bench(&[("shop.js", SHOP), ("plain.js", PLAIN)]);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     for (way, status) in [
         ("fails", "failed"),
         ("throws", "running"),
         ("completes", "running"),
     ] {
-        say(&mut bench, &format!("Plain/{way}"), &ask(way, way));
+        send_json(&mut bench, &format!("Plain/{way}"), &request(way, way));
         assert_eq!(bench.status(&format!("Plain/{way}")), status);
     }
 }
 
 #[test]
-fn a_question_to_a_run_that_is_over_is_refused() {
+fn a_call_to_an_ended_run_fails() {
     let mut bench = shop();
     let once = "export const Till = act((self, { complete }) => waitFor(m => m.way, complete), { key: m => m.till, reuse: 'reject' });";
     deploy(&mut bench, "once.js", once);
-    say(&mut bench, "Till/y", r#"{ "way": 1 }"#);
-    say(&mut bench, "Buy/a", &ask("answers", "y"));
+    send_json(&mut bench, "Till/y", r#"{ "way": 1 }"#);
+    send_json(&mut bench, "Buy/a", &request("answers", "y"));
     let begin = r#"{"code":"E-no-reply","message":"Till/y gives no reply: [E-ended] "#;
-    assert!(heard(&bench).starts_with(begin), "{}", heard(&bench));
+    assert!(
+        last_result(&bench).starts_with(begin),
+        "{}",
+        last_result(&bench)
+    );
 }
 
 #[test]
-fn what_a_worker_holds_when_it_is_killed_is_refused() {
+fn the_calls_held_by_a_killed_worker_fail() {
     let mut bench = shop();
-    say(&mut bench, "Buy/a", &ask("waits", "x"));
+    send_json(&mut bench, "Buy/a", &request("waits", "x"));
     assert_eq!(output(&bench, "Buy/a").len(), 0, "the call is in progress");
     bench.kill("Till/x");
-    assert!(heard(&bench).contains("[E-killed] it was killed"));
+    assert!(last_result(&bench).contains("[E-killed] it was killed"));
 }
 
 #[test]
-fn an_answer_is_all_that_a_call_hears() {
+fn each_call_gets_exactly_one_reply() {
     let mut pair = Pair::new(&[("shop.js", SHOP)]);
     let (buy, till) = (
         format!("Buy/{}", Pair::key_in("Buy", 0)),
         Pair::key_in("Till", 1),
     );
     for way in ["answers", "throws", "answers"] {
-        say(&mut pair.0[0], &buy, &ask(way, &till));
+        send_json(&mut pair.0[0], &buy, &request(way, &till));
         pair.settle(true);
     }
-    let heard = output(&pair.0[0], &buy);
-    assert_eq!([&heard[0], &heard[2]], [r#""paid""#; 2]);
-    assert!(heard[1].contains("did not reply"), "{heard:?}");
+    let results = output(&pair.0[0], &buy);
+    assert_eq!([&results[0], &results[2]], [r#""paid""#; 2]);
+    assert!(results[1].contains("did not reply"), "{results:?}");
     // The start, and a message and a reply for each call.
     assert_eq!(history(&pair.0[0], &buy).len(), 7);
     for (bench, of) in [(&pair.0[0], buy), (&pair.0[1], format!("Till/{till}"))] {
@@ -135,11 +139,11 @@ export const Trip = act((self, { outbox }) => saga(sequence([
 ";
 
 #[test]
-fn what_hears_no_refusal_waits_until_the_worker_is_mended() {
+fn a_plain_call_waits_until_the_worker_is_fixed() {
     let mut bench = bench(&[("ways.js", &WAYS.replace("MENDED", "m.no.such"))]);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     for name in ["Waits/a", "Again/a", "Tries/a", "Trip/a"] {
-        say(&mut bench, name, "{}");
+        send_json(&mut bench, name, "{}");
     }
     assert_eq!(bench.status("Waits/a"), "running");
     assert_eq!(
@@ -151,16 +155,16 @@ fn what_hears_no_refusal_waits_until_the_worker_is_mended() {
     assert_eq!(bench.status("Trip/a"), "failed");
     assert_eq!(output(&bench, "Trip/a"), [r#""room""#, r#""no room""#]);
     deploy(&mut bench, "ways.js", &WAYS.replace("MENDED", "m.pay"));
-    let door = bench.door();
+    let gateway = bench.gateway();
     bench.one(Command::Restart(RestartRequest {
-        door,
+        gateway,
         target: address("Till/default"),
     }));
-    bench.pass(100);
+    bench.advance(100);
     assert_eq!(result(&bench, "Again/a"), "2");
-    let door = bench.door();
+    let gateway = bench.gateway();
     bench.one(Command::RetryDeadLetter(DeadLetterRequest {
-        door,
+        gateway,
         number: 1,
     }));
     assert_eq!(result(&bench, "Waits/a"), "1");

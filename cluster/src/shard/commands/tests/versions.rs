@@ -3,8 +3,8 @@
 use super::calls::{Pair, history, replay};
 use super::dispatch::result;
 use super::next_runs::emitted;
-use super::properties::compare_census;
-use super::scripts::{bench, body, say};
+use super::properties::check_counts;
+use super::scripts::{bench, body, send_json};
 use super::*;
 use crate::engine::script::ScriptEngine;
 use crate::entries::command::{EffectDone, EffectResult};
@@ -13,7 +13,7 @@ use crate::record::{HistoryRecord, TurnInput, TurnOutcome};
 use crate::replay::Replay;
 
 #[test]
-fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version() {
+fn a_call_is_answered_by_a_shard_in_an_earlier_version() {
     let mut names = (0..).map(|at| format!("Bank{at}"));
     let in_other = |name: &String| crate::shard_of(&address(name), 2) == ShardId(1);
     let service = names.find(in_other).unwrap();
@@ -31,7 +31,7 @@ fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version()
     for (answer, expected) in answers {
         // The group in braces determines the shard.
         let asker = format!("Asker/{{{key}}}{expected}");
-        say(&mut pair.0[0], &asker, r#"{ "go": true }"#);
+        send_json(&mut pair.0[0], &asker, r#"{ "go": true }"#);
         pair.settle(false);
         let owed = pair.0[1].shard.rebuild_actions().unwrap();
         let call = owed.into_iter().find_map(|action| match action {
@@ -51,7 +51,7 @@ fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version()
 }
 
 #[test]
-fn a_history_that_began_under_an_earlier_version_can_be_run_again() {
+fn a_history_from_an_earlier_version_can_be_replayed() {
     const STUBBORN: &str = "
 export const Stubborn = act((self, { complete, fail }) => waitFor(m => m.go, m =>
   attempt(fail({ message: 'no', passing: false }),
@@ -63,12 +63,12 @@ export const Stubborn = act((self, { complete, fail }) => waitFor(m => m.go, m =
         let timers = steps.filter(|step| matches!(step.input, TurnInput::Timer { .. }));
         timers.count()
     };
-    say(&mut bench, "Stubborn/a", r#"{ "go": true }"#);
-    bench.pass(1000);
-    bench.pass(1000);
+    send_json(&mut bench, "Stubborn/a", r#"{ "go": true }"#);
+    bench.advance(1000);
+    bench.advance(1000);
     assert_eq!(timers(&bench), 2, "version 1 tried again");
-    bench.one(Command::Follow(2));
-    say(&mut bench, "Stubborn/a", r#"{ "go": true }"#);
+    bench.one(Command::SetSemantics(2));
+    send_json(&mut bench, "Stubborn/a", r#"{ "go": true }"#);
     assert_eq!(timers(&bench), 2, "version 2 did not");
     assert_eq!(result(&bench, "Stubborn/a"), "\"given up\"");
     let replayed = replay(&bench, "Stubborn/a", "stubborn.js", STUBBORN);
@@ -91,18 +91,18 @@ export const Trip = act((self, { outbox }) => sequence(() => [
 ]));
 ";
     let mut bench = bench(&[("trip.js", TRIP)]);
-    bench.one(Command::Follow(2));
+    bench.one(Command::SetSemantics(2));
     let ends = [
         (r#""hotel" "over""#, "Trip/before"),
         (r#""hotel" "no hotel" "over""#, "Trip/since"),
     ];
     for (expected, trip) in ends {
-        say(&mut bench, trip, r#"{ "go": true }"#);
-        say(&mut bench, trip, r#"{ "stop": true }"#);
-        bench.pass(50);
+        send_json(&mut bench, trip, r#"{ "go": true }"#);
+        send_json(&mut bench, trip, r#"{ "stop": true }"#);
+        bench.advance(50);
         assert_eq!(bench.status(trip), "completed");
         assert_eq!(emitted(&bench, trip).join(" "), expected);
-        bench.one(Command::Follow(3));
+        bench.one(Command::SetSemantics(3));
     }
     for trip in ["Trip/before", "Trip/since"] {
         let replayed = replay(&bench, trip, "trip.js", TRIP);
@@ -115,25 +115,25 @@ fn instances_of_earlier_versions_are_counted_as_well() {
     let mut bench = Bench::new();
     bench.shard.workers.outbox.records.semantics = 2;
     for number in 0..700 {
-        let what = [Do::Add(1), Do::Fail][usize::from(number % 50 == 0)].clone();
-        bench.send(&format!("Task/{number}"), &[what]);
+        let step = [Do::Add(1), Do::Fail][usize::from(number % 50 == 0)].clone();
+        bench.send(&format!("Task/{number}"), &[step]);
     }
     let limits = ShardLimits {
         command_instructions: 300 * ShardLimits::default().delivery_instructions,
         ..ShardLimits::default()
     };
     bench.one(Command::Configure(Box::new(limits)));
-    bench.one(Command::Follow(3));
-    assert_eq!(compare_census(&bench.shard), 0, "not all are counted yet");
+    bench.one(Command::SetSemantics(3));
+    assert_eq!(check_counts(&bench.shard), 0, "not all are counted yet");
     bench.send("Task/first", &[Do::Fail]);
     bench.one(Command::Continue);
     bench.reopen(Arc::new(ModelEngine));
     bench.one(Command::Continue);
-    assert_eq!(compare_census(&bench.shard), 15);
+    assert_eq!(check_counts(&bench.shard), 15);
 }
 
 #[test]
-fn a_step_is_run_again_under_the_limits_of_its_time() {
+fn a_step_is_replayed_with_the_limits_of_its_time() {
     const BUSY: &str = "
 export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m => m.times, m =>
   modifyState(n, computeState([m], m => n => { let k = 0; for (let i = 0; i < m.times; i++) k += i; return k; }))))),
@@ -145,11 +145,11 @@ export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m 
         limits.turn.turn_instructions = instructions;
         Command::Configure(Box::new(limits))
     };
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     for instructions in [5_000, 5_000_000] {
         bench.now_ms += 1000;
         bench.one(limited(instructions));
-        say(&mut bench, "Busy", r#"{ "times": 10000 }"#);
+        send_json(&mut bench, "Busy", r#"{ "times": 10000 }"#);
     }
     let steps = history(&bench, "Busy/a");
     let is_trapped = |step: &&HistoryRecord| matches!(step.outcome, TurnOutcome::Trapped(_));
@@ -160,7 +160,7 @@ export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m 
         address("Busy/a"),
         ShardLimits::default().turn,
     );
-    replay.follow_limits(query::limits_since(store).unwrap());
+    replay.set_past_limits(query::limits_since(store).unwrap());
     let program = bench.view("Busy/a").unwrap().program;
     let bytes = query::installed_program(store, program).unwrap().unwrap();
     replay.add_program(program, &bytes).unwrap();
@@ -171,9 +171,9 @@ export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m 
 }
 
 #[test]
-fn the_program_that_served_a_name_is_known_for_each_moment() {
+fn the_program_that_served_a_name_is_known_for_any_time() {
     let mut bench = bench(&[]);
-    bench.one(Command::Follow(3));
+    bench.one(Command::SetSemantics(3));
     let name = address("Worker");
     let mut seen = Vec::new();
     for reply in ["1", "2"] {
@@ -196,16 +196,16 @@ fn the_program_that_served_a_name_is_known_for_each_moment() {
 fn stored_messages_change_their_text_with_version_4() {
     let mut bench = Bench::new();
     bench.shard.workers.outbox.records.semantics = 3;
-    let (door, target) = (bench.door(), address("Task/a"));
-    let kill = Command::Kill(KillRequest { door, target });
-    let old = refusal(bench.one(kill.clone()));
+    let (gateway, target) = (bench.gateway(), address("Task/a"));
+    let kill = Command::Kill(KillRequest { gateway, target });
+    let old = rejection(bench.one(kill.clone()));
     assert_eq!(old.message, "Task/a is no instance");
-    bench.one(Command::Follow(4));
+    bench.one(Command::SetSemantics(4));
     assert_eq!(
-        refusal(bench.one(kill)),
+        rejection(bench.one(kill)),
         old,
         "a repeat gets the stored text"
     );
-    let new = refusal(bench.kill("Task/a"));
+    let new = rejection(bench.kill("Task/a"));
     assert_eq!(new.message, "there is no instance Task/a");
 }

@@ -1,6 +1,6 @@
 //! Tests of scripts that wait: with timeouts, in several branches, and across a failure.
 
-use super::scripts::{bench, say};
+use super::scripts::{bench, send_json};
 use super::*;
 use crate::record::TurnOutcome;
 
@@ -22,14 +22,14 @@ pub(super) fn output(bench: &Bench, of: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_wait_gives_up_after_its_time() {
+fn a_wait_times_out() {
     let mut bench = bench(&[("order.js", ORDER)]);
     assert_eq!(bench.timer(), Some(2000));
-    bench.pass(1000);
+    bench.advance(1000);
     assert_eq!(output(&bench, "Order/default"), [r#""late""#]);
     bench.now_ms += 900;
-    say(&mut bench, "Order", r#"{ "type": "paid" }"#);
-    bench.pass(200);
+    send_json(&mut bench, "Order", r#"{ "type": "paid" }"#);
+    bench.advance(200);
     assert_eq!(
         output(&bench, "Order/default"),
         [r#""late""#, r#""thanks""#]
@@ -37,14 +37,14 @@ fn a_wait_gives_up_after_its_time() {
 }
 
 #[test]
-fn a_worker_that_fails_is_back_at_a_wait_whose_time_goes_on() {
+fn the_timeout_of_a_wait_keeps_running_during_a_backoff() {
     let mut bench = bench(&[("order.js", ORDER)]);
     bench.now_ms += 950;
-    say(&mut bench, "Order", r#"{ "type": "paid", "bad": true }"#);
+    send_json(&mut bench, "Order", r#"{ "type": "paid", "bad": true }"#);
     // The timeout expires during the backoff, and fires after it.
-    bench.pass(60);
+    bench.advance(60);
     assert_eq!(output(&bench, "Order/default"), [] as [&str; 0]);
-    bench.pass(50);
+    bench.advance(50);
     assert_eq!(output(&bench, "Order/default"), [r#""late""#]);
 }
 
@@ -65,10 +65,10 @@ export const Pair = act((self, { outbox, fail }) => sequence([
 ";
 
 #[test]
-fn a_message_that_no_branch_wants_yet_keeps_its_place() {
+fn a_deferred_message_keeps_its_position() {
     for hot in [0, 1 << 20] {
         let mut bench = bench(&[("branches.js", BRANCHES)]);
-        bench.shard.keep_hot(hot);
+        bench.shard.set_cache_budget(hot);
         for text in [
             r#"{"late":1}"#,
             r#"{"now":1}"#,
@@ -76,14 +76,14 @@ fn a_message_that_no_branch_wants_yet_keeps_its_place() {
             r#"{"never":1}"#,
             r#"{"now":2}"#,
         ] {
-            say(&mut bench, "Desk", text);
+            send_json(&mut bench, "Desk", text);
         }
         assert_eq!(
             output(&bench, "Desk/default"),
             [r#"{"now":1}"#, r#"{"now":2}"#]
         );
         assert_eq!(bench.view("Desk/default").unwrap().mailbox, 3);
-        bench.pass(100);
+        bench.advance(100);
         assert_eq!(
             output(&bench, "Desk/default")[2..],
             [r#"{"late":1}"#, r#"{"late":2}"#]
@@ -100,11 +100,11 @@ fn a_message_that_no_branch_wants_yet_keeps_its_place() {
 }
 
 #[test]
-fn what_is_left_for_a_branch_becomes_dead_letters() {
+fn deferred_messages_become_dead_letters_on_a_kill() {
     let mut bench = bench(&[("branches.js", BRANCHES)]);
-    say(&mut bench, "Desk", r#"{"late":1}"#);
-    say(&mut bench, "Desk", r#"{"now":1}"#);
-    say(&mut bench, "Desk", r#"{"late":2}"#);
+    send_json(&mut bench, "Desk", r#"{"late":1}"#);
+    send_json(&mut bench, "Desk", r#"{"now":1}"#);
+    send_json(&mut bench, "Desk", r#"{"late":2}"#);
     bench.kill("Desk/default");
     let left = crate::codes::MAILBOX_LEFT;
     assert_eq!(bench.dead(), [left, left]);
@@ -112,18 +112,18 @@ fn what_is_left_for_a_branch_becomes_dead_letters() {
 }
 
 #[test]
-fn all_timers_of_branches_are_given_after_a_rest() {
+fn the_timers_of_all_branches_fire_after_a_backoff() {
     let mut bench = bench(&[("branches.js", BRANCHES)]);
     bench.now_ms += 45;
-    say(&mut bench, "Pair", r#"{"bad":true}"#);
+    send_json(&mut bench, "Pair", r#"{"bad":true}"#);
     // The backoff lasts until 145, so all timers fire during it.
-    bench.pass(80);
+    bench.advance(80);
     assert_eq!(output(&bench, "Pair/default"), [] as [&str; 0]);
-    bench.pass(20);
+    bench.advance(20);
     let mut all = output(&bench, "Pair/default");
     all.sort();
     assert_eq!(all, [r#""first""#, r#""race""#, r#""second""#]);
-    say(&mut bench, "Pair", "{}");
+    send_json(&mut bench, "Pair", "{}");
     assert_eq!(output(&bench, "Pair/default")[3], r#""end""#);
     assert!(bench.dead().is_empty());
 }

@@ -21,7 +21,7 @@ impl Outbox {
         if !self.records.retires_everything() {
             return Ok(false);
         }
-        let program = self.held(record.program)?.ok();
+        let program = self.installed(record.program)?.ok();
         let facts = program.and_then(|program| program.worker(&record.worker));
         Ok(facts.is_some_and(|facts| facts.retention_ms.is_some()))
     }

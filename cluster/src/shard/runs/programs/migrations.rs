@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 use transport::Address;
 
-use crate::engine::{Context, Migration, Moved};
+use crate::engine::{Context, MigratedRun, Migration};
 use crate::entries::command::Migrate;
 use crate::entries::outcome::Migrated;
 use crate::keys::{self, decode};
@@ -16,17 +16,17 @@ use crate::large;
 use crate::message::ProgramId;
 use crate::query;
 use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome};
-use crate::shard::state::hot::{Instance, Place};
-use crate::shard::turns::turn::Given;
+use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::{prefix_end, successor};
 
 /// The number of instances that one command scans.
-const MOVED_PAGE: usize = 256;
+const MIGRATION_PAGE: usize = 256;
 /// The number of instructions after which a command migrates no further instance.
-const MOVED_INSTRUCTIONS: u64 = 5_000_000;
+const MIGRATION_INSTRUCTIONS: u64 = 5_000_000;
 
-type Ways = Vec<(ProgramId, Box<dyn Migration>)>;
+type Migrations = Vec<(ProgramId, Box<dyn Migration>)>;
 
 impl Workers {
     /// Migrates the next page of a name's instances.
@@ -34,25 +34,25 @@ impl Workers {
         &mut self,
         migrate: &Migrate,
     ) -> Result<Result<Migrated, String>, ShardError> {
-        let program = match self.outbox.held(migrate.to)? {
+        let program = match self.outbox.installed(migrate.to)? {
             Ok(program) => program,
             Err(cause) => return Ok(Err(cause.message)),
         };
-        let ways = migrate.plans.iter();
-        let ways = ways.map(|(from, plan)| Ok((*from, program.migration(plan)?)));
-        let ways: Ways = match ways.collect::<Result<_, String>>() {
-            Ok(ways) => ways,
+        let migrations = migrate.plans.iter();
+        let migrations = migrations.map(|(from, plan)| Ok((*from, program.migration(plan)?)));
+        let migrations: Migrations = match migrations.collect::<Result<_, String>>() {
+            Ok(migrations) => migrations,
             Err(reason) => return Ok(Err(reason)),
         };
         // Include the changes of earlier commands in this entry.
-        self.fold();
+        self.write_instances();
         let prefix = keys::instance(&migrate.name.without_key());
         let from = migrate.after.as_ref();
         let from = from.map_or_else(|| prefix.clone(), |after| successor(&keys::instance(after)));
         let until = prefix_end(&prefix);
         let records = &self.outbox.records;
-        let rows = records.page_rows(MOVED_PAGE);
-        let instructions_max = records.slice.unwrap_or(MOVED_INSTRUCTIONS);
+        let rows = records.page_rows(MIGRATION_PAGE);
+        let instructions_max = records.slice.unwrap_or(MIGRATION_INSTRUCTIONS);
         let page = records.store.scan(&from, until.as_deref(), rows)?;
         let is_last = page.len() < rows;
         let (mut moved, mut instructions) = (0, 0);
@@ -61,12 +61,12 @@ impl Workers {
             if instructions > instructions_max {
                 return Ok(Ok(Migrated { moved, next: last }));
             }
-            let (bytes, _) = large::whole(&*self.outbox.records.store, &key, bytes)?;
+            let (bytes, _) = large::assemble(&*self.outbox.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
-            let way = ways.iter().find(|(from, _)| *from == stored.program);
-            if let Some((_, way)) = way
+            let migration = migrations.iter().find(|(from, _)| *from == stored.program);
+            if let Some((_, migration)) = migration
                 && stored.status == InstanceStatus::Running
-                && let Some(used) = self.migrate_one(&stored.address, migrate.to, &**way)?
+                && let Some(used) = self.migrate_one(&stored.address, migrate.to, &**migration)?
             {
                 moved += 1;
                 instructions += used;
@@ -82,9 +82,9 @@ impl Workers {
         &mut self,
         address: &Address,
         to: ProgramId,
-        way: &dyn Migration,
+        migration: &dyn Migration,
     ) -> Result<Option<u64>, ShardError> {
-        let Some((place, mut instance)) = self.take(address)? else {
+        let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(None);
         };
         self.outbox.load_run(&mut instance)?;
@@ -93,39 +93,39 @@ impl Workers {
             .program_of(&instance)?
             .worker(&instance.record.worker);
         // An instance that restarts from the beginning after its backoff has no position to migrate.
-        let begins_anew = instance.record.rests_until_ms.is_some()
+        let restarts_from_start = instance.record.backoff_until_ms.is_some()
             && facts.is_some_and(|facts| facts.restarts_from_start);
-        let moved = match begins_anew {
+        let moved = match restarts_from_start {
             true => None,
-            false => self.outbox.records.move_run(&instance, to, way)?,
+            false => self.outbox.records.migrate_run(&instance, to, migration)?,
         };
         let Some(moved) = moved else {
-            self.hot.put(place, instance);
+            self.cache.put(handle, instance);
             return Ok(None);
         };
         let used = moved.instructions;
-        self.arrive(place, instance, to, moved)?;
+        self.install_migrated(handle, instance, to, moved)?;
         Ok(Some(used))
     }
 
-    fn arrive(
+    fn install_migrated(
         &mut self,
-        place: Place,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
         program: ProgramId,
-        moved: Moved,
+        moved: MigratedRun,
     ) -> Result<(), ShardError> {
         let stamp = self.outbox.records.own_stamp(Some(&instance.record.cause));
         let snapshot: Bytes = moved.run.snapshot();
-        let input = TurnInput::Moved {
+        let input = TurnInput::Migrated {
             program,
             snapshot: Some(snapshot),
         };
-        let given = Given::input(stamp, input);
+        let trigger = TurnTrigger::input(stamp, input);
         if moved.is_converted {
-            self.outbox.records.keep_unconverted(&instance);
+            self.outbox.records.store_unconverted(&instance);
         }
-        let facts = self.outbox.held(program)?.ok();
+        let facts = self.outbox.installed(program)?.ok();
         let facts = facts.and_then(|program| program.worker(&instance.record.worker));
         let records = &self.outbox.records;
         let calls = records.service_calls(instance.run.as_deref());
@@ -142,14 +142,14 @@ impl Workers {
         if postponed.is_none() {
             record.failures = 0;
         }
-        record.rests_until_ms = None;
+        record.backoff_until_ms = None;
         *instance.run = Some(moved.run);
-        self.watch_idle(&mut instance, &facts.unwrap_or_default());
-        let done = self.perform(&mut instance, &given, moved.effects)?;
+        self.start_idle_timer(&mut instance, &facts.unwrap_or_default());
+        let done = self.perform(&mut instance, &trigger, moved.effects)?;
         let outcome = TurnOutcome::Waiting;
         self.outbox.records.note_turn(
             &mut instance,
-            &given,
+            &trigger,
             [0; 16],
             &done,
             &outcome,
@@ -165,11 +165,11 @@ impl Workers {
             }
         }
         if let Some(run) = &*instance.run {
-            self.tell_readers(&instance, &**run, &given.stamp, given.hops)?;
+            self.notify_readers(&instance, &**run, &trigger.stamp, trigger.hops)?;
         }
         match instance.record.is_paused {
-            true => self.hot.put(place, instance),
-            false => self.go_on(place, instance)?,
+            true => self.cache.put(handle, instance),
+            false => self.resume(handle, instance)?,
         }
         Ok(())
     }
@@ -177,17 +177,19 @@ impl Workers {
 
 impl Records {
     /// Computes the migrated run. Returns `None` if the migration is impossible or panics.
-    fn move_run(
+    fn migrate_run(
         &self,
         instance: &Instance,
         to: ProgramId,
-        way: &dyn Migration,
-    ) -> Result<Option<Moved>, ShardError> {
+        migration: &dyn Migration,
+    ) -> Result<Option<MigratedRun>, ShardError> {
         let context = Context {
             now_ms: self.now_ms,
             seed: [0; 16],
             limits: &self.limits.turn,
-            input: self.keeps_requests().then_some(instance.record.cause.id.0),
+            input: self
+                .uses_dispatchers()
+                .then_some(instance.record.cause.id.0),
             semantics: self.semantics,
         };
         let Some(run) = instance.run.as_deref() else {
@@ -195,7 +197,9 @@ impl Records {
         };
         let unconverted = query::frame_before(&*self.store, &instance.record, to)?;
         let unconverted = unconverted.as_ref().map(|frame| &*frame.snapshot);
-        let moved = catch_unwind(AssertUnwindSafe(|| way.migrate(run, unconverted, &context)));
+        let moved = catch_unwind(AssertUnwindSafe(|| {
+            migration.migrate(run, unconverted, &context)
+        }));
         Ok(moved.ok().and_then(Result::ok))
     }
 }

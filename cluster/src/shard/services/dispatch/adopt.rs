@@ -3,7 +3,7 @@
 //! Every message keeps its order, attempt count and expiry time.
 
 use super::ShardError;
-use crate::record::{RequestPlace, RequestRecord};
+use crate::record::{RequestRecord, RequestState};
 use crate::shard::Workers;
 
 impl Workers {
@@ -13,7 +13,7 @@ impl Workers {
             for item in self.service_items(&service)? {
                 self.enter_request(RequestRecord {
                     message: item.message,
-                    place: RequestPlace::Ready,
+                    state: RequestState::Ready,
                     number: 0,
                     attempts: item.attempts,
                     expires_ms: item.expires_ms,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use transport::{Address, MessageId};
 
 use super::hosts::HostQueues;
-use super::{ShardError, ask};
+use super::{ShardError, send_action};
 use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
 use crate::keys::{self, decode, number_of};
@@ -54,15 +54,15 @@ impl Dispatchers {
     }
 
     /// Returns the requests that a new leader must send. An earlier leader may have sent them already.
-    pub(crate) fn owed(&self, store: &dyn StateRead) -> Result<Vec<Action>, ShardError> {
-        let mut owed = Vec::new();
+    pub(crate) fn outstanding(&self, store: &dyn StateRead) -> Result<Vec<Action>, ShardError> {
+        let mut outstanding = Vec::new();
         let windows = self.all.values().map(|dispatcher| &dispatcher.window);
         for id in windows.flat_map(BTreeMap::values) {
             if let Some(request) = query::calls::request(store, *id)? {
-                owed.extend(ask(store, &request, true)?);
+                outstanding.extend(send_action(store, &request, true)?);
             }
         }
-        Ok(owed)
+        Ok(outstanding)
     }
 
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
@@ -117,7 +117,9 @@ impl Dispatcher {
                 hosts.add(number_of(&key)?, id, &request.message.body);
             }
         }
-        while let Some((number, id)) = hosts.open_next(self.window.len() as u64, self.record.room) {
+        while let Some((number, id)) =
+            hosts.open_next(self.window.len() as u64, self.record.concurrency)
+        {
             self.window.insert(number, id);
             fresh.push(id);
         }
@@ -125,15 +127,18 @@ impl Dispatcher {
     }
 
     fn fill_in_order(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
-        let room = self.record.room.saturating_sub(self.window.len() as u64);
+        let capacity = self
+            .record
+            .concurrency
+            .saturating_sub(self.window.len() as u64);
         let after = self.window.last_key_value().map_or(0, |(last, _)| *last);
         let mut fresh = Vec::new();
-        if room == 0 || self.record.waiting <= self.window.len() as u64 {
+        if capacity == 0 || self.record.waiting <= self.window.len() as u64 {
             return Ok(fresh);
         }
         let from = keys::request_ready(self.record.slot, after + 1);
         let until = keys::request_ready(self.record.slot, u64::MAX);
-        for (key, bytes) in store.scan(&from, Some(&until), room as usize)? {
+        for (key, bytes) in store.scan(&from, Some(&until), capacity as usize)? {
             let id: MessageId = decode(&key, &bytes)?;
             self.window.insert(number_of(&key)?, id);
             fresh.push(id);
@@ -148,21 +153,21 @@ impl Workers {
         if !self.dispatchers.all.contains_key(service) {
             self.outbox.records.meta.slots += 1;
         }
-        let (slot, room) = (
+        let (slot, capacity) = (
             self.outbox.records.meta.slots,
             self.outbox.records.limits.service_window,
         );
-        let made = || {
+        let create = || {
             let record = DispatcherRecord {
                 service: service.clone(),
                 slot,
                 next: 1,
                 waiting: 0,
-                room,
+                concurrency: capacity,
             };
             Dispatcher::new(record, true)
         };
         let entry = self.dispatchers.all.entry(service.clone());
-        entry.or_insert_with(made)
+        entry.or_insert_with(create)
     }
 }

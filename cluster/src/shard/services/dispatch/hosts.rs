@@ -9,12 +9,12 @@ use std::sync::Arc;
 use transport::MessageId;
 use vm::Data;
 
-use crate::limits::SERVICE_ROOM_MAX;
+use crate::limits::SERVICE_CONCURRENCY_MAX;
 use crate::message::Body;
 
 /// The number of open requests from which only idle hosts get another one. The remaining capacity is reserved for them,
 /// because a few slow hosts would otherwise use all of it.
-const SHARED_MAX: u64 = SERVICE_ROOM_MAX / 2;
+const SHARED_MAX: u64 = SERVICE_CONCURRENCY_MAX / 2;
 
 /// Scheme, host and port.
 type Origin = Arc<str>;
@@ -73,7 +73,7 @@ impl HostQueues {
     pub(super) fn open_next(&mut self, open: u64, per_host: u64) -> Option<(u64, MessageId)> {
         let (open_here, _, origin) = self.ranks.first()?.clone();
         let limit = match open_here {
-            0 => SERVICE_ROOM_MAX,
+            0 => SERVICE_CONCURRENCY_MAX,
             _ => SHARED_MAX,
         };
         if open_here >= per_host || open >= limit {
@@ -141,7 +141,7 @@ mod tests {
         let quick = add(&mut queues, "http://quick");
         open_all(&mut queues, &mut open);
         assert_eq!(open.last(), Some(&quick));
-        assert!(open.len() as u64 <= SERVICE_ROOM_MAX);
+        assert!(open.len() as u64 <= SERVICE_CONCURRENCY_MAX);
 
         (1..=quick).for_each(|number| queues.remove(number));
         assert!(queues.hosts.is_empty() && queues.ranks.is_empty());

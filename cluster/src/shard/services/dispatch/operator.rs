@@ -6,9 +6,9 @@
 use transport::{Address, Stamp};
 use vm::{CallId, Data, Intent};
 
-use crate::entries::outcome::Refusal;
+use crate::entries::outcome::Rejection;
 use crate::message::{Body, Message};
-use crate::record::{InstanceStatus, RequestPlace};
+use crate::record::{InstanceStatus, RequestState};
 use crate::shard::{ShardError, Workers};
 
 /// The error code for a call that is not open.
@@ -16,30 +16,30 @@ const NOT_FOUND: &str = "E-not-found";
 
 impl Workers {
     /// Sends the request of a call again without waiting for its backoff or for its service.
-    pub(crate) fn retry_call(&mut self, call: CallId) -> Result<Option<Refusal>, ShardError> {
+    pub(crate) fn retry_call(&mut self, call: CallId) -> Result<Option<Rejection>, ShardError> {
         let Some(mut request) = self.outbox.records.request_of_call(&call)? else {
-            let why = "the call has no open request to retry: it has ended, a worker serves it, \
+            let reason = "the call has no open request to retry: it has ended, a worker serves it, \
                        or the script's `unless` decides when it is repeated";
-            return Ok(Some(Refusal::new(NOT_FOUND, why)));
+            return Ok(Some(Rejection::new(NOT_FOUND, reason)));
         };
         let message = request.message.clone();
-        match request.place {
-            RequestPlace::Held => {
-                let why = "the call is queued behind an earlier `send` to the same service";
-                return Ok(Some(Refusal::new("E-bad-request", why)));
+        match request.state {
+            RequestState::Held => {
+                let reason = "the call is queued behind an earlier `send` to the same service";
+                return Ok(Some(Rejection::new("E-bad-request", reason)));
             }
-            RequestPlace::Ready => self.ask_again(&request)?,
-            RequestPlace::Resting(_) | RequestPlace::Taken(_) => {
-                self.leave_place(&request);
-                if matches!(request.place, RequestPlace::Taken(_)) {
+            RequestState::Ready => self.resend(&request)?,
+            RequestState::BackingOff(_) | RequestState::Accepted(_) => {
+                self.unindex_request(&request);
+                if matches!(request.state, RequestState::Accepted(_)) {
                     request.attempts += 1;
                 }
                 self.ready_request(request)?;
-                self.ask_more(&message.to.without_key())?;
+                self.send_ready(&message.to.without_key())?;
             }
         }
         let line = Body::from_data(Data::text("retried by an operator"));
-        self.outbox.tell_sender(&message, line, Intent::Report)?;
+        self.outbox.notify_sender(&message, line, Intent::Report)?;
         Ok(None)
     }
 
@@ -50,10 +50,10 @@ impl Workers {
         cause: &Stamp,
         line: &str,
         reply: Body,
-    ) -> Result<Option<Refusal>, ShardError> {
+    ) -> Result<Option<Rejection>, ShardError> {
         let Some(service) = self.withdraw_open_call(caller, call)? else {
-            let why = format!("{caller} is no longer waiting for this call");
-            return Ok(Some(Refusal::new(NOT_FOUND, why)));
+            let reason = format!("{caller} is no longer waiting for this call");
+            return Ok(Some(Rejection::new(NOT_FOUND, reason)));
         };
         let message = |stamp, body, intent| Message {
             stamp,
@@ -65,9 +65,9 @@ impl Workers {
             intent,
         };
         let line = Body::from_data(Data::text(line));
-        self.take_report(message(cause.clone(), line, Intent::Report))?;
+        self.deliver_report(message(cause.clone(), line, Intent::Report))?;
         let stamp = self.outbox.records.own_stamp(Some(cause));
-        self.answer(call, message(stamp, reply, Intent::Answer(call)))?;
+        self.deliver_reply(call, message(stamp, reply, Intent::Answer(call)))?;
         Ok(None)
     }
 
@@ -77,7 +77,7 @@ impl Workers {
         caller: &Address,
         call: CallId,
     ) -> Result<Option<Address>, ShardError> {
-        let Some((place, mut instance)) = self.take(caller)? else {
+        let Some((handle, mut instance)) = self.take(caller)? else {
             return Ok(None);
         };
         // A paused instance keeps the replies that it has not processed yet.
@@ -93,7 +93,7 @@ impl Workers {
             Address::bare(caller.namespace().clone(), service.name.as_str()).ok()
         });
         self.outbox.send_withdrawals(&instance.record, calls)?;
-        self.hot.put(place, instance);
+        self.cache.put(handle, instance);
         Ok(service)
     }
 }

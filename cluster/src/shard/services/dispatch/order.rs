@@ -9,16 +9,16 @@ use transport::Address;
 use super::ShardError;
 use crate::builtin::BuiltIn;
 use crate::keys::{self, decode};
-use crate::limits::SERVICE_ROOM_MAX;
+use crate::limits::SERVICE_CONCURRENCY_MAX;
 use crate::message::Message;
-use crate::record::{RequestPlace, RequestRecord};
+use crate::record::{RequestRecord, RequestState};
 
 impl Workers {
     /// Queues a new request behind its sender's earlier ones.
     pub(super) fn enter_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         let id = request.message.stamp.id;
-        if let Some(call) = request.message.intent.asks() {
+        if let Some(call) = request.message.intent.call_id() {
             let key = keys::request_of_call(&call);
             self.outbox
                 .records
@@ -34,7 +34,7 @@ impl Workers {
             if self.outbox.records.store.get(&holder)?.is_some() {
                 return self.hold_request(request, slot, &sender);
             }
-            if holds_back(&request.message) {
+            if is_blocking(&request.message) {
                 self.outbox
                     .records
                     .store
@@ -42,7 +42,7 @@ impl Workers {
             }
         }
         self.ready_request(request)?;
-        self.ask_more(&service)
+        self.send_ready(&service)
     }
 
     fn hold_request(
@@ -51,14 +51,14 @@ impl Workers {
         slot: u64,
         sender: &Address,
     ) -> Result<(), ShardError> {
-        let number = self.next_place(&request.message);
+        let number = self.next_request_number(&request.message);
         let id = keys::encode_record(&request.message.stamp.id);
         self.outbox
             .records
             .store
             .put(&keys::request_held(slot, sender, number), id);
-        self.outbox.records.keep_request(&RequestRecord {
-            place: RequestPlace::Held,
+        self.outbox.records.store_request(&RequestRecord {
+            state: RequestState::Held,
             number,
             ..request
         });
@@ -90,7 +90,7 @@ impl Workers {
             let Some(request) = self.outbox.records.open_request(decode(&key, &bytes)?)? else {
                 continue;
             };
-            let holds = holds_back(&request.message);
+            let holds = is_blocking(&request.message);
             if holds {
                 self.outbox.records.store.put(&holder, bytes);
             }
@@ -106,7 +106,8 @@ impl Workers {
     pub(super) fn widen(&mut self, service: &Address) {
         if is_external(service) {
             let dispatcher = self.dispatcher(service);
-            dispatcher.record.room = (dispatcher.record.room + 1).min(SERVICE_ROOM_MAX);
+            dispatcher.record.concurrency =
+                (dispatcher.record.concurrency + 1).min(SERVICE_CONCURRENCY_MAX);
             dispatcher.changed = true;
         }
     }
@@ -115,7 +116,7 @@ impl Workers {
     pub(super) fn narrow(&mut self, service: &Address) {
         if is_external(service) {
             let dispatcher = self.dispatcher(service);
-            dispatcher.record.room = (dispatcher.record.room / 2).max(1);
+            dispatcher.record.concurrency = (dispatcher.record.concurrency / 2).max(1);
             dispatcher.changed = true;
         }
     }
@@ -133,6 +134,6 @@ pub(super) fn ordered_sender(message: &Message) -> Option<Address> {
 }
 
 /// Returns whether a message blocks its sender's later ones. A call does not, because the caller itself waits.
-fn holds_back(message: &Message) -> bool {
-    message.intent.asks().is_none()
+fn is_blocking(message: &Message) -> bool {
+    message.intent.call_id().is_none()
 }

@@ -9,12 +9,12 @@ use bytes::Bytes;
 use transport::Address;
 use vm::{CallId, Intent};
 
-use crate::engine::{Effect, End, Ran, Run, Target};
+use crate::engine::{Effect, End, Run, Target, TurnResult};
 use crate::entries::action::Action;
 use crate::keys;
 use crate::message::{Body, Message, Parcel};
 use crate::record::{InstanceRecord, MessageFate};
-use crate::shard::state::hot::Instance;
+use crate::shard::state::cache::Instance;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// Calls of services, each with its service.
@@ -29,7 +29,7 @@ impl Workers {
         let records = &mut self.outbox.records;
         records
             .actions
-            .push(Action::Forget(request.message.stamp.id));
+            .push(Action::AbandonRequest(request.message.stamp.id));
         records.note_message(&request.message, MessageFate::Late);
         self.remove_request(&request)
     }
@@ -43,7 +43,7 @@ impl Outbox {
         }
         let requests = instance.run.as_ref().map(|run| run.requests());
         let mut calls = requests.unwrap_or_default();
-        calls.retain(|(_, callee)| callee.key.is_some() || self.records.keeps_requests());
+        calls.retain(|(_, callee)| callee.key.is_some() || self.records.uses_dispatchers());
         self.send_withdrawals(&instance.record, calls)
     }
 
@@ -130,7 +130,7 @@ impl Records {
     pub(crate) fn abandoned_calls(
         &self,
         mut open: ServiceCalls,
-        ran: &Ran,
+        ran: &TurnResult,
         survivor: Option<&dyn Run>,
     ) -> ServiceCalls {
         let has_failed = match &ran.end {

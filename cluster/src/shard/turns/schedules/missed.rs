@@ -68,12 +68,12 @@ impl Records {
                 .position(|times| times.reason != MissReason::Unavailable);
             missed.remove(routine.unwrap_or(0));
         }
-        self.keep_missed(name, &missed);
+        self.store_missed(name, &missed);
         Ok(())
     }
 
     /// Removes the missed times that lie entirely within a range, because they were backfilled or their worker is gone.
-    pub(in crate::shard) fn forget_missed(
+    pub(in crate::shard) fn remove_missed(
         &mut self,
         name: &Address,
         range: &RangeInclusive<u64>,
@@ -82,7 +82,7 @@ impl Records {
         let before = missed.len();
         missed.retain(|times| !(range.contains(&times.first_ms) && range.contains(&times.last_ms)));
         if missed.len() < before {
-            self.keep_missed(name, &missed);
+            self.store_missed(name, &missed);
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Records {
         vm::semantics::records_missed_times(self.semantics)
     }
 
-    fn keep_missed(&mut self, name: &Address, missed: &[MissedTimes]) {
+    fn store_missed(&mut self, name: &Address, missed: &[MissedTimes]) {
         let (key, bytes) = (keys::missed_times(name), keys::encode_record(missed));
         self.meta.link(keys::MISSED_TIMES, &bytes);
         match missed.is_empty() {

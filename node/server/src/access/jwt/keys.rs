@@ -22,7 +22,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(30);
 const CACHE_MIN: Duration = Duration::from_secs(5);
 const CACHE_MAX: Duration = Duration::from_secs(60);
 /// The timeout for requests to an issuer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// The path of the OIDC discovery document.
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
@@ -62,13 +62,13 @@ impl Keys {
     /// Returns the key with this id, if the issuer publishes it at the time `now`.
     pub(super) async fn find(
         &self,
-        folder: &Path,
+        directory: &Path,
         issuer: &Issuer,
         id: &str,
         now: Instant,
     ) -> Option<Jwk> {
         if let Some(file) = &issuer.keys {
-            let keys = parse(&text_file::read(&folder.join(file)).ok()?).ok()?;
+            let keys = parse(&text_file::read(&directory.join(file)).ok()?).ok()?;
             return find(&keys, id).cloned();
         }
         let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
@@ -146,7 +146,7 @@ struct Discovered {
 
 /// Discovers and fetches the keys of an issuer. Also returns how long they may be cached.
 fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
-    let agent = https_agent(PATIENCE);
+    let agent = https_agent(FETCH_TIMEOUT);
     let get = |url: &str| agent.get(url).call().with_context(|| url.to_owned());
     let mut response = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
     let found = response.body_mut().read_to_vec()?;

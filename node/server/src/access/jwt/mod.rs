@@ -50,38 +50,40 @@ impl Checker {
     /// Returns the claims of a token; `None` if it is malformed or not currently valid.
     pub(super) async fn claims(
         &self,
-        folder: &Path,
+        directory: &Path,
         issuers: &[Issuer],
         token: &str,
     ) -> Option<Claims> {
         signatures::install();
         let header = decode_header(token).ok()?;
-        let said: Claims = dangerous::insecure_decode_claims(token).ok()?;
-        let issuer = said.get("iss")?.as_str()?;
+        let claims: Claims = dangerous::insecure_decode_claims(token).ok()?;
+        let issuer = claims.get("iss")?.as_str()?;
         let issuer = issuers.iter().find(|known| known.url == issuer)?;
         let key = self
             .0
-            .find(folder, issuer, &header.kid?, Instant::now())
+            .find(directory, issuer, &header.kid?, Instant::now())
             .await?;
         if !signatures::ALGORITHMS.contains(&header.alg) {
             return None;
         }
-        let mut wanted = Validation::new(header.alg);
-        wanted.set_audience(&[AUDIENCE]);
-        wanted.set_issuer(&[&issuer.url]);
-        wanted.set_required_spec_claims(&["exp", "aud", "iss"]);
-        wanted.validate_nbf = true;
-        let checked = decode::<Claims>(token, &DecodingKey::from_jwk(&key).ok()?, &wanted);
+        let mut validation = Validation::new(header.alg);
+        validation.set_audience(&[AUDIENCE]);
+        validation.set_issuer(&[&issuer.url]);
+        validation.set_required_spec_claims(&["exp", "aud", "iss"]);
+        validation.validate_nbf = true;
+        let checked = decode::<Claims>(token, &DecodingKey::from_jwk(&key).ok()?, &validation);
         checked.ok().map(|token| token.claims)
     }
 }
 
 /// Returns whether a token has all required claims. An array claim matches if it contains the required value.
-pub(super) fn fits(wanted: &Claims, said: &Claims) -> bool {
-    wanted.iter().all(|(name, wanted)| match said.get(name) {
-        Some(Value::Array(values)) => values.contains(wanted),
-        said => said == Some(wanted),
-    })
+pub(super) fn claims_match(required: &Claims, claims: &Claims) -> bool {
+    required
+        .iter()
+        .all(|(name, required)| match claims.get(name) {
+            Some(Value::Array(values)) => values.contains(required),
+            claims => claims == Some(required),
+        })
 }
 
 #[cfg(test)]

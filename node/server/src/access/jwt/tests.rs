@@ -73,23 +73,29 @@ fn claims(sub: &str, audience: &str, left: i64) -> Value {
 }
 
 #[tokio::test]
-async fn a_token_counts_when_its_issuer_signed_it_for_us_and_it_has_not_ended() {
-    let folder = tempfile::tempdir().unwrap();
+async fn a_token_needs_a_valid_signature_audience_and_expiry() {
+    let directory = tempfile::tempdir().unwrap();
     let (one, two, stranger) = (Signer::edwards(), Signer::curve(), Signer::edwards());
     let keys = json!({ "keys": [one.published("1"), two.published("2")] });
-    std::fs::write(folder.path().join("jwks.json"), keys.to_string()).unwrap();
+    std::fs::write(directory.path().join("jwks.json"), keys.to_string()).unwrap();
     let issuers = [Issuer {
         url: URL.to_owned(),
         keys: Some("jwks.json".to_owned()),
     }];
     let checker = Checker::default();
-    let check = async |token: String| checker.claims(folder.path(), &issuers, &token).await;
+    let check = async |token: String| checker.claims(directory.path(), &issuers, &token).await;
     let good = claims("ci", "troupe", 600);
     for token in [one.token("1", &good), two.token("2", &good)] {
-        let said = check(token).await.unwrap();
+        let verified = check(token).await.unwrap();
         let wanted = |name: &str, value: &str| Claims::from([(name.to_owned(), json!(value))]);
-        assert!(fits(&wanted("sub", "ci"), &said) && fits(&wanted("groups", "b"), &said));
-        assert!(!fits(&wanted("sub", "other"), &said) && !fits(&wanted("team", "x"), &said));
+        assert!(
+            claims_match(&wanted("sub", "ci"), &verified)
+                && claims_match(&wanted("groups", "b"), &verified)
+        );
+        assert!(
+            !claims_match(&wanted("sub", "other"), &verified)
+                && !claims_match(&wanted("team", "x"), &verified)
+        );
     }
     let mut endless = good.clone();
     endless.as_object_mut().unwrap().remove("exp");
@@ -117,12 +123,12 @@ async fn a_token_counts_when_its_issuer_signed_it_for_us_and_it_has_not_ended() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_issuer_is_asked_for_its_keys_once_however_many_tokens_name_unknown_ones() {
+async fn unknown_key_ids_cause_no_extra_fetches() {
     let signer = Signer::edwards();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let asked = Arc::new(AtomicUsize::new(0));
-    let (counted, keys) = (Arc::clone(&asked), signer.published("1"));
+    let fetches = Arc::new(AtomicUsize::new(0));
+    let (counted, keys) = (Arc::clone(&fetches), signer.published("1"));
     let found = json!({ "issuer": url, "jwks_uri": format!("{url}/keys") });
     let router = Router::new()
         .route(
@@ -151,7 +157,7 @@ async fn an_issuer_is_asked_for_its_keys_once_however_many_tokens_name_unknown_o
         assert!(check(signer.token(unknown, &claims)).await.is_none());
     }
     assert!(check(signer.token("1", &claims)).await.is_some());
-    assert_eq!(asked.load(Ordering::Relaxed), 1);
+    assert_eq!(fetches.load(Ordering::Relaxed), 1);
     let elsewhere = Issuer {
         url: "http://issuer.example".to_owned(),
         keys: None,

@@ -8,7 +8,7 @@ use cluster_raft::status::ProblemSource;
 use cluster_raft::types::Problem;
 use cluster_store::DiskStores;
 
-use crate::door::Door;
+use crate::gateway::Gateway;
 use crate::http::Context;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
@@ -18,18 +18,18 @@ const CERTIFICATE_WARNING_DAYS: u64 = 14;
 impl Context {
     /// Returns the source of this node's problem reports. `state` is its state directory.
     pub(crate) fn problem_source(&self, state: &Path) -> ProblemSource {
-        source(self, DiskStores::damaged_folder(state))
+        source(self, DiskStores::damaged_directory(state))
     }
 }
 
 fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
     // The gateway owns the groups, which own the source.
-    let door = Arc::downgrade(&context.door);
+    let gateway = Arc::downgrade(&context.gateway);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
     Box::new(move || {
-        let door = door.upgrade();
-        let door = door.as_ref().and_then(|door| door.get());
-        let mut problems = door.map_or_else(Vec::new, |door| of_subscriptions(door));
+        let gateway = gateway.upgrade();
+        let gateway = gateway.as_ref().and_then(|gateway| gateway.get());
+        let mut problems = gateway.map_or_else(Vec::new, |gateway| of_subscriptions(gateway));
         if access.as_ref().is_some_and(|access| access.is_refused())
             || encryption.as_ref().is_some_and(|one| one.is_refused())
         {
@@ -50,11 +50,11 @@ fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
     })
 }
 
-fn of_subscriptions(door: &Door) -> Vec<Problem> {
-    let unheard = door.subscriptions().unheard();
-    let mut refused = door.bus().refused_patterns();
-    refused.retain(|pattern| unheard.iter().all(|one| one.source != *pattern));
-    let workers = unheard.iter().map(|one| {
+fn of_subscriptions(gateway: &Gateway) -> Vec<Problem> {
+    let failing = gateway.subscriptions().failing();
+    let mut refused = gateway.bus().rejected_patterns();
+    refused.retain(|pattern| failing.iter().all(|one| one.source != *pattern));
+    let workers = failing.iter().map(|one| {
         format!(
             "{} receives nothing from `{}`: {}",
             one.worker, one.source, one.reason

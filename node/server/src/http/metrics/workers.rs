@@ -90,7 +90,7 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
     }
     let (metric, help) = ("troupe_instances", "Instances by status");
     let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
-    for (worker, counts) in groups.census() {
+    for (worker, counts) in groups.instance_counts() {
         let (namespace, name) = (worker.namespace().as_str(), worker.name());
         for (status, count) in counts.all().filter(|(_, count)| *count > 0) {
             let labels = [

@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 use utoipa::openapi::path::ParameterIn;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::http::gate::Caller;
-use crate::http::request::{Body, Parameters, Place};
+use crate::http::authorization::Caller;
+use crate::http::request::{Body, Parameters, PathParameters};
 
 /// An operation object under construction, and the schemas of the document.
 pub(in crate::http) struct Description<'a> {
@@ -58,7 +58,7 @@ pub(in crate::http) trait Describe {
 
 impl<T> Describe for State<T> {}
 impl<T> Describe for Path<T> {}
-impl Describe for Place {}
+impl Describe for PathParameters {}
 impl Describe for HeaderMap {}
 impl Describe for Caller {}
 impl Describe for Body {}

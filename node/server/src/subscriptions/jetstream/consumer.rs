@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use transport::{BusError, Headers, Subject};
 
 use super::super::feed::IN_FLIGHT;
-use crate::door::Door;
+use crate::gateway::Gateway;
 
 /// The acknowledgement timeout before redelivery. Longer than the gateway's deadline.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(30);
@@ -32,7 +32,7 @@ pub(super) enum StreamError {
 
 /// A handle to a consumer, which may not exist yet.
 pub(super) struct Consumer<'d> {
-    pub(super) door: &'d Door,
+    pub(super) gateway: &'d Gateway,
     pub(super) stream: &'d str,
     pub(super) name: String,
 }
@@ -63,7 +63,7 @@ struct AckFloor {
 
 impl ConsumerInfo {
     /// Returns the sequence number up to which all messages are acknowledged.
-    pub(super) fn heard_through(&self) -> u64 {
+    pub(super) fn acked_through(&self) -> u64 {
         // Before its first acknowledgement, a consumer may report 0 wherever it started.
         let skipped = self.config.opt_start_seq.saturating_sub(1);
         self.ack_floor.stream_seq.max(skipped)
@@ -77,7 +77,7 @@ impl Consumer<'_> {
     }
 
     /// Creates the consumer, delivering to `subject` from sequence number `first`.
-    pub(super) async fn make(
+    pub(super) async fn create(
         &self,
         subject: &Subject,
         first: u64,
@@ -115,7 +115,7 @@ impl Consumer<'_> {
         body: Option<&Value>,
     ) -> Result<T, StreamError> {
         let call = format!("CONSUMER.{verb}.{}.{}", self.stream, self.name);
-        ask(self.door, &call, body).await
+        call_api(self.gateway, &call, body).await
     }
 }
 
@@ -140,8 +140,11 @@ impl StreamInfo {
 }
 
 /// Fetches the status of a stream.
-pub(super) async fn stream_info(door: &Door, stream: &str) -> Result<StreamInfo, StreamError> {
-    match ask(door, &format!("STREAM.INFO.{stream}"), None).await {
+pub(super) async fn stream_info(
+    gateway: &Gateway,
+    stream: &str,
+) -> Result<StreamInfo, StreamError> {
+    match call_api(gateway, &format!("STREAM.INFO.{stream}"), None).await {
         Err(StreamError::Gone(_)) => Err(StreamError::Gone(format!(
             "stream {stream} does not exist; it will be consumed once it is created"
         ))),
@@ -150,39 +153,39 @@ pub(super) async fn stream_info(door: &Door, stream: &str) -> Result<StreamInfo,
 }
 
 /// Calls the JetStream API.
-pub(super) async fn ask<T: DeserializeOwned>(
-    door: &Door,
+pub(super) async fn call_api<T: DeserializeOwned>(
+    gateway: &Gateway,
     call: &str,
     body: Option<&Value>,
 ) -> Result<T, StreamError> {
     let refused = |error: &dyn std::fmt::Display| StreamError::Refused(error.to_string());
     let subject = Subject::new(&format!("$JS.API.{call}")).map_err(|error| refused(&error))?;
     let payload = body.map_or(Bytes::new(), |body| Bytes::from(body.to_string()));
-    let asked = door
+    let request = gateway
         .bus()
         .request(subject, Headers::new(), payload, CALL_DEADLINE);
-    let answer = asked.await.map_err(|error| match error {
+    let response = request.await.map_err(|error| match error {
         BusError::NoResponders { .. } => {
             refused(&"JetStream is not enabled; start the NATS server with `--jetstream`")
         }
         error => refused(&error),
     })?;
-    read(&answer.payload)
+    read(&response.payload)
 }
 
 /// Parses an API response, which may be an error.
 fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, StreamError> {
-    let answer: Value = serde_json::from_slice(payload).map_err(|error| {
+    let response: Value = serde_json::from_slice(payload).map_err(|error| {
         StreamError::Refused(format!("JetStream returned invalid JSON: {error}"))
     })?;
-    if let Some(error) = answer.get("error") {
+    if let Some(error) = response.get("error") {
         let said = error["description"].as_str().unwrap_or("unknown error");
         return Err(match error["code"].as_u64() {
             Some(404) => StreamError::Gone(said.to_owned()),
             _ => StreamError::Refused(format!("JetStream error: {said}")),
         });
     }
-    serde_json::from_value(answer)
+    serde_json::from_value(response)
         .map_err(|error| StreamError::Refused(format!("unexpected JetStream response: {error}")))
 }
 
@@ -191,9 +194,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_gone_is_told_from_what_cannot_be_said_now() {
+    fn not_found_is_distinguished_from_other_errors() {
         let info = br#"{"created":"2026-12-18T10:00:00.5Z","ack_floor":{"stream_seq":7},"x":1}"#;
-        assert_eq!(read::<ConsumerInfo>(info).unwrap().heard_through(), 7);
+        assert_eq!(read::<ConsumerInfo>(info).unwrap().acked_through(), 7);
         let gone = br#"{"error":{"code":404,"err_code":10014,"description":"consumer not found"}}"#;
         assert!(matches!(
             read::<ConsumerInfo>(gone),

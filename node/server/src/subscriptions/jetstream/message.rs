@@ -7,12 +7,12 @@ use bytes::Bytes;
 use cluster::codes;
 use transport::{Address, BusMessage, Headers, Subject};
 
-use super::super::feed::{PAUSE, deliver};
-use crate::door::{Door, DoorError};
+use super::super::feed::{RETRY_DELAY, deliver};
+use crate::gateway::{Gateway, GatewayError};
 
 /// The fields that identify a redelivered message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum KnownBy {
+pub(super) enum DedupKey {
     /// The sequence number alone. Consumers created by the first release of 0.1 keep using it, because their messages
     /// may have been committed under that key.
     Number,
@@ -22,18 +22,18 @@ pub(super) enum KnownBy {
 
 /// The position of a message in its stream.
 #[derive(Debug, PartialEq, Eq)]
-struct Place<'s> {
+struct StreamPosition<'s> {
     sequence: u64,
     /// The timestamp in Unix nanoseconds.
     time: &'s str,
 }
 
-impl Place<'_> {
-    fn key(&self, stream: &str, known_by: KnownBy) -> String {
-        let Place { sequence, time } = self;
-        match known_by {
-            KnownBy::Number => format!("jetstream:{stream}:{sequence}"),
-            KnownBy::Time => format!("jetstream:{stream}:{sequence}:{time}"),
+impl StreamPosition<'_> {
+    fn key(&self, stream: &str, dedup_key: DedupKey) -> String {
+        let StreamPosition { sequence, time } = self;
+        match dedup_key {
+            DedupKey::Number => format!("jetstream:{stream}:{sequence}"),
+            DedupKey::Time => format!("jetstream:{stream}:{sequence}:{time}"),
         }
     }
 }
@@ -42,23 +42,23 @@ impl Place<'_> {
 ///
 /// # Errors
 /// If delivery failed and the stream was asked to redeliver the message.
-pub(super) async fn take(
-    door: &Door,
+pub(super) async fn process(
+    gateway: &Gateway,
     name: &Address,
-    (stream, known_by): (&str, KnownBy),
+    (stream, dedup_key): (&str, DedupKey),
     message: &BusMessage,
-) -> Result<(), DoorError> {
-    let Some(place) = message.reply.as_ref().and_then(place) else {
+) -> Result<(), GatewayError> {
+    let Some(place) = message.reply.as_ref().and_then(position) else {
         tracing::warn!(worker = %name, stream, "ignoring a message that did not come from the stream");
         return Ok(());
     };
-    let send = |known_by| deliver(door, name, message, Some(place.key(stream, known_by)));
-    let mut sent = send(known_by).await;
-    if known_by == KnownBy::Number && sent.as_ref().is_err_and(is_of_another) {
-        sent = send(KnownBy::Time).await;
+    let send = |dedup_key| deliver(gateway, name, message, Some(place.key(stream, dedup_key)));
+    let mut sent = send(dedup_key).await;
+    if dedup_key == DedupKey::Number && sent.as_ref().is_err_and(is_key_reused) {
+        sent = send(DedupKey::Time).await;
     }
     let sequence = place.sequence;
-    let (answer, outcome) = match sent {
+    let (ack, outcome) = match sent {
         Ok(()) => ("+ACK".to_owned(), Ok(())),
         Err(error) => {
             tracing::warn!(
@@ -66,20 +66,20 @@ pub(super) async fn take(
                 "cannot deliver a stream message to the worker"
             );
             if is_final(&error) {
-                door.count_heard_refused();
+                gateway.count_subscription_rejection();
                 ("+TERM".to_owned(), Ok(()))
             } else {
                 (
-                    format!("-NAK {{\"delay\":{}}}", PAUSE.as_nanos()),
+                    format!("-NAK {{\"delay\":{}}}", RETRY_DELAY.as_nanos()),
                     Err(error),
                 )
             }
         }
     };
-    let answered = door
+    let acked = gateway
         .bus()
-        .respond(message, Headers::new(), Bytes::from(answer));
-    if let Err(error) = answered.await {
+        .respond(message, Headers::new(), Bytes::from(ack));
+    if let Err(error) = acked.await {
         // The redelivery will be deduplicated.
         tracing::debug!(worker = %name, stream, sequence, %error, "cannot acknowledge a stream message");
     }
@@ -87,15 +87,15 @@ pub(super) async fn take(
 }
 
 /// Returns whether the sequence number was already used by an earlier stream with the same name.
-fn is_of_another(error: &DoorError) -> bool {
-    matches!(error, DoorError::Refused(refusal) if refusal.code == codes::KEY_REUSED)
+fn is_key_reused(error: &GatewayError) -> bool {
+    matches!(error, GatewayError::Refused(refusal) if refusal.code == codes::KEY_REUSED)
 }
 
 /// Returns whether the error is permanent, so that redelivery is pointless.
-fn is_final(error: &DoorError) -> bool {
+fn is_final(error: &GatewayError) -> bool {
     match error {
-        DoorError::BadBody(_) | DoorError::TooLarge { .. } => true,
-        DoorError::Refused(refusal) => refusal.code == codes::TOO_LARGE,
+        GatewayError::BadBody(_) | GatewayError::TooLarge { .. } => true,
+        GatewayError::Refused(refusal) => refusal.code == codes::TOO_LARGE,
         _ => false,
     }
 }
@@ -103,7 +103,7 @@ fn is_final(error: &DoorError) -> bool {
 /// Parses a message's position from its reply subject,
 /// `$JS.ACK.STREAM.CONSUMER.DELIVERED.SEQUENCE.CONSUMER_SEQUENCE.TIME.PENDING`. Some clusters insert a domain and an
 /// account before the stream.
-fn place(reply: &Subject) -> Option<Place<'_>> {
+fn position(reply: &Subject) -> Option<StreamPosition<'_>> {
     let tokens: Vec<&str> = reply.as_str().split('.').collect();
     let (sequence, time) = match tokens.as_slice() {
         ["$JS", "ACK", _, _, _, sequence, _, time, _] => (sequence, time),
@@ -111,41 +111,41 @@ fn place(reply: &Subject) -> Option<Place<'_>> {
         _ => return None,
     };
     let sequence = sequence.parse().ok()?;
-    Some(Place { sequence, time })
+    Some(StreamPosition { sequence, time })
 }
 
 #[cfg(test)]
 mod tests {
-    use cluster::outcome::Refusal;
+    use cluster::outcome::Rejection;
 
     use super::*;
 
     #[test]
-    fn what_is_too_large_is_not_asked_for_again() {
-        let refused = |code| DoorError::Refused(Refusal::new(code, ""));
-        assert!(is_final(&DoorError::TooLarge { max: 1 }));
+    fn oversized_messages_are_not_redelivered() {
+        let refused = |code| GatewayError::Refused(Rejection::new(code, ""));
+        assert!(is_final(&GatewayError::TooLarge { max: 1 }));
         assert!(is_final(&refused(codes::TOO_LARGE)));
-        assert!(is_final(&DoorError::BadBody(String::new())));
+        assert!(is_final(&GatewayError::BadBody(String::new())));
         assert!(!is_final(&refused(codes::BUSY)));
-        assert!(!is_final(&DoorError::NotReady));
+        assert!(!is_final(&GatewayError::NotReady));
     }
 
     #[test]
-    fn the_place_of_a_message_stands_in_its_reply_subject() {
-        let key = |text: &str, known_by| {
+    fn the_position_is_parsed_from_the_reply_subject() {
+        let key = |text: &str, dedup_key| {
             let reply = Subject::new(text).unwrap();
-            place(&reply).map(|place| place.key("ORDERS", known_by))
+            position(&reply).map(|place| place.key("ORDERS", dedup_key))
         };
         for text in [
             "$JS.ACK.ORDERS.c.1.42.7.1700000000.0",
             "$JS.ACK.hub.ACCOUNT.ORDERS.c.1.42.7.1700000000.0.x",
         ] {
-            let by_time = key(text, KnownBy::Time);
+            let by_time = key(text, DedupKey::Time);
             assert_eq!(by_time.as_deref(), Some("jetstream:ORDERS:42:1700000000"));
-            let by_number = key(text, KnownBy::Number);
+            let by_number = key(text, DedupKey::Number);
             assert_eq!(by_number.as_deref(), Some("jetstream:ORDERS:42"));
         }
-        assert_eq!(key("$JS.ACK.ORDERS.c.1", KnownBy::Time), None);
-        assert_eq!(key("orders.new", KnownBy::Time), None);
+        assert_eq!(key("$JS.ACK.ORDERS.c.1", DedupKey::Time), None);
+        assert_eq!(key("orders.new", DedupKey::Time), None);
     }
 }

@@ -18,41 +18,46 @@ use std::time::Duration;
 use futures::StreamExt;
 use transport::{Address, SubscribeOptions};
 
-use super::feed::{IN_FLIGHT, PAUSE};
-use super::standing::Standing;
-use crate::door::Door;
+use super::feed::{IN_FLIGHT, RETRY_DELAY};
+use super::status::SubscriptionStatus;
+use crate::gateway::Gateway;
 use consumer::{Consumer, ConsumerInfo, StreamError, stream_info};
-use message::{KnownBy, take};
+use message::{DedupKey, process};
 
 /// How often the consumer's status is polled.
-const LOOK: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// The maximum delay between attempts to create the consumer.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// The first semantics version in which all nodes deduplicate by timestamp.
 const BY_TIME_FROM: u32 = 2;
 
 /// Consumes a stream for a worker until the task is aborted.
-pub(super) async fn hear(door: Arc<Door>, name: Address, stream: String, standing: Arc<Standing>) {
+pub(super) async fn consume(
+    gateway: Arc<Gateway>,
+    name: Address,
+    stream: String,
+    status: Arc<SubscriptionStatus>,
+) {
     let mut listener = Listener {
-        door: &door,
+        gateway: &gateway,
         name: &name,
         stream: &stream,
-        standing: &standing,
-        heard: None,
-        pause: PAUSE,
+        status: &status,
+        progress: None,
+        backoff: RETRY_DELAY,
     };
     loop {
         let Err(error) = listener.listen().await;
-        standing.hears_nothing(&error.to_string());
-        tokio::time::sleep(listener.pause).await;
-        listener.pause = (2 * listener.pause).min(PAUSE_MAX);
+        status.set_failing(&error.to_string());
+        tokio::time::sleep(listener.backoff).await;
+        listener.backoff = (2 * listener.backoff).min(BACKOFF_MAX);
     }
 }
 
 /// Deletes the consumer of a worker that no longer subscribes to the stream.
-pub(super) async fn forget(door: Arc<Door>, name: Address, stream: String) {
-    for known_by in [KnownBy::Number, KnownBy::Time] {
-        let removed = consumer(&door, &name, &stream, known_by).remove().await;
+pub(super) async fn delete_consumer(gateway: Arc<Gateway>, name: Address, stream: String) {
+    for dedup_key in [DedupKey::Number, DedupKey::Time] {
+        let removed = consumer(&gateway, &name, &stream, dedup_key).remove().await;
         if let Err(error) = removed {
             tracing::warn!(worker = %name, stream, %error, "cannot delete the worker's consumer");
         }
@@ -62,18 +67,18 @@ pub(super) async fn forget(door: Arc<Door>, name: Address, stream: String) {
 /// Returns a worker's consumer. Its name is a single token that is unique to the cluster, namespace and worker; the
 /// separator encodes the deduplication key.
 fn consumer<'d>(
-    door: &'d Door,
+    gateway: &'d Gateway,
     name: &Address,
     stream: &'d str,
-    known_by: KnownBy,
+    dedup_key: DedupKey,
 ) -> Consumer<'d> {
-    let subject = door.groups().subjects().stream(name);
-    let separator = match known_by {
-        KnownBy::Number => "_",
-        KnownBy::Time => "+",
+    let subject = gateway.groups().subjects().stream(name);
+    let separator = match dedup_key {
+        DedupKey::Number => "_",
+        DedupKey::Time => "+",
     };
     Consumer {
-        door,
+        gateway,
         stream,
         name: subject.as_str().replace('.', separator),
     }
@@ -81,37 +86,41 @@ fn consumer<'d>(
 
 /// The state of one worker's stream subscription.
 struct Listener<'d> {
-    door: &'d Arc<Door>,
+    gateway: &'d Arc<Gateway>,
     name: &'d Address,
     stream: &'d str,
-    standing: &'d Standing,
-    heard: Option<Heard>,
-    pause: Duration,
+    status: &'d SubscriptionStatus,
+    progress: Option<StreamProgress>,
+    backoff: Duration,
 }
 
 /// The progress through a stream.
-struct Heard {
+struct StreamProgress {
     /// The stream's creation time.
     created: String,
     /// The last known sequence number up to which all messages were acknowledged.
     through: u64,
-    known_by: KnownBy,
+    dedup_key: DedupKey,
 }
 
 impl Listener<'_> {
     /// Consumes the stream until an error occurs.
     async fn listen(&mut self) -> Result<Infallible, StreamError> {
-        let stream = stream_info(self.door, self.stream).await?;
+        let stream = stream_info(self.gateway, self.stream).await?;
         let created = stream.created.clone();
-        let before = self.heard.as_ref();
-        let (known_by, through) = match before.filter(|heard| heard.created == created) {
-            Some(heard) => (heard.known_by, heard.through),
-            None => (self.known_by().await?, 0),
+        let before = self.progress.as_ref();
+        let (dedup_key, through) = match before.filter(|progress| progress.created == created) {
+            Some(progress) => (progress.dedup_key, progress.through),
+            None => (self.dedup_key().await?, 0),
         };
-        let consumer = consumer(self.door, self.name, self.stream, known_by);
-        let subject = self.door.groups().subjects().stream(self.name);
+        let consumer = consumer(self.gateway, self.name, self.stream, dedup_key);
+        let subject = self.gateway.groups().subjects().stream(self.name);
         let options = SubscribeOptions::default().queue_group(consumer.name.clone());
-        let messages = self.door.bus().subscribe(subject.pattern(), options).await;
+        let messages = self
+            .gateway
+            .bus()
+            .subscribe(subject.pattern(), options)
+            .await;
         let messages = messages.map_err(|error| StreamError::Refused(error.to_string()))?;
         let info = match consumer.info().await {
             Err(StreamError::Gone(_)) => {
@@ -120,28 +129,29 @@ impl Listener<'_> {
                 } else {
                     through + 1
                 };
-                let made = consumer.make(&subject, first).await?;
+                let made = consumer.create(&subject, first).await?;
                 self.check_unchanged(&consumer, &created).await?;
                 made
             }
             known => known?,
         };
-        self.standing.hears();
-        self.pause = PAUSE;
-        let heard = self.heard.insert(Heard {
+        self.status.set_healthy();
+        self.backoff = RETRY_DELAY;
+        let progress = self.progress.insert(StreamProgress {
             created,
-            through: through.max(info.heard_through()),
-            known_by,
+            through: through.max(info.acked_through()),
+            dedup_key,
         });
-        let (door, name, from) = (self.door, self.name, (self.stream, known_by));
+        let (gateway, name, from) = (self.gateway, self.name, (self.stream, dedup_key));
         // A rejected message is redelivered; `watch` reports it if that persists.
-        let taken = messages.map(|message| async move { take(door, name, from, &message).await });
+        let processed =
+            messages.map(|message| async move { process(gateway, name, from, &message).await });
         tokio::select! {
-            () = taken.buffered(IN_FLIGHT).for_each(|_| async {}) => {
+            () = processed.buffered(IN_FLIGHT).for_each(|_| async {}) => {
                 Err(StreamError::Refused("the bus ended the subscription".to_owned()))
             }
-            lost = watch(&consumer, name, &info, heard, self.standing) => {
-                self.door.subscriptions().count_renewed();
+            lost = watch(&consumer, name, &info, progress, self.status) => {
+                self.gateway.subscriptions().count_renewed();
                 Err(lost)
             }
         }
@@ -149,14 +159,14 @@ impl Listener<'_> {
 
     /// Chooses the deduplication key. An existing consumer keeps its key; a new one uses timestamps if all nodes
     /// support them.
-    async fn known_by(&self) -> Result<KnownBy, StreamError> {
-        if self.door.system().semantics < BY_TIME_FROM {
-            return Ok(KnownBy::Number);
+    async fn dedup_key(&self) -> Result<DedupKey, StreamError> {
+        if self.gateway.system().semantics < BY_TIME_FROM {
+            return Ok(DedupKey::Number);
         }
-        let before = consumer(self.door, self.name, self.stream, KnownBy::Number);
+        let before = consumer(self.gateway, self.name, self.stream, DedupKey::Number);
         match before.info().await {
-            Ok(_) => Ok(KnownBy::Number),
-            Err(StreamError::Gone(_)) => Ok(KnownBy::Time),
+            Ok(_) => Ok(DedupKey::Number),
+            Err(StreamError::Gone(_)) => Ok(DedupKey::Time),
             Err(error) => Err(error),
         }
     }
@@ -167,7 +177,7 @@ impl Listener<'_> {
         consumer: &Consumer<'_>,
         expected: &str,
     ) -> Result<(), StreamError> {
-        if stream_info(self.door, self.stream).await?.created == expected {
+        if stream_info(self.gateway, self.stream).await?.created == expected {
             return Ok(());
         }
         consumer.remove().await?;
@@ -180,33 +190,33 @@ async fn watch(
     consumer: &Consumer<'_>,
     name: &Address,
     known: &ConsumerInfo,
-    heard: &mut Heard,
-    standing: &Standing,
+    progress: &mut StreamProgress,
+    status: &SubscriptionStatus,
 ) -> StreamError {
     // The acknowledged prefix at the last check, if messages were pending then.
     let mut pending_after = None;
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         match consumer.info().await {
             Ok(info) if info.created == known.created => {
-                heard.through = info.heard_through();
-                let now = (info.num_ack_pending > 0).then_some(heard.through);
+                progress.through = info.acked_through();
+                let now = (info.num_ack_pending > 0).then_some(progress.through);
                 let is_stalled = now.is_some() && now == pending_after;
                 pending_after = now;
                 let resolved = match is_stalled {
-                    true => stalled::resolve(consumer, (name, heard.known_by), info).await,
+                    true => stalled::resolve(consumer, (name, progress.dedup_key), info).await,
                     false => Ok(()),
                 };
                 match resolved {
-                    Ok(()) => standing.hears(),
-                    Err(error) => standing.hears_nothing(&error.to_string()),
+                    Ok(()) => status.set_healthy(),
+                    Err(error) => status.set_failing(&error.to_string()),
                 }
             }
             Ok(_) => return StreamError::Gone("the consumer was recreated".to_owned()),
             Err(StreamError::Gone(said)) => {
                 return StreamError::Gone(format!("{said}; recreating it"));
             }
-            Err(error) => standing.hears_nothing(&error.to_string()),
+            Err(error) => status.set_failing(&error.to_string()),
         }
     }
 }

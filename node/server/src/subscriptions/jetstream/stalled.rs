@@ -11,8 +11,8 @@ use serde_json::json;
 use transport::{Address, BusMessage, Headers, Subject};
 
 use super::super::feed::IN_FLIGHT;
-use super::consumer::{Consumer, ConsumerInfo, StreamError, ask};
-use super::message::{KnownBy, take};
+use super::consumer::{Consumer, ConsumerInfo, StreamError, call_api};
+use super::message::{DedupKey, process};
 
 #[derive(Deserialize)]
 struct Fetched {
@@ -38,20 +38,26 @@ struct Stored {
 /// If a message cannot be fetched or the worker does not accept it.
 pub(super) async fn resolve(
     consumer: &Consumer<'_>,
-    (name, known_by): (&Address, KnownBy),
+    (name, dedup_key): (&Address, DedupKey),
     mut info: ConsumerInfo,
 ) -> Result<(), StreamError> {
     for _ in 0..IN_FLIGHT {
-        let through = info.heard_through();
+        let through = info.acked_through();
         let (sequence, message) = fetch(consumer, through + 1).await?;
-        let taken = take(consumer.door, name, (consumer.stream, known_by), &message).await;
-        taken.map_err(|error| {
+        let processed = process(
+            consumer.gateway,
+            name,
+            (consumer.stream, dedup_key),
+            &message,
+        )
+        .await;
+        processed.map_err(|error| {
             StreamError::Refused(format!("stream message {sequence} was rejected: {error}"))
         })?;
         // The server processes acknowledgements asynchronously.
         tokio::time::sleep(ACKNOWLEDGE_PAUSE).await;
         info = consumer.info().await?;
-        if info.num_ack_pending == 0 || info.heard_through() == through {
+        if info.num_ack_pending == 0 || info.acked_through() == through {
             break;
         }
     }
@@ -62,9 +68,14 @@ const ACKNOWLEDGE_PAUSE: std::time::Duration = std::time::Duration::from_millis(
 
 /// Fetches the first message at or after `first`, with the reply subject that a delivery would have.
 async fn fetch(consumer: &Consumer<'_>, first: u64) -> Result<(u64, BusMessage), StreamError> {
-    let Consumer { door, stream, name } = consumer;
+    let Consumer {
+        gateway,
+        stream,
+        name,
+    } = consumer;
     let wanted = json!({ "seq": first, "next_by_subj": ">" });
-    let fetched: Fetched = ask(door, &format!("STREAM.MSG.GET.{stream}"), Some(&wanted)).await?;
+    let fetched: Fetched =
+        call_api(gateway, &format!("STREAM.MSG.GET.{stream}"), Some(&wanted)).await?;
     let Stored {
         subject,
         seq,

@@ -1,46 +1,46 @@
 //! `troupe debug`: an interactive debugger that steps through an instance's history in both directions.
 
+mod parser;
 mod print;
 mod session;
-mod words;
 
 use std::io::{BufRead, IsTerminal, Write};
 
 use crate::arguments::{DebugArguments, Output};
 use crate::output;
-use session::{Session, Shown};
-use words::Word;
+use parser::DebugCommand;
+use session::{Session, View};
 
 /// Runs the commands of `--do`, stopping at the first error, or else reads commands from standard input.
 pub(in crate::commands) fn run(arguments: &DebugArguments) -> anyhow::Result<()> {
-    let mut session = Session::begin(arguments)?;
+    let mut session = Session::start(arguments)?;
     let is_json = arguments.instance.client.output == Output::Json;
     if let Some(all) = &arguments.script {
-        let parts = words::parts(all);
+        let parts = parser::split_commands(all);
         if parts.is_empty() {
-            return show(&Shown::Stop, &session, is_json);
+            return show(&View::Stop, &session, is_json);
         }
         for part in parts {
-            let word = words::read(part)?;
-            if word == Word::Quit {
+            let command = parser::parse(part)?;
+            if command == DebugCommand::Quit {
                 return Ok(());
             }
-            let shown = session.go(&word)?;
+            let shown = session.execute(&command)?;
             show(&shown, &session, is_json)?;
         }
         return Ok(());
     }
-    show(&Shown::Stop, &session, is_json)?;
-    typed(&mut session, is_json)
+    show(&View::Stop, &session, is_json)?;
+    interact(&mut session, is_json)
 }
 
 /// Reads commands from standard input. Errors are printed and do not end the session.
-fn typed(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
+fn interact(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
     let input = std::io::stdin().lock();
     let is_terminal = std::io::stdin().is_terminal();
     let prompt = |session: &Session| {
         if is_terminal {
-            eprint!("{}> ", session.place());
+            eprint!("{}> ", session.position());
             // A prompt that cannot be flushed is not an error.
             drop(std::io::stderr().flush());
         }
@@ -48,9 +48,9 @@ fn typed(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
     prompt(session);
     for line in input.lines() {
         for part in parts_of(&line?) {
-            let shown = match words::read(&part) {
-                Ok(Word::Quit) => return Ok(()),
-                Ok(word) => session.go(&word),
+            let shown = match parser::parse(&part) {
+                Ok(DebugCommand::Quit) => return Ok(()),
+                Ok(command) => session.execute(&command),
                 Err(error) => Err(error),
             };
             match shown {
@@ -65,20 +65,23 @@ fn typed(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
 
 /// Splits a line into commands. An empty line yields one empty command, which means `next`.
 fn parts_of(line: &str) -> Vec<String> {
-    let parts: Vec<String> = words::parts(line).into_iter().map(str::to_owned).collect();
+    let parts: Vec<String> = parser::split_commands(line)
+        .into_iter()
+        .map(str::to_owned)
+        .collect();
     match parts.is_empty() {
         true => vec![String::new()],
         false => parts,
     }
 }
 
-fn show(shown: &Shown, session: &Session, is_json: bool) -> anyhow::Result<()> {
+fn show(shown: &View, session: &Session, is_json: bool) -> anyhow::Result<()> {
     match shown {
-        Shown::Stop if is_json => output::json(session.stop())?,
-        Shown::Stop => print::stop(session.stop()),
-        Shown::Command(at) => print::command(session.stop(), *at),
-        Shown::Value(value) => output::line(value),
-        Shown::Help => output::line(words::HELP),
+        View::Stop if is_json => output::json(session.stop())?,
+        View::Stop => print::stop(session.stop()),
+        View::Command(at) => print::command(session.stop(), *at),
+        View::Value(value) => output::line(value),
+        View::Help => output::line(parser::HELP),
     }
     Ok(())
 }

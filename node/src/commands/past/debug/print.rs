@@ -3,7 +3,7 @@
 use api::{LineView, StepView};
 
 use crate::commands::past::changes;
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// The maximum length of a message, in characters.
 const SHOWN: usize = 100;
@@ -16,7 +16,7 @@ pub(super) fn stop(stop: &StepView) {
         stop.instance,
         event.step,
         stop.last,
-        calendar::iso(event.at_ms),
+        timestamps::iso(event.at_ms),
         event.outcome
     ));
     let message = event.message.iter();
@@ -44,14 +44,14 @@ pub(super) fn stop(stop: &StepView) {
     }
     for (at, sent) in turn.sent.iter().enumerate() {
         let message = output::fitting(sent.message.as_str(), SHOWN);
-        let said = format!(
+        let text = format!(
             "{} {} to {} {message}  {}",
             at + 1,
             sent.kind,
             sent.to,
             sent.line
         );
-        row(if at == 0 { "sent" } else { "" }, &said);
+        row(if at == 0 { "sent" } else { "" }, &text);
     }
     for note in &event.notes {
         row("note", note);
@@ -86,6 +86,6 @@ fn line(at: &LineView) -> String {
     format!("{}:{}  {}", at.file, at.line, at.text)
 }
 
-fn row(name: &str, what: &str) {
-    output::line(&format!("  {name:<9} {what}"));
+fn row(name: &str, value: &str) {
+    output::line(&format!("  {name:<9} {value}"));
 }

@@ -1,28 +1,28 @@
 //! Tracks the debugger's position and executes debugger commands through the HTTP API.
 
 use anyhow::{Context, bail, ensure};
-use api::{FoundView, HistoryPage, MessageView, PastPage, StepView, StoryView};
+use api::{HistoryPage, MessageView, PastPage, StepSearchView, StepView, StoryView};
 
-use super::words::Word;
+use super::parser::DebugCommand;
 use crate::arguments::DebugArguments;
 use crate::client::{Client, instance_path, segment};
 use crate::commands::past::expression::function;
-use crate::commands::past::moment::meant;
+use crate::commands::past::when::parse_when;
 
 /// The number of recent steps to search for a failure when a session starts.
-const LATELY: u64 = 1000;
+const RECENT_STEPS: u64 = 1000;
 
 /// A debugger session.
 pub(super) struct Session {
     client: Client,
     stop: StepView,
     /// The index of the current script command, if the debugger has entered the turn.
-    inside: Option<usize>,
+    command_index: Option<usize>,
 }
 
 /// The output of a debugger command.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Shown {
+pub(super) enum View {
     /// The current step.
     Stop,
     /// The script command at this index of the turn.
@@ -35,11 +35,11 @@ pub(super) enum Shown {
 
 impl Session {
     /// Starts at `--at`, or else at the most recent failure, or else at the last step.
-    pub(super) fn begin(arguments: &DebugArguments) -> anyhow::Result<Session> {
+    pub(super) fn start(arguments: &DebugArguments) -> anyhow::Result<Session> {
         let client = Client::new(&arguments.instance.client);
         let instance = &arguments.instance.instance;
         let when = match &arguments.at {
-            Some(at) => meant(at)?,
+            Some(at) => parse_when(at)?,
             None => {
                 let last = step(&client, instance, "-0")?.last;
                 let failed = last_failure(&client, instance, last)?;
@@ -49,7 +49,7 @@ impl Session {
         Ok(Session {
             stop: step(&client, instance, &when)?,
             client,
-            inside: None,
+            command_index: None,
         })
     }
 
@@ -59,40 +59,40 @@ impl Session {
     }
 
     /// Formats the current position for the prompt.
-    pub(super) fn place(&self) -> String {
-        let inside = self.inside.map(|at| format!(".{}", at + 1));
+    pub(super) fn position(&self) -> String {
+        let command_index = self.command_index.map(|at| format!(".{}", at + 1));
         let step = self.stop.event.step;
         format!(
             "{} {step}{}",
             self.stop.instance,
-            inside.unwrap_or_default()
+            command_index.unwrap_or_default()
         )
     }
 
     /// Executes a debugger command. On error, the position is unchanged.
-    pub(super) fn go(&mut self, word: &Word) -> anyhow::Result<Shown> {
-        match word {
-            Word::Next => self.forwards(),
-            Word::Back => self.backwards(),
-            Word::At(when) => self.to(&meant(when)?),
-            Word::First(condition) => self.find("first", &function(condition)),
-            Word::Last(condition) => self.find("last", &function(condition)),
-            Word::Changed(path) => self.changed(path),
-            Word::Why => self.why(),
-            Word::Then(number) => self.then(*number),
-            Word::Print(expression) => self.print(expression),
-            Word::In => self.enter(0),
-            Word::Out => {
-                ensure!(self.inside.take().is_some(), "not inside a turn");
-                Ok(Shown::Stop)
+    pub(super) fn execute(&mut self, command: &DebugCommand) -> anyhow::Result<View> {
+        match command {
+            DebugCommand::Next => self.forwards(),
+            DebugCommand::Back => self.backwards(),
+            DebugCommand::At(when) => self.to(&parse_when(when)?),
+            DebugCommand::First(condition) => self.find("first", &function(condition)),
+            DebugCommand::Last(condition) => self.find("last", &function(condition)),
+            DebugCommand::Changed(path) => self.changed(path),
+            DebugCommand::Why => self.why(),
+            DebugCommand::Then(number) => self.then(*number),
+            DebugCommand::Print(expression) => self.print(expression),
+            DebugCommand::In => self.enter(0),
+            DebugCommand::Out => {
+                ensure!(self.command_index.take().is_some(), "not inside a turn");
+                Ok(View::Stop)
             }
-            Word::Here => Ok(self.inside.map_or(Shown::Stop, Shown::Command)),
-            Word::Help | Word::Quit => Ok(Shown::Help),
+            DebugCommand::Here => Ok(self.command_index.map_or(View::Stop, View::Command)),
+            DebugCommand::Help | DebugCommand::Quit => Ok(View::Help),
         }
     }
 
-    fn forwards(&mut self) -> anyhow::Result<Shown> {
-        if let Some(at) = self.inside {
+    fn forwards(&mut self) -> anyhow::Result<View> {
+        if let Some(at) = self.command_index {
             return self.enter(at + 1);
         }
         let step = self.stop.event.step;
@@ -100,8 +100,8 @@ impl Session {
         self.to(&(step + 1).to_string())
     }
 
-    fn backwards(&mut self) -> anyhow::Result<Shown> {
-        if let Some(at) = self.inside {
+    fn backwards(&mut self) -> anyhow::Result<View> {
+        if let Some(at) = self.command_index {
             ensure!(
                 at > 0,
                 "already at the first command of the turn; use `out` to leave it"
@@ -113,7 +113,7 @@ impl Session {
         self.to(&(step - 1).to_string())
     }
 
-    fn enter(&mut self, at: usize) -> anyhow::Result<Shown> {
+    fn enter(&mut self, at: usize) -> anyhow::Result<View> {
         let turn = self.stop.turn.as_ref();
         let commands = turn.map_or(0, |turn| turn.commands.len());
         ensure!(commands > 0, "no command ran in this step");
@@ -121,23 +121,23 @@ impl Session {
             at < commands,
             "already at the last command of the turn; use `out` to leave it"
         );
-        self.inside = Some(at);
-        Ok(Shown::Command(at))
+        self.command_index = Some(at);
+        Ok(View::Command(at))
     }
 
     /// Moves to another step of the same instance.
-    fn to(&mut self, when: &str) -> anyhow::Result<Shown> {
+    fn to(&mut self, when: &str) -> anyhow::Result<View> {
         let instance = self.stop.instance.clone();
-        self.stand(&instance, when)
+        self.move_to(&instance, when)
     }
 
-    fn stand(&mut self, instance: &str, when: &str) -> anyhow::Result<Shown> {
+    fn move_to(&mut self, instance: &str, when: &str) -> anyhow::Result<View> {
         self.stop = step(&self.client, instance, when)?;
-        self.inside = None;
-        Ok(Shown::Stop)
+        self.command_index = None;
+        Ok(View::Stop)
     }
 
-    fn find(&mut self, find: &str, show: &str) -> anyhow::Result<Shown> {
+    fn find(&mut self, find: &str, show: &str) -> anyhow::Result<View> {
         let found = self.search(find, show, None)?;
         match found {
             Some(step) => self.to(&step.to_string()),
@@ -157,7 +157,7 @@ impl Session {
         );
         let mut part = to.map(|to| format!("&to={to}")).unwrap_or_default();
         loop {
-            let found: FoundView = self.client.get(&format!("{base}{part}"))?;
+            let found: StepSearchView = self.client.get(&format!("{base}{part}"))?;
             let Some(next) = found.next else {
                 return Ok(found.step);
             };
@@ -168,7 +168,7 @@ impl Session {
         }
     }
 
-    fn changed(&mut self, path: &str) -> anyhow::Result<Shown> {
+    fn changed(&mut self, path: &str) -> anyhow::Result<View> {
         let path = path.trim_start_matches("s.");
         let parts = path.split('.').map(|part| format!("?.[{}]", quoted(part)));
         let show = format!("s => JSON.stringify(s{})", parts.collect::<String>());
@@ -182,7 +182,7 @@ impl Session {
         }
     }
 
-    fn why(&mut self) -> anyhow::Result<Shown> {
+    fn why(&mut self) -> anyhow::Result<View> {
         let cause = match &self.stop.event.id {
             Some(id) => self.message(id)?.applied.and_then(|message| message.cause),
             None => None,
@@ -195,10 +195,10 @@ impl Session {
         let (instance, step) = sender.with_context(|| {
             format!("cannot find the sending step: its input message {cause} has been pruned")
         })?;
-        self.stand(&instance, &step.to_string())
+        self.move_to(&instance, &step.to_string())
     }
 
-    fn then(&mut self, number: usize) -> anyhow::Result<Shown> {
+    fn then(&mut self, number: usize) -> anyhow::Result<View> {
         let Some(id) = self.stop.event.id.clone() else {
             bail!("this step sent no messages");
         };
@@ -217,7 +217,7 @@ impl Session {
         ensure!(number <= all, "this step sent only {all} messages");
         let message = caused.swap_remove(number - 1);
         match message.step {
-            Some(step) => self.stand(&message.to, &step.to_string()),
+            Some(step) => self.move_to(&message.to, &step.to_string()),
             None => bail!(
                 "no instance processed that message: {} is {}",
                 message.to,
@@ -230,7 +230,7 @@ impl Session {
         self.client.get(&format!("/messages/{}", segment(id)))
     }
 
-    fn print(&self, expression: &str) -> anyhow::Result<Shown> {
+    fn print(&self, expression: &str) -> anyhow::Result<View> {
         let path = format!(
             "{}/states?at={}&show={}",
             instance_path(&self.stop.instance),
@@ -241,7 +241,7 @@ impl Session {
         let step = page.steps.into_iter().next();
         let step = step.context("the state at this step is unknown")?;
         match (step.value, step.threw) {
-            (Some(value), _) => Ok(Shown::Value(value.to_string())),
+            (Some(value), _) => Ok(View::Value(value.to_string())),
             (None, Some(why)) => bail!("the expression threw: {why}"),
             (None, None) => {
                 bail!("no state: no run is active at this step, or its start has been pruned")
@@ -260,9 +260,9 @@ fn step(client: &Client, instance: &str, when: &str) -> anyhow::Result<StepView>
 
 /// Returns the most recent failed step within the last `RECENT_STEPS`.
 fn last_failure(client: &Client, instance: &str, last: u64) -> anyhow::Result<Option<u64>> {
-    let from = last.saturating_sub(LATELY - 1);
+    let from = last.saturating_sub(RECENT_STEPS - 1);
     let path = format!(
-        "{}/history?limit={LATELY}&cursor={from}",
+        "{}/history?limit={RECENT_STEPS}&cursor={from}",
         instance_path(instance)
     );
     let page: HistoryPage = client.get(&path)?;

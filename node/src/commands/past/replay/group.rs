@@ -6,28 +6,28 @@ use api::{JsonText, MomentRequest, MomentView};
 use super::SHOWN;
 use crate::arguments::{Output, ReplayArguments};
 use crate::client::Client;
-use crate::commands::past::moment::meant;
-use crate::{calendar, output};
+use crate::commands::past::when::parse_when;
+use crate::{output, timestamps};
 
 pub(super) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
-    let of_one = [
+    let single_instance_options = [
         arguments.from.is_some(),
         arguments.to.is_some(),
         arguments.show.is_some(),
         !arguments.with.is_empty(),
     ];
     ensure!(
-        !of_one.contains(&true),
+        !single_instance_options.contains(&true),
         "--from, --to, --show and --with require a single instance; use --at with several"
     );
-    let whole = |name: &String| match name.contains('/') {
+    let qualified = |name: &String| match name.contains('/') {
         true => name.clone(),
         false => format!("{name}/default"),
     };
     let request = MomentRequest {
-        instances: arguments.instances.iter().map(whole).collect(),
+        instances: arguments.instances.iter().map(qualified).collect(),
         story: arguments.story.clone(),
-        at: arguments.at.as_deref().map(meant).transpose()?,
+        at: arguments.at.as_deref().map(parse_when).transpose()?,
     };
     let view: MomentView = Client::new(&arguments.client).post("/moments", &request, None)?;
     if arguments.client.output == Output::Json {
@@ -48,7 +48,7 @@ pub(super) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
             Some(states) => JsonText::list(states).to_string(),
             None => last.event.outcome.clone(),
         };
-        let time = calendar::iso(last.event.at_ms);
+        let time = timestamps::iso(last.event.at_ms);
         vec![
             instance,
             last.event.step.to_string(),

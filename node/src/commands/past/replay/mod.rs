@@ -8,7 +8,7 @@ use api::{DeployRequest, PastPage, PastStep};
 use super::changes;
 use crate::arguments::{Output, ReplayArguments};
 use crate::client::{Client, instance_path, segment};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// The maximum length of a value in the table, in characters.
 const SHOWN: usize = 60;
@@ -33,7 +33,7 @@ pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()
         output::json(&page)?;
     } else {
         match (&arguments.at, page.steps.last()) {
-            (Some(_), Some(step)) => moment(step),
+            (Some(_), Some(step)) => print_step(step),
             _ => steps(arguments, &page),
         }
     }
@@ -60,7 +60,10 @@ fn read(
     let mut fixed = Vec::new();
     for (name, text) in [("at", &arguments.at), ("to", &arguments.to)] {
         if let Some(text) = text {
-            fixed.push(format!("{name}={}", segment(&super::moment::meant(text)?)));
+            fixed.push(format!(
+                "{name}={}",
+                segment(&super::when::parse_when(text)?)
+            ));
         }
     }
     fixed.extend(
@@ -72,7 +75,7 @@ fn read(
     let mut from = arguments
         .from
         .as_deref()
-        .map(super::moment::meant)
+        .map(super::when::parse_when)
         .transpose()?;
     let mut all = PastPage {
         steps: Vec::new(),
@@ -99,10 +102,10 @@ fn read(
 }
 
 /// Prints one step with its full state.
-fn moment(step: &PastStep) {
+fn print_step(step: &PastStep) {
     let event = &step.event;
     output::line(&format!("step      {}", event.step));
-    output::line(&format!("time      {}", calendar::iso(event.at_ms)));
+    output::line(&format!("time      {}", timestamps::iso(event.at_ms)));
     output::line(&format!("input     {}", input(step)));
     output::line(&format!("outcome   {}", event.outcome));
     match &step.state {
@@ -139,7 +142,7 @@ fn steps(arguments: &ReplayArguments, page: &PastPage) {
             let event = &step.event;
             rows.push(vec![
                 event.step.to_string(),
-                calendar::iso(event.at_ms),
+                timestamps::iso(event.at_ms),
                 input(step),
                 event.outcome.clone(),
                 changed,

@@ -3,7 +3,7 @@
 use api::{PastPage, PastStep};
 
 use super::{changes, input};
-use crate::{calendar, output};
+use crate::{output, timestamps};
 
 /// Prints the steps whose states differ, and the first step whose effects differ.
 pub(super) fn print(recorded: &PastPage, other: &PastPage) {
@@ -45,7 +45,7 @@ fn row(recorded: &PastStep, other: &PastStep) -> Option<Vec<String>> {
     let event = &recorded.event;
     Some(vec![
         event.step.to_string(),
-        calendar::iso(event.at_ms),
+        timestamps::iso(event.at_ms),
         input(recorded),
         changed,
     ])

@@ -1,7 +1,7 @@
 //! Runs the checks that need the syntax trees of run-time functions, parsing each file once.
 
-mod changing;
-mod returning;
+mod mutations;
+mod return_values;
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use oxc_span::GetSpan;
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 
-use super::given::{self, Given};
-use super::{Trees, circling};
+use super::callbacks::{self, Callback};
+use super::{Trees, infinite_loops};
 use crate::syntax::parsed::{self, File};
 
 /// A function literal.
@@ -63,27 +63,27 @@ impl<'a> Literal<'a, 'a> {
                 _ => return None,
             },
         };
-        let place = Span::from(value.without_parentheses().span());
-        literals.get(&place).copied()
+        let span = Span::from(value.without_parentheses().span());
+        literals.get(&span).copied()
     }
 }
 
 /// Checks all functions that are passed to commands.
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
-    let functions = given::functions(trees);
+    let functions = callbacks::functions(trees);
     let mut found = Vec::new();
     for at in 0..trees.sources.len() {
         let Some((source, base)) = trees.sources.file(at) else {
             continue;
         };
         let end = base + source.text.len() as u32;
-        let here = |given: &&Given| (base..=end).contains(&given.text.start);
-        let here: Vec<&Given> = functions.iter().filter(here).collect();
-        if here.is_empty() {
+        let in_file = |callback: &&Callback| (base..=end).contains(&callback.span.start);
+        let in_file: Vec<&Callback> = functions.iter().filter(in_file).collect();
+        if in_file.is_empty() {
             continue;
         }
         parsed::with_file(source, |file| {
-            for mut diagnostic in look(file, &here, base) {
+            for mut diagnostic in check_file(file, &in_file, base) {
                 diagnostic.span = diagnostic.span.shifted(base);
                 found.push(diagnostic);
             }
@@ -92,28 +92,36 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found
 }
 
-fn look<'a>(file: &File<'_, 'a>, here: &[&Given], base: u32) -> Vec<Diagnostic> {
+fn check_file<'a>(file: &File<'_, 'a>, in_file: &[&Callback], base: u32) -> Vec<Diagnostic> {
     let mut literals: BTreeMap<Span, Literal<'a, 'a>> = BTreeMap::new();
     for node in file.semantic.nodes().iter() {
-        let place = Span::from(node.kind().span());
-        literals.extend(Literal::of(node.id(), node.kind()).map(|literal| (place, literal)));
+        let span = Span::from(node.kind().span());
+        literals.extend(Literal::of(node.id(), node.kind()).map(|literal| (span, literal)));
     }
     let mut found = Vec::new();
     let mut own = Vec::new();
-    for given in here {
-        let place = Span::new(given.text.start - base, given.text.end.saturating_sub(base));
-        let Some(literal) = literals.get(&place).copied() else {
+    for callback in in_file {
+        let span = Span::new(
+            callback.span.start - base,
+            callback.span.end.saturating_sub(base),
+        );
+        let Some(literal) = literals.get(&span).copied() else {
             continue;
         };
         own.push(literal.node);
-        found.extend(changing::look(file, literal, given.role, &given.frozen));
-        if given.returned {
+        found.extend(mutations::check(
+            file,
+            literal,
+            callback.role,
+            &callback.frozen,
+        ));
+        if callback.returned {
             match literal.inner(&literals) {
-                Some(inner) => found.extend(changing::look(file, inner, given.role, &[true])),
-                None => found.extend(returning::look(file, literal, given.role)),
+                Some(inner) => found.extend(mutations::check(file, inner, callback.role, &[true])),
+                None => found.extend(return_values::check(file, literal, callback.role)),
             }
         }
     }
-    found.extend(circling::look(file, &own));
+    found.extend(infinite_loops::check(file, &own));
     found
 }

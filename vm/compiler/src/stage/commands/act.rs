@@ -9,8 +9,8 @@ use vm::machine::freeze::Purpose;
 
 use super::super::arguments::Arguments;
 use super::super::tables::{Kind, WorkerSpec, host};
-use super::{hosting, limiting, timing};
-use crate::tree::{Beginning, FunctionId, Others};
+use super::{command_options, lifecycle, limit};
+use crate::tree::{FunctionId, Prologue, UnmatchedPolicy};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
@@ -41,13 +41,13 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
         matches!(&factory, Value::Host(host) if Kind::of(*host) == Some(Kind::Command));
     if !factory.is_function() && !is_command {
         let got = arguments.describe(&factory);
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             format!("`act` expects a function that returns a command, got {got}"),
             "use `act((self, { complete, fail, outbox, config }) => …)`",
         ));
     }
     if arguments.stage.sealed.get() {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "`act` cannot be called while a worker is being built",
             "declare the worker at the top level of the module, and `spawn` it here",
         ));
@@ -60,40 +60,40 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
         computes: None,
         options: read.options,
         key: read.key,
-        beginning: read.beginning,
+        prologue: read.prologue,
         span,
         name: String::new(),
         exported: false,
         others: read.others,
-        says_reuse: read.says_reuse,
+        has_explicit_reuse: read.has_explicit_reuse,
     });
     Ok(host(Kind::Worker, tables.workers.len() - 1))
 }
 
 /// The parsed options of `act`.
-struct Read {
+struct ActOptions {
     options: WorkerOptions,
     key: Option<FunctionId>,
-    beginning: Beginning,
-    others: Others,
-    says_reuse: bool,
+    prologue: Prologue,
+    others: UnmatchedPolicy,
+    has_explicit_reuse: bool,
 }
 
-impl Read {
-    fn new(options: WorkerOptions) -> Read {
-        Read {
+impl ActOptions {
+    fn new(options: WorkerOptions) -> ActOptions {
+        ActOptions {
             options,
             key: None,
-            beginning: Beginning::default(),
-            others: Others::Unsaid,
-            says_reuse: false,
+            prologue: Prologue::default(),
+            others: UnmatchedPolicy::Unspecified,
+            has_explicit_reuse: false,
         }
     }
 }
 
-fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Read, Trap> {
+fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<ActOptions, Trap> {
     let Some(given) = arguments.optional(1) else {
-        return Ok(Read::new(WorkerOptions::defaults(false, false)));
+        return Ok(ActOptions::new(WorkerOptions::defaults(false, false)));
     };
     let mut given = arguments.options(&given, OPTIONS)?;
     given.retain(|(_, value)| !value.is_undefined());
@@ -106,53 +106,55 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Read, Trap> {
         |value| matches!(value, Value::Boolean(daemon) if daemon.get()),
     );
     let keyed = has("key", Value::is_function);
-    let mut made = Read::new(WorkerOptions::defaults(daemon, keyed));
+    let mut parsed = ActOptions::new(WorkerOptions::defaults(daemon, keyed));
     for (name, value) in &given {
         let read = match name.as_str() {
             "daemon" if !matches!(value, Value::Boolean(_)) => {
                 Err(arguments.bad_option("daemon", "true or false", value))
             }
             "key" => {
-                let what = "a function that returns the key of a message";
-                option_function(arguments, ("key", what), value)
-                    .map(|function| made.key = Some(function))
+                let expected = "a function that returns the key of a message";
+                option_function(arguments, ("key", expected), value)
+                    .map(|function| parsed.key = Some(function))
             }
-            "others" => timing::others(arguments, value).map(|said| made.others = said),
+            "others" => {
+                command_options::others(arguments, value).map(|others| parsed.others = others)
+            }
             "reuse" => reuse(arguments, value).map(|reuse| {
-                made.options.reuse = reuse;
-                made.says_reuse = true;
+                parsed.options.reuse = reuse;
+                parsed.has_explicit_reuse = true;
             }),
-            "restart" => restart(arguments, value, &mut made),
-            "limit" => limiting::limit(arguments, value).map(|rule| {
+            "restart" => restart(arguments, value, &mut parsed),
+            "limit" => limit::limit(arguments, value).map(|rule| {
                 let handle = arguments.stage.tables.borrow_mut().new_handle();
-                made.beginning.limit = Some((handle, rule));
+                parsed.prologue.limit = Some((handle, rule));
             }),
-            "query" => queries(arguments, value, &mut made.beginning.queries),
+            "query" => queries(arguments, value, &mut parsed.prologue.queries),
             "config" => arguments
                 .machine
                 .freeze(value, Purpose::Message)
-                .map(|config| made.beginning.config = Some(config)),
+                .map(|config| parsed.prologue.config = Some(config)),
             "labels" => {
-                let what = "a function that computes labels from the state";
-                option_function(arguments, ("labels", what), value)
-                    .map(|function| made.beginning.labels = Some(function))
+                let expected = "a function that computes labels from the state";
+                option_function(arguments, ("labels", expected), value)
+                    .map(|function| parsed.prologue.labels = Some(function))
             }
-            _ => hosting::read(arguments, name, value, &mut made.options),
+            _ => lifecycle::read(arguments, name, value, &mut parsed.options),
         };
-        arguments.go_on(read)?;
+        arguments.recover(read)?;
     }
-    let fits = hosting::fit(arguments, &given, &mut made.options);
-    arguments.go_on(fits)?;
-    Ok(made)
+    let fits = lifecycle::validate(arguments, &given, &mut parsed.options);
+    arguments.recover(fits)?;
+    Ok(parsed)
 }
 
 fn option_function<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
-    (option, what): (&str, &str),
+    (option, expected): (&str, &str),
     value: &Value<'p>,
 ) -> Result<FunctionId, Trap> {
     if !value.is_function() {
-        return Err(arguments.bad_option(option, what, value));
+        return Err(arguments.bad_option(option, expected, value));
     }
     let mut tables = arguments.stage.tables.borrow_mut();
     Ok(tables.function(*value, arguments.span))
@@ -168,7 +170,7 @@ fn queries<'p>(
     for (name, function) in arguments.named("query", value, expected)? {
         if !function.is_function() {
             let what = "a function that reads the state";
-            arguments.go_on(Err(arguments.bad_option(&name, what, &function)))?;
+            arguments.recover(Err(arguments.bad_option(&name, what, &function)))?;
             continue;
         }
         let mut tables = arguments.stage.tables.borrow_mut();
@@ -188,26 +190,27 @@ fn reuse<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Result
 fn restart<'p>(
     arguments: Arg<'_, '_, '_, '_, 'p>,
     value: &Value<'p>,
-    made: &mut Read,
+    parsed: &mut ActOptions,
 ) -> Result<(), Trap> {
     let known = ["policy", "backoff", "most", "attempts", "unless", "from"];
     let parts = arguments.parts("restart", value, &known)?;
-    let restart = &mut made.options.restart;
+    let restart = &mut parsed.options.restart;
     // An explicit `restart` option enables restarts, even for workers that default to `never`.
     restart.policy = RestartPolicy::OnFailure;
     let mut most = None;
     for (option, value) in parts.iter().filter(|(_, value)| !value.is_undefined()) {
         let read = match option.as_str() {
-            "most" => timing::rest(arguments, option, value).map(|rest_ms| most = Some(rest_ms)),
+            "most" => command_options::constant_duration(arguments, option, value)
+                .map(|backoff_ms| most = Some(backoff_ms)),
             "unless" => {
-                let function = timing::is_final(arguments, value);
-                function.map(|function| made.beginning.unless = Some(function))
+                let function = command_options::unless_predicate(arguments, value);
+                function.map(|function| parsed.prologue.unless = Some(function))
             }
             _ => restart_part(arguments, option, value, restart),
         };
-        arguments.go_on(read)?;
+        arguments.recover(read)?;
     }
-    restart.backoff = timing::up_to(restart.backoff, most);
+    restart.backoff = command_options::with_max(restart.backoff, most);
     Ok(())
 }
 
@@ -227,8 +230,8 @@ fn restart_part<'p>(
         ("from", Some("wait")) => restart.from = RestartFrom::Wait,
         ("from", Some("start")) => restart.from = RestartFrom::Start,
         ("from", _) => return Err(arguments.bad_option("from", "\"wait\" or \"start\"", value)),
-        ("attempts", _) => restart.attempts = timing::attempts(arguments, value)?,
-        _ => restart.backoff = timing::backoff(arguments, value)?,
+        ("attempts", _) => restart.attempts = command_options::attempts(arguments, value)?,
+        _ => restart.backoff = command_options::backoff(arguments, value)?,
     }
     Ok(())
 }

@@ -6,10 +6,10 @@ use vm::data::value::Value;
 use vm::error::Trap;
 
 use super::super::arguments::Arguments;
-use super::super::tables::{Action, CallSpec, Recipe};
+use super::super::tables::{Action, CallSpec, OperandSpec};
+use super::command_options::{self, CommandOptions};
 use super::continuation_and_options;
 use super::messages::target;
-use super::timing::{self, Timing};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
@@ -18,12 +18,12 @@ pub(super) fn call<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
     let message = message(arguments, "`call(Ledger, { type: 'BALANCE' }, reply => …)`")?;
     let (then, options) = continuation_and_options(arguments, 2)?;
     let timing = match options {
-        Some(options) => timing::read(
+        Some(options) => command_options::read(
             arguments,
             &options,
             &["timeout", "otherwise", "retry", "key", "progress", "as"],
         )?,
-        None => Timing::default(),
+        None => CommandOptions::default(),
     };
     let action = Action::Call(CallSpec {
         target,
@@ -51,17 +51,17 @@ pub(super) fn reply<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
 }
 
 /// Reads the second argument as a message.
-fn message<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Recipe, Trap> {
+fn message<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<OperandSpec, Trap> {
     let name = arguments.name;
     let Some(message) = arguments.optional(1) else {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             format!("`{name}` requires a message"),
             format!("for example {example}"),
         ));
     };
     let message = arguments.operand(&message)?;
     if super::has_function(&message) {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "a message cannot contain a function",
             "to compute a value at run time, use `readState(handle, value => …)`",
         ));

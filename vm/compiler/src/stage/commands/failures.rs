@@ -5,7 +5,7 @@ use vm::error::Trap;
 
 use super::super::arguments::Arguments;
 use super::super::tables::{Action, AttemptSpec};
-use super::timing;
+use super::command_options;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
@@ -17,17 +17,18 @@ pub(super) fn attempt<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p
         for (option, value) in arguments.options(&options, &["otherwise", "retry"])? {
             let read = match option.as_str() {
                 _ if value.is_undefined() => Ok(()),
-                "retry" => timing::tries(arguments, &value).map(|tries| retry = Some(tries)),
+                "retry" => command_options::retry_policy(arguments, &value)
+                    .map(|tries| retry = Some(tries)),
                 _ => {
                     otherwise = Some(value);
                     Ok(())
                 }
             };
-            arguments.go_on(read)?;
+            arguments.recover(read)?;
         }
     }
     if retry.is_none() && otherwise.is_none() {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "`attempt` requires the option `otherwise` or `retry`",
             "add `{ otherwise: error => … }` (use `noop()` to ignore the error) or `{ retry: { attempts: 3 } }`",
         ));

@@ -11,9 +11,9 @@ use vm::machine::Machine;
 use vm::source::Span;
 
 use super::super::arguments::Arguments;
-use super::super::refusals::PLACES;
-use super::super::tables::{Action, AtOnceSpec, Recipe};
-use super::timing;
+use super::super::misuse::INDEX_HINT;
+use super::super::tables::{Action, ConcurrentEachSpec, OperandSpec};
+use super::command_options;
 use crate::stage::Stage;
 use crate::tree::Label;
 
@@ -26,7 +26,7 @@ const CONCURRENCY: RangeInclusive<f64> = 1.0..=1000.0;
 pub(super) fn sequence<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let body = arguments.required(0, "an array of commands, or a function that returns one")?;
     if arguments.values.len() > 1 {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             format!(
                 "`sequence` takes one array, got {} arguments",
                 arguments.values.len()
@@ -51,15 +51,17 @@ pub(super) fn while_loop<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Va
 }
 
 pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let given = arguments.required(0, "an array, or a ref to one")?;
-    let items = arguments.operand(&given)?;
+    let argument = arguments.required(0, "an array, or a ref to one")?;
+    let items = arguments.operand(&argument)?;
     let fits = match &items {
-        Recipe::Constant(Data::Array(_)) | Recipe::Array(_) => !super::has_function(&items),
-        _ => super::is_ref(&given),
+        OperandSpec::Constant(Data::Array(_)) | OperandSpec::Array(_) => {
+            !super::has_function(&items)
+        }
+        _ => super::is_ref(&argument),
     };
     if !fits {
-        let got = arguments.describe(&given);
-        return Err(arguments.refuse_with(
+        let got = arguments.describe(&argument);
+        return Err(arguments.error_with_hint(
             format!("`forEach` expects an array of values or a ref to one, got {got}"),
             "use `forEach(readState(handle, value => value.items), item => …)`",
         ));
@@ -76,16 +78,16 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
         _ => 0,
     };
     if length > 2 {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "the `forEach` callback receives only two arguments: the item and `{ done }`",
-            PLACES,
+            INDEX_HINT,
         ));
     }
-    let at_once = at_once(arguments, length == 2)?;
+    let at_once = concurrent_each(arguments, length == 2)?;
     let action = Action::ForEach {
         items,
         body,
-        at_once,
+        concurrent_each: at_once,
     };
     Ok(arguments
         .stage
@@ -95,11 +97,11 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
 }
 
 /// Reads the options of `forEach`. Returns `None` for a plain loop, which has neither options nor a `done` parameter.
-fn at_once<'p>(
+fn concurrent_each<'p>(
     arguments: Arg<'_, '_, '_, '_, 'p>,
     has_done: bool,
-) -> Result<Option<AtOnceSpec<'p>>, Trap> {
-    let mut read = AtOnceSpec {
+) -> Result<Option<ConcurrentEachSpec<'p>>, Trap> {
+    let mut read = ConcurrentEachSpec {
         at_most: 1,
         results: None,
     };
@@ -114,8 +116,8 @@ fn at_once<'p>(
                 read.at_most = number as u32;
             }
             _ => {
-                let refused = arguments.bad_option(&option, "an integer from 1 to 1000", &value);
-                arguments.go_on(Err(refused))?;
+                let error = arguments.bad_option(&option, "an integer from 1 to 1000", &value);
+                arguments.recover(Err(error))?;
             }
         }
     }
@@ -123,7 +125,7 @@ fn at_once<'p>(
 }
 
 /// Implements `done(value)` in a `forEach`.
-pub(super) fn give<'p>(
+pub(super) fn item_done<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
     label: Label,
@@ -136,17 +138,17 @@ pub(super) fn give<'p>(
         values,
         span,
     };
-    arguments.refuse_surplus(1)?;
+    arguments.reject_extra_arguments(1)?;
     let result = end_value(&mut arguments)?;
-    let action = Action::Give { label, result };
+    let action = Action::ItemDone { label, result };
     Ok(stage.tables.borrow_mut().command(action, span))
 }
 
 pub(super) fn when_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let condition = arguments.required(0, "a ref as its condition")?;
     let condition = arguments.operand(&condition)?;
-    if matches!(condition, Recipe::Function(_)) {
-        return Err(arguments.refuse_with(
+    if matches!(condition, OperandSpec::Function(_)) {
+        return Err(arguments.error_with_hint(
             "the condition of `whenState` is a function, which is always truthy",
             "pass a ref: `whenState(readState(handle, value => …), …)`",
         ));
@@ -167,9 +169,9 @@ pub(super) fn when_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
 
 pub(super) fn delay<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let value = arguments.required(0, "a duration in milliseconds, or a ref to one")?;
-    let Some(milliseconds) = timing::time(arguments, &value)? else {
+    let Some(milliseconds) = command_options::time(arguments, &value)? else {
         let got = arguments.describe(&value);
-        return Err(arguments.refuse(format!(
+        return Err(arguments.error(format!(
             "`delay` expects a number of milliseconds or a duration such as \"30s\", got {got}"
         )));
     };
@@ -198,7 +200,7 @@ pub(super) fn fail<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         .command(Action::Fail { error }, arguments.span))
 }
 
-fn end_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
+fn end_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<OperandSpec, Trap> {
     let value = arguments
         .values
         .first()
@@ -207,7 +209,7 @@ fn end_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
     let recipe = arguments.operand(&value)?;
     if super::has_function(&recipe) {
         let name = arguments.name;
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             format!("`{name}` expects a value, got a function"),
             format!(
                 "to compute the value at run time, use `{name}(readState(handle, value => …))`"

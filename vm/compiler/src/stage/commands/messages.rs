@@ -7,30 +7,30 @@ use vm::data::value::Value;
 use vm::error::Trap;
 
 use super::super::arguments::Arguments;
-use super::super::tables::{Action, Kind, Recipe, WaitSpec};
-use super::timing::{self, Timing};
-use super::{continuation_and_options, refuse_as_worker};
+use super::super::tables::{Action, Kind, OperandSpec, WaitSpec};
+use super::command_options::{self, CommandOptions};
+use super::{continuation_and_options, reject_reactive_function};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
 pub(super) fn send<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let target = target(arguments)?;
     let Some(message) = arguments.optional(1) else {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "`send` requires a message",
             "for example `send(Ledger, { type: 'ADD' })`",
         ));
     };
     let message = arguments.operand(&message)?;
     if super::has_function(&message) {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "a message cannot contain a function",
             "to compute the message at run time, use `send(X, readState(handle, value => …))`",
         ));
     }
     let timing = match arguments.optional(2) {
-        Some(options) => timing::read(arguments, &options, &["key", "as"])?,
-        None => Timing::default(),
+        Some(options) => command_options::read(arguments, &options, &["key", "as"])?,
+        None => CommandOptions::default(),
     };
     let message = message.in_step(timing.key, timing.name);
     Ok(arguments
@@ -41,20 +41,20 @@ pub(super) fn send<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
 }
 
 /// Reads the first argument as a target: an address, a worker or a ref.
-pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
+pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<OperandSpec, Trap> {
     let value = arguments.required(0, "a target")?;
-    refuse_as_worker(arguments, &value)?;
+    reject_reactive_function(arguments, &value)?;
     match &value {
         Value::Host(host)
             if matches!(
                 Kind::of(*host),
-                Some(Kind::Ref | Kind::Place | Kind::Worker)
+                Some(Kind::Ref | Kind::Address | Kind::Worker)
             ) =>
         {
-            Ok(Recipe::Host(*host))
+            Ok(OperandSpec::Host(*host))
         }
-        Value::Frozen(data @ Data::Address(_)) => Ok(Recipe::Constant((*data).clone())),
-        Value::Text(text) => Err(arguments.refuse_with(
+        Value::Frozen(data @ Data::Address(_)) => Ok(OperandSpec::Constant((*data).clone())),
+        Value::Text(text) => Err(arguments.error_with_hint(
             format!(
                 "`{}` expects an address, got the string '{text}'",
                 arguments.name
@@ -63,7 +63,7 @@ pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, T
         )),
         other => {
             let got = arguments.describe(other);
-            Err(arguments.refuse_with(
+            Err(arguments.error_with_hint(
                 format!("`{}` expects an address, got {got}", arguments.name),
                 "a target is a capitalized name, `outbox`, `self`, a child, `worker(\"Name\", key)`, \
                  `sender(handle)`, or a ref to one of these",
@@ -74,10 +74,10 @@ pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, T
 
 pub(super) fn wait_for<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let predicate = arguments.function(0, "a predicate function that tests a message")?;
-    let mut timing = Timing::default();
+    let mut timing = CommandOptions::default();
     let (then, options) = continuation_and_options(arguments, 1)?;
     if let Some(options) = options {
-        timing = timing::read(
+        timing = command_options::read(
             arguments,
             &options,
             &["timeout", "otherwise", "others", "debounce"],

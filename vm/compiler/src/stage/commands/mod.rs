@@ -3,15 +3,15 @@
 
 mod act;
 mod calls;
+mod command_options;
 mod concurrent;
 mod failures;
 mod flow;
-mod hosting;
-mod limiting;
+mod lifecycle;
+mod limit;
 mod messages;
 pub(super) mod reactive;
 mod state;
-mod timing;
 mod workers;
 
 use vm::codes;
@@ -47,7 +47,7 @@ pub(super) fn call<'p>(
         values,
         span,
     };
-    arguments.refuse_surplus(taken(name))?;
+    arguments.reject_extra_arguments(max_arguments(name))?;
     match name {
         "act" => act::act(&mut arguments),
         "sequence" => flow::sequence(&arguments),
@@ -103,7 +103,7 @@ pub(super) fn call_helper<'p>(
         values,
         span,
     };
-    arguments.refuse_surplus(taken(name))?;
+    arguments.reject_extra_arguments(max_arguments(name))?;
     match name {
         "complete" => flow::complete(&mut arguments),
         "fail" => flow::fail(&mut arguments),
@@ -112,7 +112,7 @@ pub(super) fn call_helper<'p>(
 }
 
 /// Returns the maximum number of arguments of a script API function.
-fn taken(name: &str) -> usize {
+fn max_arguments(name: &str) -> usize {
     match name {
         "noop" | "self" => 0,
         "clock" | "complete" | "delay" | "fail" | "kill" | "parallel" | "race" | "saga"
@@ -134,8 +134,8 @@ pub(super) fn jump<'p>(
     span: Span,
 ) -> Result<Value<'p>, Trap> {
     let known = stage.tables.borrow().jumps.get(index).copied();
-    if let Some(Jump::Give(label)) = known {
-        return flow::give(stage, machine, label, (values, span));
+    if let Some(Jump::ItemDone(label)) = known {
+        return flow::item_done(stage, machine, label, (values, span));
     }
     for name in ["done", "break", "continue"] {
         let arguments = Arguments {
@@ -145,7 +145,7 @@ pub(super) fn jump<'p>(
             values,
             span,
         };
-        arguments.refuse_surplus(0)?;
+        arguments.reject_extra_arguments(0)?;
     }
     match known {
         Some(jump) => Ok(stage.tables.borrow_mut().command(Action::Jump(jump), span)),
@@ -160,8 +160,8 @@ pub(super) fn loop_property<'p>(
     key: &Text,
 ) -> Option<Value<'p>> {
     let jump = match key.as_ascii()? {
-        "break" => Jump::Leave(Label(label)),
-        "continue" => Jump::Repeat(Label(label)),
+        "break" => Jump::Break(Label(label)),
+        "continue" => Jump::Continue(Label(label)),
         _ => return None,
     };
     Some(stage.tables.borrow_mut().jump(jump))
@@ -174,7 +174,7 @@ pub(super) fn item_property<'p>(
     key: &Text,
 ) -> Option<Value<'p>> {
     let is_done = key.as_ascii() == Some("done");
-    let jump = Jump::Give(Label(label));
+    let jump = Jump::ItemDone(Label(label));
     is_done.then(|| stage.tables.borrow_mut().jump(jump))
 }
 
@@ -184,16 +184,16 @@ fn is_ref<'p>(value: &Value<'p>) -> bool {
 }
 
 /// Returns whether a message or config contains a function.
-fn has_function(recipe: &super::tables::Recipe) -> bool {
-    use super::tables::Recipe;
+fn has_function(recipe: &super::tables::OperandSpec) -> bool {
+    use super::tables::OperandSpec;
     match recipe {
-        Recipe::Function(_) => true,
-        Recipe::Constant(data) => data.shape().has_function,
-        Recipe::Host(_) => false,
-        Recipe::Array(items) => items.iter().any(has_function),
-        Recipe::Named(message, _) => has_function(message),
-        Recipe::Step(step) => has_function(&step.0),
-        Recipe::Object(pairs) => pairs.iter().any(|(_, value)| has_function(value)),
+        OperandSpec::Function(_) => true,
+        OperandSpec::Constant(data) => data.shape().has_function,
+        OperandSpec::Host(_) => false,
+        OperandSpec::Array(items) => items.iter().any(has_function),
+        OperandSpec::Named(message, _) => has_function(message),
+        OperandSpec::Step(step) => has_function(&step.0),
+        OperandSpec::Object(pairs) => pairs.iter().any(|(_, value)| has_function(value)),
     }
 }
 
@@ -213,7 +213,7 @@ fn continuation_and_options<'p>(
 }
 
 /// Fails if `value` is a reactive function rather than a worker.
-fn refuse_as_worker<'p>(
+fn reject_reactive_function<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
 ) -> Result<(), Trap> {
@@ -227,12 +227,12 @@ fn refuse_as_worker<'p>(
     if !is_reactive {
         return Ok(());
     }
-    let what = format!(
+    let message = format!(
         "`{}` expects a worker, got a reactive function",
         arguments.name
     );
-    let diagnostic = Diagnostic::error(codes::REACTIVE_MISUSED, arguments.span, what);
-    Err(Trap::refused(diagnostic.with_hint(
+    let diagnostic = Diagnostic::error(codes::REACTIVE_MISUSED, arguments.span, message);
+    Err(Trap::rejected(diagnostic.with_hint(
         "read its result with `waitForValue(Name(…), value => true, value => …)`, or with `get(Name(…))` in \
          another reactive function",
     )))

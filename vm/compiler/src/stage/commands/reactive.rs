@@ -15,11 +15,11 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
 use super::super::arguments::Arguments;
-use super::super::tables::{Action, Kind, Recipe, ValueSpec, WorkerSpec, host};
-use super::timing::{self, Timing};
-use super::{continuation_and_options, refuse_as_worker};
+use super::super::tables::{Action, Kind, OperandSpec, ValueSpec, WorkerSpec, host};
+use super::command_options::{self, CommandOptions};
+use super::{continuation_and_options, reject_reactive_function};
 use crate::stage::Stage;
-use crate::tree::{Beginning, Others};
+use crate::tree::{Prologue, UnmatchedPolicy};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
@@ -29,19 +29,19 @@ pub(super) fn reactive<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     let function = arguments.required(0, "a function: `reactive((get, user) => …)`")?;
     if !function.is_function() {
         let got = arguments.describe(&function);
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             format!("`reactive` expects a function, got {got}"),
             "for example `reactive((get, user) => get(stateOf(worker(\"Account\", user), \"balance\")))`",
         ));
     }
     if arguments.optional(1).is_some() {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "`reactive` takes one function and no options",
             "remove the options; the function is recomputed whenever a source that it reads changes",
         ));
     }
     if arguments.stage.sealed.get() {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "`reactive` cannot be called while a worker is being built",
             "declare the reactive function at the top level of the module",
         ));
@@ -56,12 +56,12 @@ pub(super) fn reactive<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
         computes: Some(computes),
         options,
         key: None,
-        beginning: Beginning::default(),
+        prologue: Prologue::default(),
         span,
         name: String::new(),
         exported: false,
-        others: Others::Unsaid,
-        says_reuse: false,
+        others: UnmatchedPolicy::Unspecified,
+        has_explicit_reuse: false,
     });
     Ok(host(Kind::Worker, tables.workers.len() - 1))
 }
@@ -82,9 +82,9 @@ pub(in super::super) fn apply<'p>(
     if is_reactive {
         return result_source(machine, Value::Host(worker), values);
     }
-    let what = "cannot call a worker as a function; only reactive functions are callable";
-    let diagnostic = Diagnostic::error(codes::REACTIVE_MISUSED, span, what);
-    Err(Trap::refused(diagnostic.with_hint(
+    let message = "cannot call a worker as a function; only reactive functions are callable";
+    let diagnostic = Diagnostic::error(codes::REACTIVE_MISUSED, span, message);
+    Err(Trap::rejected(diagnostic.with_hint(
         "send it a request with `call(Worker, message, reply => …)`, or read its state with \
          `stateOf(worker(\"Name\", key), \"state\")`",
     )))
@@ -101,12 +101,12 @@ pub(in super::super) fn apply_name<'p>(
 }
 
 pub(super) fn state_of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let of = of(arguments, "stateOf(worker(\"Account\", id), \"balance\")")?;
+    let of = address(arguments, "stateOf(worker(\"Account\", id), \"balance\")")?;
     let name = arguments.required(1, "a state name (set with the `as` option)")?;
     let is_name = name.as_text().is_some_and(|name| !name.is_empty());
     if !is_name && !super::is_ref(&name) {
         let got = arguments.describe(&name);
-        return Err(arguments.refuse(format!(
+        return Err(arguments.error(format!(
             "`stateOf` expects a state name (set with the `as` option), got {got}"
         )));
     }
@@ -114,7 +114,7 @@ pub(super) fn state_of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
 }
 
 pub(super) fn effect<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let of = of(arguments, "effect(Rates, { pair: \"EURUSD\" })")?;
+    let of = address(arguments, "effect(Rates, { pair: \"EURUSD\" })")?;
     let request = arguments.optional(1);
     let request = request.unwrap_or(Value::Null);
     effect_source(arguments.machine, of, request)
@@ -126,7 +126,7 @@ pub(super) fn clock<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
         Some(number) if is_period(number) => clock_source(arguments.machine, period),
         _ => {
             let got = arguments.describe(&period);
-            Err(arguments.refuse(format!(
+            Err(arguments.error(format!(
                 "`clock` expects an integer number of milliseconds, at least 100, got {got}"
             )))
         }
@@ -134,15 +134,15 @@ pub(super) fn clock<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
 }
 
 /// Reads the first argument as an address or a ref to one.
-fn of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>, Trap> {
+fn address<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>, Trap> {
     let value = arguments.required(0, "an address")?;
-    refuse_as_worker(arguments, &value)?;
+    reject_reactive_function(arguments, &value)?;
     match &value {
         Value::Frozen(Data::Address(_)) => Ok(value),
         Value::Host(found)
             if matches!(
                 Kind::of(*found),
-                Some(Kind::Ref | Kind::Place | Kind::Worker)
+                Some(Kind::Ref | Kind::Address | Kind::Worker)
             ) =>
         {
             Ok(value)
@@ -150,7 +150,7 @@ fn of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>
         other => {
             let got = arguments.describe(other);
             let name = arguments.name;
-            Err(arguments.refuse_with(
+            Err(arguments.error_with_hint(
                 format!("`{name}` expects an address, got {got}"),
                 format!("for example `{example}`"),
             ))
@@ -163,8 +163,8 @@ pub(super) fn wait_for_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<V
     let predicate = arguments.function(1, "a predicate function that tests a value")?;
     let (then, options) = continuation_and_options(arguments, 2)?;
     let timing = match options {
-        Some(options) => timing::read(arguments, &options, &["timeout", "otherwise"])?,
-        None => Timing::default(),
+        Some(options) => command_options::read(arguments, &options, &["timeout", "otherwise"])?,
+        None => CommandOptions::default(),
     };
     let action = Action::WaitForValue(ValueSpec {
         source,
@@ -180,7 +180,7 @@ pub(super) fn wait_for_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<V
 }
 
 /// Reads the first argument as a source that a worker can wait for.
-fn source<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
+fn source<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<OperandSpec, Trap> {
     let value = arguments.required(0, "a source")?;
     let kind = match &value {
         Value::Object(id) => {
@@ -196,24 +196,24 @@ fn source<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
         .map(ToString::to_string);
     match (kind.as_deref(), &value) {
         (Some("result" | "state"), _) => arguments.operand(&value),
-        (Some("effect"), _) => Err(arguments.refuse_with(
+        (Some("effect"), _) => Err(arguments.error_with_hint(
             "`waitForValue` cannot wait for an effect",
             "call the service with `call(Service, request, reply => …)`, or read the effect in a reactive function",
         )),
-        (Some("clock"), _) => Err(arguments.refuse_with(
+        (Some("clock"), _) => Err(arguments.error_with_hint(
             "`waitForValue` cannot wait for a clock",
             "use `delay(ms)`, or read the clock in a reactive function",
         )),
         (None, value) if super::is_ref(value) => arguments.operand(value),
         (_, Value::Host(found)) if Kind::of(*found) == Some(Kind::Worker) => {
-            Err(arguments.refuse_with(
+            Err(arguments.error_with_hint(
                 "`waitForValue` expects a source, got the function itself",
                 "call the reactive function with its arguments: `Exposure(\"ann\")`, `Total()`",
             ))
         }
         (_, other) => {
             let got = arguments.describe(other);
-            Err(arguments.refuse_with(
+            Err(arguments.error_with_hint(
                 format!("`waitForValue` expects a source, got {got}"),
                 SOURCES,
             ))

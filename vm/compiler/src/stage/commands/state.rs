@@ -7,16 +7,16 @@ use vm::error::Trap;
 use vm::source::Span;
 
 use super::super::arguments::Arguments;
-use super::super::tables::{Action, Kind, Recipe, RefSpec};
+use super::super::tables::{Action, Kind, OperandSpec, RefSpec};
 use crate::tree::FunctionId;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
 pub(super) fn with_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let given = arguments.required(0, "an initializer")?;
-    if !given.is_function() && !super::is_ref(&given) {
-        let got = arguments.describe(&given);
-        return Err(arguments.refuse_with(
+    let argument = arguments.required(0, "an initializer")?;
+    if !argument.is_function() && !super::is_ref(&argument) {
+        let got = arguments.describe(&argument);
+        return Err(arguments.error_with_hint(
             format!("`withState` expects a function that returns the initial state, got {got}"),
             "use `withState(() => …, handle => …)`",
         ));
@@ -31,7 +31,7 @@ pub(super) fn with_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
         (Some(number), migrate) => Some((number, migrate)),
         (None, None) => None,
         (None, Some(_)) => {
-            return Err(arguments.refuse_with(
+            return Err(arguments.error_with_hint(
                 "the option `migrate` requires a `version`",
                 "for example `{ version: 2, migrate: old => ({ ...old, limit: 5 }) }`",
             ));
@@ -52,7 +52,7 @@ pub(super) fn with_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
 struct StateOptions {
     name: Option<String>,
     version: Option<u32>,
-    migrate: Option<Recipe>,
+    migrate: Option<OperandSpec>,
 }
 
 fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<StateOptions, Trap> {
@@ -76,7 +76,7 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<StateOptions, Trap>
             ("migrate", value) if value.is_function() => {
                 let function = arguments.stage.tables.borrow_mut();
                 let function = { function }.function(*value, arguments.span);
-                read.migrate = Some(Recipe::Function(function));
+                read.migrate = Some(OperandSpec::Function(function));
                 continue;
             }
             ("migrate", _) => "a function that converts the old value to the new one",
@@ -91,13 +91,13 @@ pub(super) fn modify_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Val
     let handle = arguments.required(0, "a state handle")?;
     let Some(handle) = state_handle(arguments, &handle) else {
         let got = arguments.describe(&handle);
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             format!("`modifyState` expects a state handle, got {got}"),
             "use the handle from `withState(() => …, handle => …)`",
         ));
     };
-    let given = arguments.required(1, "an updater function that returns the next state")?;
-    let two_steps = is_two_step_literal(arguments, &given);
+    let argument = arguments.required(1, "an updater function that returns the next state")?;
+    let two_steps = is_two_step_literal(arguments, &argument);
     let updater = arguments.function(1, "an updater function that returns the next state")?;
     let action = Action::ModifyState {
         handle,
@@ -155,8 +155,8 @@ pub(super) fn read_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
 }
 
 pub(super) fn compute_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let given = arguments.required(0, "a ref, or an array of refs")?;
-    let sources = match &given {
+    let argument = arguments.required(0, "a ref, or an array of refs")?;
+    let sources = match &argument {
         Value::Array(id) => arguments.machine.heap.array(*id).to_vec(),
         single => vec![*single],
     };
@@ -170,9 +170,9 @@ pub(super) fn compute_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Va
     let sources = sources
         .iter()
         .map(|source| arguments.operand(source))
-        .collect::<Result<Vec<Recipe>, Trap>>()?;
+        .collect::<Result<Vec<OperandSpec>, Trap>>()?;
     if sources.iter().any(super::has_function) {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "the sources of `computeState` cannot contain a function",
             "call the function directly from the combiner",
         ));
@@ -188,12 +188,15 @@ pub(super) fn compute_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Va
 fn run_function<'p>(
     arguments: Arg<'_, '_, '_, '_, 'p>,
     index: usize,
-    what: &str,
+    expected: &str,
 ) -> Result<FunctionId, Trap> {
-    let value = arguments.required(index, what)?;
+    let value = arguments.required(index, expected)?;
     if !value.is_function() {
         let got = arguments.describe(&value);
-        return Err(arguments.refuse(format!("`{}` expects {what}, got {got}", arguments.name)));
+        return Err(arguments.error(format!(
+            "`{}` expects {expected}, got {got}",
+            arguments.name
+        )));
     }
     Ok(arguments
         .stage
@@ -204,7 +207,7 @@ fn run_function<'p>(
 
 fn not_a_ref<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Trap {
     let got = arguments.describe(value);
-    arguments.refuse_with(
+    arguments.error_with_hint(
         format!("`{}` expects a ref, got {got}", arguments.name),
         "a ref is a state or message handle, `config`, or the result of `readState` or `computeState`",
     )

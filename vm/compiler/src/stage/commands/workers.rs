@@ -9,20 +9,20 @@ use vm::error::Trap;
 use vm::source::diagnostic::Diagnostic;
 
 use super::super::arguments::Arguments;
-use super::super::tables::{Action, EndSpec, Kind, PlaceSpec, Recipe, RefSpec, SpawnSpec};
-use super::timing;
+use super::super::tables::{Action, AddressSpec, EndSpec, Kind, OperandSpec, RefSpec, SpawnSpec};
+use super::command_options;
 use crate::stage::Stage;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
 pub(super) fn spawn<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let given = arguments.required(0, "a worker of this module")?;
-    super::refuse_as_worker(arguments, &given)?;
-    let worker = match &given {
+    let argument = arguments.required(0, "a worker of this module")?;
+    super::reject_reactive_function(arguments, &argument)?;
+    let worker = match &argument {
         Value::Host(host) if Kind::of(*host) == Some(Kind::Worker) => host.index(),
         other => {
             let got = arguments.describe(other);
-            return Err(arguments.refuse_with(
+            return Err(arguments.error_with_hint(
                 format!("`spawn` expects a worker, got {got}"),
                 "pass a value returned by `act` in this module",
             ));
@@ -31,7 +31,7 @@ pub(super) fn spawn<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
     let config = arguments.values.get(1).cloned().unwrap_or(Value::Undefined);
     let config = arguments.operand(&config)?;
     if super::has_function(&config) {
-        return Err(arguments.refuse_with(
+        return Err(arguments.error_with_hint(
             "the config of a child cannot contain a function",
             "pass plain data or a ref: `spawn(X, readState(handle, value => …))`",
         ));
@@ -64,15 +64,15 @@ fn spawn_options<'p>(
     let known = ["watch", "result", "timeout", "otherwise"];
     for (option, value) in arguments.options(options, &known)? {
         match (option.as_str(), &value) {
-            ("watch", Value::Boolean(given)) => watch = given.get(),
+            ("watch", Value::Boolean(argument)) => watch = argument.get(),
             ("watch", other) => return Err(arguments.bad_option(&option, "true or false", other)),
             _ if value.is_undefined() => {}
             ("result", _) => result = Some(value),
-            ("timeout", _) => timeout = Some(timing::timeout(arguments, &value)?),
+            ("timeout", _) => timeout = Some(command_options::timeout(arguments, &value)?),
             _ => otherwise = Some(value),
         }
     }
-    let refusal = match (&result, watch) {
+    let conflict = match (&result, watch) {
         (Some(_), true) => Some((
             "the options `watch` and `result` cannot be combined",
             "remove `watch`; `result` receives the child's result and `otherwise` its error",
@@ -83,8 +83,8 @@ fn spawn_options<'p>(
         )),
         _ => None,
     };
-    if let Some((message, hint)) = refusal {
-        return Err(arguments.refuse_with(message, hint));
+    if let Some((message, hint)) = conflict {
+        return Err(arguments.error_with_hint(message, hint));
     }
     let end = result.map(|result| EndSpec {
         result,
@@ -109,8 +109,8 @@ pub(super) fn cancel<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
     if let Some(options) = arguments.optional(1) {
         for (option, value) in arguments.options(&options, &["within"])? {
             if !value.is_undefined() {
-                let expected = timing::expected(", or a ref to one");
-                let time = timing::time(arguments, &value)?;
+                let expected = command_options::expected(", or a ref to one");
+                let time = command_options::time(arguments, &value)?;
                 within =
                     Some(time.ok_or_else(|| arguments.bad_option(&option, &expected, &value))?);
             }
@@ -131,7 +131,7 @@ pub(super) fn worker<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
         .map(ToString::to_string)
     else {
         let got = arguments.describe(&name);
-        return Err(arguments.refuse(format!(
+        return Err(arguments.error(format!(
             "`worker` expects a non-empty string as the name, got {got}"
         )));
     };
@@ -140,9 +140,9 @@ pub(super) fn worker<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
         Some(key) => arguments.operand(&key)?,
     };
     match key {
-        Recipe::Constant(data) => {
+        OperandSpec::Constant(data) => {
             let key = vm::worker::key_text(&data).map_err(|error| {
-                Trap::refused(Diagnostic::error(
+                Trap::rejected(Diagnostic::error(
                     codes::BAD_KEY,
                     arguments.span,
                     error.message,
@@ -152,14 +152,13 @@ pub(super) fn worker<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
                 .machine
                 .value(Data::from(Address::keyed(name, key))))
         }
-        Recipe::Host(host) if Kind::of(host) == Some(Kind::Ref) => Ok(arguments
+        OperandSpec::Host(host) if Kind::of(host) == Some(Kind::Ref) => Ok(arguments
             .stage
             .tables
             .borrow_mut()
-            .place(PlaceSpec::Keyed { name, key })),
+            .address(AddressSpec::Keyed { name, key })),
         _ => {
-            Err(arguments
-                .refuse("the key of `worker` must be a string, an integer or a ref to one"))
+            Err(arguments.error("the key of `worker` must be a string, an integer or a ref to one"))
         }
     }
 }
@@ -167,7 +166,7 @@ pub(super) fn worker<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
 pub(super) fn sender<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let handle = message_handle(arguments)?;
     let mut tables = arguments.stage.tables.borrow_mut();
-    Ok(tables.place(PlaceSpec::Sender(handle)))
+    Ok(tables.address(AddressSpec::Sender(handle)))
 }
 
 /// Reads the first argument as a message handle.
@@ -185,7 +184,7 @@ pub(super) fn message_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Resul
     }
     drop(tables);
     let got = arguments.describe(&handle);
-    Err(arguments.refuse_with(
+    Err(arguments.error_with_hint(
         format!("`{}` expects a message handle, got {got}", arguments.name),
         "use the handle from `waitFor(predicate, message => …)`",
     ))
@@ -193,5 +192,5 @@ pub(super) fn message_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Resul
 
 /// `helpers.self()`
 pub(super) fn myself<'p>(stage: &Stage<'_, 'p>) -> Value<'p> {
-    stage.tables.borrow_mut().place(PlaceSpec::Myself)
+    stage.tables.borrow_mut().address(AddressSpec::Myself)
 }

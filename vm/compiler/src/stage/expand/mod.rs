@@ -4,10 +4,10 @@
 //! expansion calls its factories again with new handles.
 
 mod concurrent;
-mod elements;
 mod failures;
-mod lists;
+mod for_each;
 mod operands;
+mod sequences;
 mod states;
 mod waits;
 
@@ -23,10 +23,10 @@ use vm::source::diagnostic::{Diagnostic, Repair};
 
 use super::commands::HELPERS;
 use super::errors::diagnostic;
-use super::refusals::noun;
+use super::misuse::noun;
 use super::tables::{Action, Jump, Kind, RefSpec, WorkerSpec, host};
 use crate::stage::Stage;
-use crate::tree::{Command, CommandKind, Continuation, Label, Others};
+use crate::tree::{Command, CommandKind, Continuation, Label, UnmatchedPolicy};
 
 /// The hint for a function used where a command is expected.
 const CALL_IT: &str = "add `()` to call it";
@@ -50,7 +50,7 @@ pub(super) struct Expander<'e, 's, 'p> {
     used_messages: BTreeSet<Handle>,
     used_labels: BTreeSet<Label>,
     /// The current worker's default for the `others` option.
-    others: Others,
+    others: UnmatchedPolicy,
 }
 
 impl<'e, 's, 'p> Expander<'e, 's, 'p> {
@@ -69,7 +69,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             messages: Vec::new(),
             used_messages: BTreeSet::new(),
             used_labels: BTreeSet::new(),
-            others: Others::Unsaid,
+            others: UnmatchedPolicy::Unspecified,
         }
     }
 
@@ -85,9 +85,9 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
     }
 
     /// Records an expansion error and substitutes `noop()`, so that sibling commands are checked too.
-    fn or_noop(&mut self, made: Expanded<Command>, span: Span) -> Expanded<Command> {
-        made.or_else(|error| {
-            self.stage.errors.borrow_mut().keep(error)?;
+    fn or_noop(&mut self, result: Expanded<Command>, span: Span) -> Expanded<Command> {
+        result.or_else(|error| {
+            self.stage.errors.borrow_mut().record(error)?;
             let kind = CommandKind::Noop;
             Ok(Command { kind, span })
         })
@@ -100,16 +100,16 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         arguments: &[Value<'p>],
         span: Span,
     ) -> Expanded<Command> {
-        let is_end = !arguments.is_empty() && self.ends_with_value(factory);
+        let is_end = !arguments.is_empty() && self.is_value_continuation(factory);
         if !(factory.is_function() || is_end) {
             return self.command_of(factory, span);
         }
         let before = is_end.then(|| self.machine.focus.replace(span));
-        let made = self.call(factory, arguments);
+        let result = self.call(factory, arguments);
         if let Some(before) = before {
             self.machine.focus = before;
         }
-        match made {
+        match result {
             Ok(value) if value.is_undefined() => Ok(Command {
                 kind: CommandKind::Noop,
                 span,
@@ -147,7 +147,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
 
     /// Returns whether `factory` is `complete`, `fail` or the `done` of a `forEach`, which can serve directly as
     /// continuations.
-    fn ends_with_value(&self, factory: &Value<'p>) -> bool {
+    fn is_value_continuation(&self, factory: &Value<'p>) -> bool {
         let Value::Host(found) = factory else {
             return false;
         };
@@ -156,7 +156,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             Some(Kind::Jump) => {
                 let tables = self.stage.tables.borrow();
                 let jump = tables.jumps.get(found.index() as usize);
-                matches!(jump, Some(Jump::Give(_)))
+                matches!(jump, Some(Jump::ItemDone(_)))
             }
             _ => false,
         }
@@ -169,8 +169,8 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
 
     /// Expands a command value. `span` is the location that expects a command.
     fn command_of(&mut self, value: &Value<'p>, span: Span) -> Expanded<Command> {
-        let made = self.command_inside(value, span);
-        self.or_noop(made, span)
+        let result = self.command_inside(value, span);
+        self.or_noop(result, span)
     }
 
     fn command_inside(&mut self, value: &Value<'p>, span: Span) -> Expanded<Command> {
@@ -272,12 +272,12 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             Action::While { body } => return self.while_loop(&body, span),
             Action::Attempt(attempt) => return self.attempt(&attempt, span),
             Action::Parallel { race, branches } => return self.parallel(race, &branches, span),
-            Action::Give { label, result } => return self.give(label, &result, span),
+            Action::ItemDone { label, result } => return self.item_done(label, &result, span),
             Action::ForEach {
                 items,
                 body,
-                at_once,
-            } => return self.for_each(&items, &body, at_once.as_ref(), span),
+                concurrent_each,
+            } => return self.for_each(&items, &body, concurrent_each.as_ref(), span),
             Action::Saga { body } => return self.saga(&body, span),
             Action::Compensate { body, undo } => return self.compensate(&body, &undo, span),
             Action::Spawn(spawn) => return self.spawn(&spawn, span),
@@ -286,8 +286,8 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
 
     fn jump(&mut self, jump: Jump) -> CommandKind {
         let (label, kind) = match jump {
-            Jump::Repeat(label) => (label, CommandKind::Continue { label }),
-            Jump::Leave(label) | Jump::Give(label) => (label, CommandKind::Break { label }),
+            Jump::Continue(label) => (label, CommandKind::Continue { label }),
+            Jump::Break(label) | Jump::ItemDone(label) => (label, CommandKind::Break { label }),
         };
         self.used_labels.insert(label);
         kind
@@ -322,7 +322,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
     }
 
     fn not_a_command(&self, value: &Value<'p>, span: Span) -> Diagnostic {
-        let (what, hint) = match value {
+        let (got, hint) = match value {
             Value::Host(found) if Kind::of(*found) == Some(Kind::Ref) => (
                 noun(self.stage, *found),
                 "a ref is a value; pass it to a command, for example `send(outbox, …)`",
@@ -349,7 +349,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         Diagnostic::error(
             codes::NOT_A_COMMAND,
             span,
-            format!("expected a command, got {what}"),
+            format!("expected a command, got {got}"),
         )
         .with_hint(hint)
     }

@@ -11,7 +11,7 @@ use vm::source::diagnostic::{Diagnostic, Repair};
 use vm::text::Text;
 
 use super::super::errors::diagnostic;
-use super::super::tables::{Kind, PlaceSpec, Recipe, RefSpec};
+use super::super::tables::{AddressSpec, Kind, OperandSpec, RefSpec};
 use super::{Expanded, Expander};
 use crate::tree::Operand;
 
@@ -23,7 +23,7 @@ const OPERAND_BYTES: usize = 96;
 
 impl<'p> Expander<'_, '_, 'p> {
     /// Expands an operand of the command at `span`.
-    pub(super) fn operand(&mut self, recipe: &Recipe, span: Span) -> Expanded<Operand> {
+    pub(super) fn operand(&mut self, recipe: &OperandSpec, span: Span) -> Expanded<Operand> {
         self.enter_operand(span)?;
         let operand = self.operand_inside(recipe, span);
         self.operand_depth -= 1;
@@ -31,10 +31,10 @@ impl<'p> Expander<'_, '_, 'p> {
     }
 
     /// Expands a duration. Constant strings are already converted, but a ref may yield a string at run time.
-    pub(super) fn duration(&mut self, recipe: &Recipe, span: Span) -> Expanded<Operand> {
+    pub(super) fn duration(&mut self, recipe: &OperandSpec, span: Span) -> Expanded<Operand> {
         Ok(match self.operand(recipe, span)? {
             constant @ Operand::Value(_) => constant,
-            given => Operand::Duration(Box::new(given)),
+            operand => Operand::Duration(Box::new(operand)),
         })
     }
 
@@ -53,27 +53,27 @@ impl<'p> Expander<'_, '_, 'p> {
             .spend(1)
             .and_then(|()| self.machine.charge(OPERAND_BYTES));
         charged.map_err(|trap| {
-            let mut refused = diagnostic(self.machine, trap);
-            refused.span = span;
-            Box::new(refused)
+            let mut error = diagnostic(self.machine, trap);
+            error.span = span;
+            Box::new(error)
         })
     }
 
-    fn operand_inside(&mut self, recipe: &Recipe, span: Span) -> Expanded<Operand> {
+    fn operand_inside(&mut self, recipe: &OperandSpec, span: Span) -> Expanded<Operand> {
         Ok(match recipe {
-            Recipe::Constant(data) => Operand::Value(data.clone()),
-            Recipe::Function(function) => Operand::Function(*function),
-            Recipe::Host(host) => return self.host_operand(*host, span),
-            Recipe::Step(step) => Operand::Step {
+            OperandSpec::Constant(data) => Operand::Value(data.clone()),
+            OperandSpec::Function(function) => Operand::Function(*function),
+            OperandSpec::Host(host) => return self.host_operand(*host, span),
+            OperandSpec::Step(step) => Operand::Step {
                 message: Box::new(self.operand(&step.0, span)?),
                 key: Box::new(self.operand(&step.1, span)?),
             },
-            Recipe::Named(message, name) => Operand::Named {
+            OperandSpec::Named(message, name) => Operand::Named {
                 message: Box::new(self.operand(message, span)?),
                 name: name.clone(),
             },
-            Recipe::Array(items) => Operand::Array(self.operands(items, span)?),
-            Recipe::Object(pairs) => {
+            OperandSpec::Array(items) => Operand::Array(self.operands(items, span)?),
+            OperandSpec::Object(pairs) => {
                 let pairs = pairs
                     .iter()
                     .map(|(key, value)| Ok((key.clone(), self.operand(value, span)?)));
@@ -82,7 +82,7 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    fn operands(&mut self, recipes: &[Recipe], span: Span) -> Expanded<Vec<Operand>> {
+    fn operands(&mut self, recipes: &[OperandSpec], span: Span) -> Expanded<Vec<Operand>> {
         recipes
             .iter()
             .map(|recipe| self.operand(recipe, span))
@@ -96,9 +96,9 @@ impl<'p> Expander<'_, '_, 'p> {
                 let spec = self.stage.tables.borrow().refs.get(index).cloned();
                 self.reference(spec, span)
             }
-            Some(Kind::Place) => {
-                let spec = self.stage.tables.borrow().places.get(index).cloned();
-                self.place(spec, span)
+            Some(Kind::Address) => {
+                let spec = self.stage.tables.borrow().addresses.get(index).cloned();
+                self.address(spec, span)
             }
             Some(Kind::Worker) => self.worker_name(index, span),
             _ => Err(self.misplaced(span)),
@@ -144,13 +144,13 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    fn place(&mut self, spec: Option<PlaceSpec>, span: Span) -> Expanded<Operand> {
+    fn address(&mut self, spec: Option<AddressSpec>, span: Span) -> Expanded<Operand> {
         Ok(match spec {
-            Some(PlaceSpec::Myself) => Operand::Myself,
-            Some(PlaceSpec::Outbox) => Operand::Outbox,
-            Some(PlaceSpec::Child(handle)) => Operand::Child(handle),
-            Some(PlaceSpec::Sender(message)) => Operand::Sender(self.message_of(message, span)?),
-            Some(PlaceSpec::Keyed { name, key }) => Operand::Keyed {
+            Some(AddressSpec::Myself) => Operand::Myself,
+            Some(AddressSpec::Outbox) => Operand::Outbox,
+            Some(AddressSpec::Child(handle)) => Operand::Child(handle),
+            Some(AddressSpec::Sender(message)) => Operand::Sender(self.message_of(message, span)?),
+            Some(AddressSpec::Keyed { name, key }) => Operand::Keyed {
                 name,
                 key: Box::new(self.operand(&key, span)?),
             },

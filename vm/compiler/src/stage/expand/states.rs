@@ -8,16 +8,16 @@ use vm::data::value::{HostRef, Value};
 use vm::source::Span;
 use vm::source::diagnostic::{Diagnostic, Repair};
 
-use super::super::tables::{EndSpec, PlaceSpec, Recipe, RefSpec, SpawnSpec};
+use super::super::tables::{AddressSpec, EndSpec, OperandSpec, RefSpec, SpawnSpec};
 use super::{Expanded, Expander, handle_value};
 use crate::tree::{ChildEnd, Command, CommandKind, Continuation, Spawn, Version};
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn with_state(
         &mut self,
-        initial: &Recipe,
+        initial: &OperandSpec,
         body: &Value<'p>,
-        (name, version): (Option<String>, Option<(u32, Option<Recipe>)>),
+        (name, version): (Option<String>, Option<(u32, Option<OperandSpec>)>),
         span: Span,
     ) -> Expanded<CommandKind> {
         let initial = self.operand(initial, span)?;
@@ -44,7 +44,7 @@ impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn modify_state(
         &mut self,
         handle: HostRef,
-        updater: &Recipe,
+        updater: &OperandSpec,
         two_steps: bool,
         span: Span,
     ) -> Expanded<CommandKind> {
@@ -91,7 +91,7 @@ impl<'p> Expander<'_, '_, 'p> {
 
     pub(super) fn when_state(
         &mut self,
-        condition: &Recipe,
+        condition: &OperandSpec,
         then: &Value<'p>,
         otherwise: Option<&Value<'p>>,
         span: Span,
@@ -125,7 +125,7 @@ impl<'p> Expander<'_, '_, 'p> {
                     .stage
                     .tables
                     .borrow_mut()
-                    .place(PlaceSpec::Child(handle));
+                    .address(AddressSpec::Child(handle));
                 self.scoped(|expander| expander.command_of_factory(then, &[child], span))?
             }
             None => Command {
@@ -151,8 +151,8 @@ impl<'p> Expander<'_, '_, 'p> {
 
     pub(super) fn cancel(
         &mut self,
-        target: &Recipe,
-        within: Option<Recipe>,
+        target: &OperandSpec,
+        within: Option<OperandSpec>,
         span: Span,
     ) -> Expanded<CommandKind> {
         let within = within.map(|within| self.duration(&within, span));

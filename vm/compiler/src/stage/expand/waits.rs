@@ -13,23 +13,24 @@ use super::super::tables::{CallSpec, Debounce, RefSpec, TimeoutSpec, ValueSpec, 
 use super::{Expanded, Expander, handle_value};
 use crate::lints::walk::{all, waits};
 use crate::tree::{
-    Call, Command, CommandKind, Continuation, Operand, Others, Timeout, WaitFor, WaitForValue,
+    Call, Command, CommandKind, Continuation, Operand, Timeout, UnmatchedPolicy, WaitFor,
+    WaitForValue,
 };
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn wait_for(&mut self, wait: &WaitSpec<'p>, span: Span) -> Expanded<CommandKind> {
         let mut waits = WaitFor {
             predicate: self.operand(&wait.predicate, span)?,
-            settle: None,
+            debounce: None,
             then: self.received(wait.then.as_ref(), span)?,
             timeout: self.timeout(wait.timeout.as_ref(), span)?,
             others: match wait.others {
-                Others::Unsaid => self.others,
-                said => said,
+                UnmatchedPolicy::Unspecified => self.others,
+                explicit => explicit,
             },
         };
         let debounce = wait.debounce;
-        waits.settle = debounce.map(|debounce| Box::new(self.settle(&waits, debounce, span)));
+        waits.debounce = debounce.map(|debounce| Box::new(self.settle(&waits, debounce, span)));
         Ok(CommandKind::WaitFor(waits))
     }
 
@@ -44,7 +45,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let handle = wait.then.handle;
         let next = CommandKind::WaitFor(WaitFor {
             predicate: wait.predicate.clone(),
-            settle: None,
+            debounce: None,
             then: Continuation {
                 handle: by,
                 command: Box::new(command(CommandKind::Replace { handle, by })),
@@ -58,7 +59,7 @@ impl<'p> Expander<'_, '_, 'p> {
         });
         let body = Box::new(command(next));
         let quiet = command(CommandKind::While { label, body });
-        let Some(most_ms) = debounce.most_ms else {
+        let Some(most_ms) = debounce.max_ms else {
             return quiet;
         };
         let milliseconds = time(most_ms);
@@ -109,8 +110,8 @@ impl<'p> Expander<'_, '_, 'p> {
             _ => waits(command),
         };
         if let Some(waiting) = all(&then.command).into_iter().find(may_wait) {
-            let what = "a `progress` handler cannot contain a command that waits";
-            let error = Diagnostic::error(codes::BAD_OPTION, waiting.span, what);
+            let message = "a `progress` handler cannot contain a command that waits";
+            let error = Diagnostic::error(codes::BAD_OPTION, waiting.span, message);
             return Err(Box::new(error.with_hint(
                 "send the work to another worker, or record it with `modifyState`",
             )));
@@ -152,7 +153,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let function = match factory {
             Value::Closure(id) => self.machine.heap.closure(*id).function(),
             Value::Frozen(Data::Function(function)) => function.function,
-            other => return self.ends_with_value(other),
+            other => return self.is_value_continuation(other),
         };
         let function = self.machine.code.function(function);
         function.parameters > 0 || function.has_rest

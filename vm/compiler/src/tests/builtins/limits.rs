@@ -88,7 +88,7 @@ const ENDLESS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn work_and_memory_are_counted_before_they_are_done() {
+fn work_and_memory_are_charged_in_advance() {
     let limits = Limits {
         turn_instructions: 1_000_000,
         turn_allocated_bytes: 8 << 20,
@@ -121,7 +121,7 @@ fn deep_values_do_not_use_the_stack() {
 }
 
 #[test]
-fn an_inconsistent_comparator_ends_with_the_same_items() {
+fn sort_with_an_inconsistent_comparator_preserves_the_items() {
     check(&[
         ("[3, 2, 1].sort((a, b) => a > b)", "[1,2,3]"),
         ("[1, 2, 3, 4].sort(() => 1).length", "4"),
@@ -138,7 +138,7 @@ fn an_inconsistent_comparator_ends_with_the_same_items() {
 }
 
 #[test]
-fn wrong_receivers_and_patterns_say_what_is_needed() {
+fn invalid_receivers_and_patterns_have_helpful_errors() {
     for (text, message) in [
         ("'abc'.includes(/b/)", "`re.test(text)`"),
         ("'abc'.matchAll(/b/)", "the flag g"),

@@ -2,9 +2,9 @@
 
 mod arrays;
 mod dates;
-mod hosts;
+mod frozen_data_and_host;
 mod limits;
 mod numbers;
 mod objects;
-mod patterns;
-mod texts;
+mod regexps;
+mod strings;

@@ -9,7 +9,7 @@ fn stamp() -> Stamp {
     Stamp::root(MessageId([7; 16]), HybridTime::new(1, 0), None)
 }
 
-fn asked(json: &str) -> Result<HttpRequest, Fault> {
+fn request_from(json: &str) -> Result<HttpRequest, ServiceFault> {
     let body = Data::from_json(json, &vm::Limits::default()).unwrap();
     request(
         (&stamp(), StepKey([7; 16])),
@@ -42,7 +42,7 @@ fn header<'h>(request: &'h HttpRequest, name: &str) -> Option<&'h str> {
         .map(|(_, value)| value.as_str())
 }
 
-fn answered(media_type: &str, body: &[u8]) -> (&'static str, String) {
+fn decoded_body(media_type: &str, body: &[u8]) -> (&'static str, String) {
     let response = HttpResponse {
         status: 200,
         url: "http://a/".to_owned(),
@@ -55,7 +55,7 @@ fn answered(media_type: &str, body: &[u8]) -> (&'static str, String) {
 
 #[test]
 fn a_request_is_made_of_a_message() {
-    let request = asked(r#"{ "type": "any", "url": "http://a/b" }"#).unwrap();
+    let request = request_from(r#"{ "type": "any", "url": "http://a/b" }"#).unwrap();
     assert_eq!(
         (request.method.as_str(), request.url.as_str()),
         ("GET", "http://a/b")
@@ -72,9 +72,9 @@ fn a_request_is_made_of_a_message() {
 }
 
 #[test]
-fn what_is_sent_is_a_text_a_value_or_bytes() {
+fn a_request_body_is_a_string_json_or_bytes() {
     let with = |fields: &str| {
-        asked(&format!(
+        request_from(&format!(
             r#"{{ "method": "post", "url": "http://a", {fields} }}"#
         ))
     };
@@ -99,7 +99,7 @@ fn what_is_sent_is_a_text_a_value_or_bytes() {
 }
 
 #[test]
-fn what_is_no_request_is_refused_by_name() {
+fn invalid_requests_are_rejected_with_the_field_name() {
     let refused = [
         (r#""text""#, "object"),
         ("{}", "url"),
@@ -130,7 +130,7 @@ fn what_is_no_request_is_refused_by_name() {
         ),
     ];
     for (json, named) in refused {
-        let fault = asked(json).unwrap_err();
+        let fault = request_from(json).unwrap_err();
         assert_eq!(fault.code, BAD_REQUEST, "{json}");
         assert!(fault.message.contains(named), "{json}: {}", fault.message);
     }
@@ -140,34 +140,37 @@ fn what_is_no_request_is_refused_by_name() {
 fn a_body_is_a_value_a_text_or_base64() {
     let json = "application/json; charset=utf-8";
     assert_eq!(
-        answered(json, br#"{ "$a": 1 }"#),
+        decoded_body(json, br#"{ "$a": 1 }"#),
         ("body", r#"{"$a":1}"#.to_owned())
     );
     assert_eq!(
-        answered("application/problem+json", b"[1]"),
+        decoded_body("application/problem+json", b"[1]"),
         ("body", "[1]".to_owned())
     );
     assert_eq!(
-        answered("Application/JSON;charset=UTF-8", b"\xef\xbb\xbf[1]"),
+        decoded_body("Application/JSON;charset=UTF-8", b"\xef\xbb\xbf[1]"),
         ("body", "[1]".to_owned())
     );
-    assert_eq!(answered(json, b"{ no"), ("body", r#""{ no""#.to_owned()));
     assert_eq!(
-        answered("text/plain", b"[1]"),
+        decoded_body(json, b"{ no"),
+        ("body", r#""{ no""#.to_owned())
+    );
+    assert_eq!(
+        decoded_body("text/plain", b"[1]"),
         ("body", r#""[1]""#.to_owned())
     );
     assert_eq!(
-        answered("image/png", &[255, 0]),
+        decoded_body("image/png", &[255, 0]),
         ("base64", r#""/wA=""#.to_owned())
     );
 }
 
 #[test]
-fn the_server_gets_an_address_where_the_message_wants_it() {
+fn the_webhook_url_is_inserted_at_the_given_path() {
     let placed = |message: &str, call: Option<vm::CallId>| {
         let message = Data::from_json(message, &vm::Limits::default()).unwrap();
         let call = Dispatch { call, ..dispatch() };
-        let placed = webhook::placed(
+        let placed = webhook::with_callback_url(
             ("https://a.example", transport::ShardId(3)),
             &call,
             &message,
@@ -204,10 +207,10 @@ fn the_server_gets_an_address_where_the_message_wants_it() {
 
 #[test]
 fn a_body_keeps_long_ids_and_is_read_in_its_charset() {
-    let id = answered("application/json", b"[9007199254740993]");
+    let id = decoded_body("application/json", b"[9007199254740993]");
     assert_eq!(id, ("body", r#"["9007199254740993"]"#.to_owned()));
     for media_type in ["text/plain", "application/json"] {
-        let (field, text) = answered(&format!("{media_type}; charset=latin1"), b"\"J\xf6rg\"");
+        let (field, text) = decoded_body(&format!("{media_type}; charset=latin1"), b"\"J\xf6rg\"");
         assert!(field == "body" && text.contains("Jörg"), "{text}");
     }
 }

@@ -7,7 +7,7 @@ use transport::{ShardId, hex};
 use vm::Data;
 use vm::data::PropertyTable;
 
-use super::Fault;
+use super::ServiceFault;
 
 /// Returns whether a message specifies a webhook.
 pub(super) fn is_wanted(message: &Data) -> bool {
@@ -16,35 +16,35 @@ pub(super) fn is_wanted(message: &Data) -> bool {
 }
 
 /// Returns the message with the callback URL inserted, or `None` if it specifies no webhook.
-pub(super) fn placed(
+pub(super) fn with_callback_url(
     (public_url, shard): (&str, ShardId),
     call: &Dispatch,
     message: &Data,
-) -> Result<Option<Data>, Fault> {
+) -> Result<Option<Data>, ServiceFault> {
     let path = match message.property("webhook") {
         None | Some(Data::Null | Data::Undefined) => return Ok(None),
         Some(Data::Text(path)) => path.to_string_lossy(),
         Some(_) => {
-            let what =
+            let reason =
                 "`webhook` must name a property of `body`, such as \"notify\" or \"links.notify\"";
-            return Err(Fault::request(what));
+            return Err(ServiceFault::request(reason));
         }
     };
     let (Some(token), Some(_)) = (call.token, call.call) else {
-        let what = "`webhook` waits for a reply, so it requires `call`, and all nodes must run a release that \
+        let reason = "`webhook` waits for a reply, so it requires `call`, and all nodes must run a release that \
                     supports it";
-        return Err(Fault::request(what));
+        return Err(ServiceFault::request(reason));
     };
     let step = hex(&call.key.0);
     let url = format!("{public_url}/v1/answers/{}.{step}.{}", shard.0, hex(&token));
     let names: Vec<&str> = path.split('.').collect();
-    let body = with(message.property("body"), &names, &url)?;
-    let placed = replaced(message, "body", Some(body));
-    Ok(Some(replaced(&placed, "webhook", None)))
+    let body = insert_at_path(message.property("body"), &names, &url)?;
+    let with_callback_url = replaced(message, "body", Some(body));
+    Ok(Some(replaced(&with_callback_url, "webhook", None)))
 }
 
 /// Returns `value` with `text` inserted at the path `names`.
-fn with(value: Option<&Data>, names: &[&str], text: &str) -> Result<Data, Fault> {
+fn insert_at_path(value: Option<&Data>, names: &[&str], text: &str) -> Result<Data, ServiceFault> {
     let Some((name, inner)) = names.split_first() else {
         return Ok(Data::text(text));
     };
@@ -52,10 +52,10 @@ fn with(value: Option<&Data>, names: &[&str], text: &str) -> Result<Data, Fault>
     match value {
         None | Some(Data::Object(_)) => {
             let part = value.and_then(|value| value.property(name));
-            let part = with(part, inner, text)?;
+            let part = insert_at_path(part, inner, text)?;
             Ok(replaced(value.unwrap_or(&Data::Null), name, Some(part)))
         }
-        Some(_) => Err(Fault::request(
+        Some(_) => Err(ServiceFault::request(
             "`webhook` requires `body` to be an object, because the callback URL is added as a property",
         )),
     }

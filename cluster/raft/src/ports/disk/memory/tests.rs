@@ -37,7 +37,7 @@ fn a_crash_keeps_flushed_bytes_and_loses_some_others() {
 }
 
 #[test]
-fn names_need_a_flush_of_the_folder() {
+fn names_need_a_directory_flush() {
     let mut outcomes = std::collections::BTreeSet::new();
     for seed in 0..40 {
         let (disk, _) = with_file("a");

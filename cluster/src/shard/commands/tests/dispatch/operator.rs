@@ -2,32 +2,32 @@
 
 use super::*;
 use crate::entries::command::{CallRequest, PauseRequest};
-use crate::entries::dispatch::CallOrder;
-use crate::record::{RequestPlace, TurnInput};
+use crate::entries::dispatch::CallAction;
+use crate::record::{RequestState, TurnInput};
 
 /// A call of `Patient/a` that has failed once.
 fn stuck() -> (Bench, Dispatch) {
     let mut bench = with_scripts(CALLER);
-    bench.one(Command::Follow(vm::semantics::LATEST));
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
     let request = call(&mut bench, "Patient/a");
-    hear(&mut bench, &request, error(503));
+    report(&mut bench, &request, error(503));
     (bench, request)
 }
 
-fn order(bench: &mut Bench, request: &Dispatch, order: CallOrder) -> Outcome {
-    let door = bench.door();
+fn order(bench: &mut Bench, request: &Dispatch, action: CallAction) -> Outcome {
+    let gateway = bench.gateway();
     bench.one(Command::Call(CallRequest {
-        door,
+        gateway,
         caller: request.from.clone().unwrap(),
         call: request.call.unwrap(),
-        order,
+        action,
     }))
 }
 
 fn pause(bench: &mut Bench, target: &str, paused: bool) {
-    let (door, target) = (bench.door(), address(target));
+    let (gateway, target) = (bench.gateway(), address(target));
     receipt(bench.one(Command::Pause(PauseRequest {
-        door,
+        gateway,
         target,
         paused,
     })));
@@ -37,7 +37,7 @@ fn last_line(bench: &Bench) -> Option<String> {
     let steps = query::history(bench.shard.store(), &address("Patient/a"), 0, 100).unwrap();
     let mut inputs = steps.into_iter().rev().map(|(_, step)| step.input);
     inputs.find_map(|input| match input {
-        TurnInput::Attempt { said, .. } => Some(said),
+        TurnInput::Attempt { note, .. } => Some(note),
         _ => None,
     })
 }
@@ -48,29 +48,29 @@ fn a_retry_skips_the_backoff_and_keeps_the_key() {
     bench.reopen(Arc::new(ScriptEngine));
     let status = query::calls::status(bench.shard.store(), &request.call.unwrap());
     let status = status.unwrap().unwrap();
-    assert_eq!(status.place, RequestPlace::Resting(bench.now_ms + 200));
+    assert_eq!(status.state, RequestState::BackingOff(bench.now_ms + 200));
     let error = status.last_error.unwrap();
     assert_eq!((status.attempts, error.status), (1, Some(503)));
 
-    receipt(order(&mut bench, &request, CallOrder::Retry));
-    let again = asked(&bench).remove(0);
+    receipt(order(&mut bench, &request, CallAction::Retry));
+    let again = dispatched(&bench).remove(0);
     assert_eq!((again.attempt, again.key), (2, request.key));
     assert_eq!(last_line(&bench).unwrap(), "retried by an operator");
-    bench.pass(200);
-    assert_eq!(asked(&bench), [], "the backoff's timer is gone");
+    bench.advance(200);
+    assert_eq!(dispatched(&bench), [], "the backoff's timer is gone");
 }
 
 #[test]
 fn an_answer_ends_the_call_once_even_while_the_instance_is_paused() {
     let (mut bench, request) = stuck();
     pause(&mut bench, "Patient/a", true);
-    receipt(order(&mut bench, &request, CallOrder::Answer(body("7"))));
+    receipt(order(&mut bench, &request, CallAction::Answer(body("7"))));
     assert_eq!(last_line(&bench).unwrap(), "answered by an operator");
-    for again in [CallOrder::Answer(body("8")), CallOrder::Retry] {
-        let refused = refusal(order(&mut bench, &request, again));
-        assert_eq!(refused.code, "E-not-found");
+    for again in [CallAction::Answer(body("8")), CallAction::Retry] {
+        let rejected = rejection(order(&mut bench, &request, again));
+        assert_eq!(rejected.code, "E-not-found");
     }
-    assert!(!hear(&mut bench, &request, answer("9")));
+    assert!(!report(&mut bench, &request, answer("9")));
     pause(&mut bench, "Patient/a", false);
     assert_eq!(result(&bench, "Patient/a"), "7");
     let error = keys::call_error(&request.call.unwrap());
@@ -80,14 +80,14 @@ fn an_answer_ends_the_call_once_even_while_the_instance_is_paused() {
 #[test]
 fn a_failure_is_a_final_error_of_the_call() {
     let (mut bench, request) = stuck();
-    let fail = CallOrder::Fail("sold out".to_owned());
+    let fail = CallAction::Fail("sold out".to_owned());
     receipt(order(&mut bench, &request, fail));
     let error = bench.view("Patient/a").unwrap().error.unwrap();
     assert_eq!((&*error.code, &*error.message), ("E0330", "sold out"));
     let line = last_line(&bench).unwrap();
     assert_eq!(line, "failed by an operator: sold out");
-    bench.pass(60_000);
-    assert_eq!(asked(&bench), []);
+    bench.advance(60_000);
+    assert_eq!(dispatched(&bench), []);
 }
 
 #[test]
@@ -96,12 +96,16 @@ fn a_paused_instance_gets_the_newest_progress_when_it_resumes() {
         "export const Film = act((self, { outbox }) => waitFor(m => m.item, m =>
            call(Encoder, m, { timeout: '1h', progress: note => send(outbox, note) })));",
     );
-    bench.one(Command::Follow(vm::semantics::LATEST));
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
     let request = call(&mut bench, "Film/a");
     pause(&mut bench, "Film/a", true);
     for note in ["1", "2"] {
         let (for_ms, body) = (30_000, body(note));
-        hear(&mut bench, &request, Word::Progress { for_ms, body });
+        report(
+            &mut bench,
+            &request,
+            RequestEvent::Progress { for_ms, body },
+        );
     }
     pause(&mut bench, "Film/a", false);
     assert_eq!(output(&bench, "Film/a"), ["2"]);

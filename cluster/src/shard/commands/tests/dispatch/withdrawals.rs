@@ -14,9 +14,9 @@ fn mailing(service: &str, body: &str, options: &str) -> Bench {
     let mut bench = with_scripts(&format!(
         "export const Mail = act((self, {{ complete, fail }}) => waitFor(m => m.go, m => {body}), {options});"
     ));
-    bench.one(Command::Follow(vm::semantics::LATEST));
-    say(&mut bench, "Mail/a", r#"{ "go": 1 }"#);
-    assert_eq!(asked(&bench).len(), 16);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    send_json(&mut bench, "Mail/a", r#"{ "go": 1 }"#);
+    assert_eq!(dispatched(&bench).len(), 16);
     // Each command runs one job, so the withdrawals are spread over many entries.
     bench.one(Command::Configure(Box::new(ShardLimits {
         command_instructions: 1,
@@ -25,19 +25,23 @@ fn mailing(service: &str, body: &str, options: &str) -> Bench {
     bench
 }
 
-fn is_asking(bench: &Bench) -> bool {
+fn has_request_to_send(bench: &Bench) -> bool {
     let owed = bench.shard.rebuild_actions().unwrap();
-    owed.iter().any(|action| matches!(action, Action::Ask(_)))
+    owed.iter()
+        .any(|action| matches!(action, Action::Dispatch(_)))
 }
 
 /// Drains the run queue, restarting after each entry, and checks that no request is sent or remains.
 fn assert_all_withdrawn(bench: &mut Bench, case: &str) {
-    assert_eq!(asked(bench), [], "{case}");
+    assert_eq!(dispatched(bench), [], "{case}");
     while bench.last.actions.contains(&Action::Continue) {
         bench.reopen(Arc::new(ScriptEngine));
-        assert!(!is_asking(bench), "a new leader sends a request: {case}");
+        assert!(
+            !has_request_to_send(bench),
+            "a new leader sends a request: {case}"
+        );
         bench.one(Command::Continue);
-        assert_eq!(asked(bench), [], "{case}");
+        assert_eq!(dispatched(bench), [], "{case}");
     }
     let store = bench.shard.store();
     assert_eq!(query::requests_waiting(store).unwrap(), [], "{case}");
@@ -50,11 +54,11 @@ fn an_operator_who_ends_a_run_releases_no_queued_request() {
     for service in ["Http", "Bus", "Log", "Mailer"] {
         for order in ["kill", "cancel", "restart"] {
             let mut bench = mailing(service, "CALLS", "{}");
-            let (door, target) = (bench.door(), address("Mail/a"));
+            let (gateway, target) = (bench.gateway(), address("Mail/a"));
             receipt(bench.one(match order {
-                "kill" => Command::Kill(KillRequest { door, target }),
-                "cancel" => Command::Cancel(KillRequest { door, target }),
-                _ => Command::Restart(RestartRequest { door, target }),
+                "kill" => Command::Kill(KillRequest { gateway, target }),
+                "cancel" => Command::Cancel(KillRequest { gateway, target }),
+                _ => Command::Restart(RestartRequest { gateway, target }),
             }));
             assert_all_withdrawn(&mut bench, &format!("{order} {service}"));
         }
@@ -82,7 +86,7 @@ fn a_script_that_leaves_its_calls_releases_no_queued_request() {
             ),
         ] {
             let mut bench = mailing(service, body, options);
-            bench.pass(1000);
+            bench.advance(1000);
             assert_all_withdrawn(&mut bench, &format!("{service} {body} {options}"));
         }
     }
@@ -94,15 +98,15 @@ fn the_sends_of_a_run_that_has_ended_are_still_delivered() {
         "export const Mail = act(() => waitFor(m => m.go, m => sequence([
            forEach(readState(m, () => [...Array(20).keys()]), n => send(Http, { url: 'http://a', body: n })), delay('1h')])));",
     );
-    bench.one(Command::Follow(vm::semantics::LATEST));
-    say(&mut bench, "Mail/a", r#"{ "go": 1 }"#);
-    let mut open = asked(&bench);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    send_json(&mut bench, "Mail/a", r#"{ "go": 1 }"#);
+    let mut open = dispatched(&bench);
     bench.kill("Mail/a");
     let mut delivered = 0;
     while let Some(request) = open.pop() {
-        assert!(hear(&mut bench, &request, Word::Answer(None)));
+        assert!(report(&mut bench, &request, RequestEvent::Answer(None)));
         delivered += 1;
-        open.extend(asked(&bench));
+        open.extend(dispatched(&bench));
     }
     assert_eq!(delivered, 20);
 }
@@ -114,8 +118,8 @@ fn a_slow_host_delays_no_request_to_another() {
     );
     let mut get = |key: u32, url: &str| {
         let request = format!(r#"{{ "url": "{url}" }}"#);
-        say(&mut bench, &format!("Get/{key}"), &request);
-        asked(&bench)
+        send_json(&mut bench, &format!("Get/{key}"), &request);
+        dispatched(&bench)
     };
     let slow: Vec<Dispatch> = (0..20).flat_map(|key| get(key, "http://slow/a")).collect();
     assert_eq!(slow.len(), 16);
@@ -124,8 +128,8 @@ fn a_slow_host_delays_no_request_to_another() {
 
     bench.reopen(Arc::new(ScriptEngine));
     let owed = bench.shard.rebuild_actions().unwrap();
-    let is_request = |action: &&Action| matches!(action, Action::Ask(_));
+    let is_request = |action: &&Action| matches!(action, Action::Dispatch(_));
     assert_eq!(owed.iter().filter(is_request).count(), 17);
-    hear(&mut bench, &slow[0], answer("1"));
-    assert_eq!(asked(&bench).len(), 1);
+    report(&mut bench, &slow[0], answer("1"));
+    assert_eq!(dispatched(&bench).len(), 1);
 }

@@ -1,0 +1,55 @@
+//! Proposes the cluster's semantics version and this node's turn limits to a shard's log.
+//!
+//! The version comes from the system state, so every member supports it.
+
+use std::sync::Arc;
+
+use cluster::limits::{SHARE_INSTRUCTIONS, ShardLimits};
+use cluster::query::{self, QueryError};
+use cluster::{Command, SystemState};
+
+use super::{DriverParts, log_unreadable};
+
+/// Proposes changed settings while this node is the leader.
+pub(super) async fn run(parts: Arc<DriverParts>) {
+    let mut states = parts.router.states.clone();
+    loop {
+        let state = Arc::clone(&states.borrow_and_update());
+        match pending_commands(&parts, &state) {
+            Ok(commands) if commands.is_empty() => {}
+            Ok(commands) => parts.propose_all(&commands).await,
+            Err(error) => log_unreadable(parts.shard, "version and limits", &error),
+        }
+        if states.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Wraps background work in a slice if the semantics version supports slices.
+pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
+    match vm::semantics::schedules_fairly(parts.router.states.borrow().semantics) {
+        true => command.sliced(),
+        false => command,
+    }
+}
+
+fn pending_commands(parts: &DriverParts, state: &SystemState) -> Result<Vec<Command>, QueryError> {
+    let mut commands = Vec::new();
+    if state.cluster.is_some() && state.semantics > query::semantics(&*parts.reader)? {
+        commands.push(Command::SetSemantics(state.semantics));
+    }
+    let is_fair = state.cluster.is_some() && vm::semantics::schedules_fairly(state.semantics);
+    if is_fair && query::share(&*parts.reader)? != Some(SHARE_INSTRUCTIONS) {
+        commands.push(Command::Share(SHARE_INSTRUCTIONS));
+    }
+    if let Some(turn) = &parts.limits.turn {
+        let current = query::limits(&*parts.reader)?;
+        if *turn != current.turn {
+            let turn = turn.clone();
+            let limits = ShardLimits { turn, ..current };
+            commands.push(Command::Configure(Box::new(limits)));
+        }
+    }
+    Ok(commands)
+}

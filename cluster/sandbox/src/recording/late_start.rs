@@ -1,0 +1,64 @@
+//! Starts a recording in the middle of a run, from the state that the run had then.
+//!
+//! This works only if a restart with that state reproduces the run exactly.
+
+use vm::{Counts, Limits, Program, TurnContext, Worker};
+
+use super::replay::states;
+use super::{Input, RecordedValue, RecordingError, Step};
+
+/// Returns a restart step that reproduces `worker` as it waits after `step`.
+///
+/// # Errors
+/// Fails if the worker waits somewhere else than a newly started run would.
+pub fn late_start(worker: &Worker, program: &Program, step: &Step) -> Result<Step, RecordingError> {
+    let restarted = restart(worker, program, step, Counts::default());
+    let counts = restarted.and_then(|restarted| worker.counts().without(restarted.counts()));
+    let same = counts.filter(|counts| {
+        restart(worker, program, step, *counts)
+            .is_some_and(|restarted| restarted.waits_like(worker))
+    });
+    let counts = same.ok_or_else(|| {
+        let location = worker.waits_at(program);
+        let location = location.map(|(source, at)| format!(" at {}:{}", source.name, at.line));
+        let message = format!(
+            "{} is in the middle of its run after step {}, waiting{}; a recording must start with a run or at the \
+             worker's first wait, so record from another step or from the start",
+            step.of,
+            step.step,
+            location.unwrap_or_default()
+        );
+        RecordingError::LateStart(message)
+    })?;
+    Ok(Step {
+        input: Input::Restart {
+            worker: worker.name().to_owned(),
+            config: RecordedValue::of(worker.config()),
+            outbox: worker.outbox().map(ToString::to_string),
+            states: states(worker, program),
+            counts,
+        },
+        ..step.clone()
+    })
+}
+
+/// Starts a new run with the states of `worker`.
+fn restart(worker: &Worker, program: &Program, step: &Step, counts: Counts) -> Option<Worker> {
+    let restarted = Worker::new(program, worker.name(), worker.identity().clone());
+    let mut restarted = restarted.ok()?.counting_from(counts);
+    let limits = Limits::default();
+    let context = TurnContext {
+        now_ms: step.time,
+        seed: step.seed.0,
+        limits: &limits,
+        input: Some(step.id.0),
+        semantics: vm::semantics::LATEST,
+    };
+    let input = vm::Input::Restart {
+        config: worker.config().clone(),
+        outbox: worker.outbox().cloned(),
+        states: worker.kept_states(program),
+    };
+    let turn = vm::turn(program, &mut restarted, input, &context);
+    (turn.outcome == vm::Outcome::Waiting).then_some(restarted)
+}

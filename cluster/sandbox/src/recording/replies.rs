@@ -1,0 +1,151 @@
+//! Recorded replies of services and unrecorded instances, matched to the calls of changed scripts.
+//!
+//! Equal calls receive the recorded replies in order, each reply once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::dispatch::{Dispatch, RequestEvent};
+use transport::{Address, MessageId};
+use vm::{CallId, Data, Intent};
+
+use super::{Input, Recording, RecordingError};
+use crate::ExternalServices;
+use crate::event::data;
+
+/// A call to a service or instance that is not simulated.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ExternalCall {
+    /// The caller.
+    pub from: Address,
+    /// The target.
+    pub to: Address,
+    /// The request body.
+    pub message: Data,
+    pub(super) call: CallId,
+}
+
+struct RecordedCall {
+    to: String,
+    message: Data,
+    /// Its progress reports and its reply, if any, in order.
+    responses: Vec<Response>,
+}
+
+/// A recorded progress report or reply.
+pub(super) struct Response {
+    /// Milliseconds after the call.
+    pub(super) after_ms: u64,
+    pub(super) body: Data,
+    pub(super) is_final: bool,
+}
+
+impl ExternalCall {
+    /// Returns the intent of its reply or progress report.
+    pub(super) fn intent(&self, is_final: bool) -> Intent {
+        match is_final {
+            true => Intent::Answer(self.call),
+            false => Intent::Progress(self.call),
+        }
+    }
+}
+
+/// The recorded calls that have not been matched yet.
+pub(super) struct RecordedReplies(Vec<RecordedCall>);
+
+impl RecordedReplies {
+    /// Collects the recorded calls whose target is not simulated.
+    pub(super) fn of(
+        recording: &Recording,
+        is_simulated: &dyn Fn(&str) -> bool,
+    ) -> Result<RecordedReplies, RecordingError> {
+        let mut recorded = Vec::new();
+        for (at, step) in recording.steps.iter().enumerate() {
+            for sent in &step.sent {
+                let Some(call) = sent.call.filter(|_| !is_simulated(&sent.to)) else {
+                    continue;
+                };
+                let later = recording.steps[at..]
+                    .iter()
+                    .filter(|later| later.of == step.of);
+                let mut responses = Vec::new();
+                for later in later {
+                    let (message, is_final) = match &later.input {
+                        Input::Reply {
+                            message, call: of, ..
+                        } if *of == call => (message, true),
+                        Input::Progress {
+                            message, call: of, ..
+                        } if *of == call => (message, false),
+                        _ => continue,
+                    };
+                    responses.push(Response {
+                        after_ms: later.time.saturating_sub(step.time),
+                        body: message.data().map_err(RecordingError::Unreadable)?,
+                        is_final,
+                    });
+                    if is_final {
+                        break;
+                    }
+                }
+                recorded.push(RecordedCall {
+                    to: sent.to.clone(),
+                    message: sent.message.data().map_err(RecordingError::Unreadable)?,
+                    responses,
+                });
+            }
+        }
+        Ok(RecordedReplies(recorded))
+    }
+
+    /// Removes the calls to services whose replies are overridden.
+    pub(super) fn remove_overridden(&mut self, overrides: &BTreeMap<String, Data>) {
+        self.0
+            .retain(|recorded| !overrides.contains_key(name_of(&recorded.to)));
+    }
+
+    /// Removes and returns the responses to the first equal recorded call, if any.
+    pub(super) fn take(&mut self, external_call: &ExternalCall) -> Option<Vec<Response>> {
+        let to = external_call.to.to_string();
+        let is_equal = |recorded: &RecordedCall| {
+            recorded.to == to && recorded.message == external_call.message
+        };
+        let at = self.0.iter().position(is_equal)?;
+        Some(self.0.remove(at).responses)
+    }
+}
+
+/// Returns the `NAME` of `NAME` or `NAME/KEY`.
+fn name_of(address: &str) -> &str {
+    address.split('/').next().unwrap_or_default()
+}
+
+/// Collects the calls to services.
+#[derive(Default)]
+pub(super) struct CallCollector {
+    /// Calls not yet processed by the simulation.
+    pub(super) calls: Vec<ExternalCall>,
+    /// Names that received a message and belong to no deployed worker.
+    pub(super) names: BTreeSet<String>,
+}
+
+impl ExternalServices for CallCollector {
+    fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
+        self.names.insert(request.service.name().to_owned());
+        let (Some(call), Some(from)) = (request.call, request.from.clone()) else {
+            return Some(RequestEvent::Answer(None));
+        };
+        // Ignore retries: a slow recorded reply answers the first attempt.
+        let external_call = ExternalCall {
+            from,
+            to: request.service.clone(),
+            message: data(&request.body),
+            call,
+        };
+        if request.attempt == 1 {
+            self.calls.push(external_call);
+        }
+        None
+    }
+
+    fn abandon(&mut self, _: MessageId) {}
+}

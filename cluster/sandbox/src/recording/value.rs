@@ -1,0 +1,67 @@
+//! Values in a recording: plain JSON if that is lossless, and the binary encoding in base64 otherwise.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use vm::{Data, Limits};
+
+/// The only property of an encoded value. No message has it, because keys that start with `$` are reserved.
+const ENCODED: &str = "$value";
+
+/// A script value in its recorded form.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct RecordedValue(pub Value);
+
+impl Default for RecordedValue {
+    fn default() -> RecordedValue {
+        RecordedValue::of(&Data::Undefined)
+    }
+}
+
+impl RecordedValue {
+    /// Converts a value to its recorded form.
+    #[must_use]
+    pub fn of(data: &Data) -> RecordedValue {
+        let text = data.to_json();
+        let round_trip = vm::data::parse_json(&text, &Limits::default(), true);
+        let value = serde_json::from_str(&text);
+        match (round_trip, value) {
+            (Ok(same), Ok(value)) if same == *data => RecordedValue(value),
+            _ => RecordedValue(serde_json::json!({ ENCODED: STANDARD.encode(data.encode()) })),
+        }
+    }
+
+    /// Decodes the value.
+    ///
+    /// # Errors
+    /// Fails if it is not a valid script value.
+    pub fn data(&self) -> Result<Data, String> {
+        let encoded = self.0.as_object().filter(|object| object.len() == 1);
+        let encoded = encoded.and_then(|object| object.get(ENCODED)?.as_str());
+        if let Some(encoded) = encoded {
+            let bytes = STANDARD
+                .decode(encoded)
+                .map_err(|error| error.to_string())?;
+            return Data::decode(&bytes).map_err(|error| error.to_string());
+        }
+        let data = vm::data::parse_json(&self.0.to_string(), &Limits::default(), true);
+        data.map_err(|error| error.to_string())
+    }
+
+    /// Returns whether the value is `undefined`.
+    #[must_use]
+    pub fn is_nothing(&self) -> bool {
+        *self == RecordedValue::default()
+    }
+
+    /// Returns the value as readable, possibly lossy JSON.
+    #[must_use]
+    pub fn readable(&self) -> Value {
+        match self.data() {
+            Ok(data) => serde_json::from_str(&data.to_json()).unwrap_or_default(),
+            Err(_) => self.0.clone(),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! The status, result, error and state of an instance.
+//!
+//! The sandbox remembers how a run ended even after the shard has pruned the instance.
+
+use cluster::ShardError;
+use cluster::query;
+use cluster::record::{Failure, InstanceStatus};
+use transport::Address;
+use vm::{Data, Program, ScriptError};
+
+use crate::event::data;
+use crate::{ExternalServices, Sandbox, SandboxError};
+
+/// The status and outcome of an instance.
+#[derive(Clone, Debug, PartialEq)]
+pub struct InstanceSummary {
+    /// Whether it is running, or how it ended.
+    pub status: Status,
+    /// The argument of `complete`, or `undefined`.
+    pub result: Data,
+    /// The error, if it failed.
+    pub error: Option<ScriptError>,
+    /// The values of the open `withState` blocks, outermost first.
+    pub state: Vec<Data>,
+}
+
+/// Whether an instance is running, or how it ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    /// Waiting for a message or a timer.
+    Waiting,
+    /// Completed successfully.
+    Completed,
+    /// Failed, and will not restart automatically.
+    Failed,
+    /// Killed.
+    Killed,
+    /// Cancelled, after undoing its open sagas.
+    Cancelled,
+}
+
+impl Status {
+    /// Returns the name used in output.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Status::Waiting => "waiting",
+            Status::Completed => "completed",
+            Status::Failed => "failed",
+            Status::Killed => "killed",
+            Status::Cancelled => "cancelled",
+        }
+    }
+}
+
+impl Status {
+    fn of(status: InstanceStatus, error: Option<&Failure>) -> Status {
+        match status {
+            InstanceStatus::Running => Status::Waiting,
+            InstanceStatus::Completed => Status::Completed,
+            InstanceStatus::Failed => Status::Failed,
+            InstanceStatus::Killed if error.is_some_and(|error| error.code == vm::CANCELLED) => {
+                Status::Cancelled
+            }
+            InstanceStatus::Killed => Status::Killed,
+        }
+    }
+}
+
+impl Default for InstanceSummary {
+    /// Returns the summary of an instance that has not started.
+    fn default() -> InstanceSummary {
+        InstanceSummary {
+            status: Status::Waiting,
+            result: Data::Undefined,
+            error: None,
+            state: Vec::new(),
+        }
+    }
+}
+
+impl<O: ExternalServices> Sandbox<O> {
+    /// Returns the summary of an instance of `program`, or `None` if the instance never existed.
+    ///
+    /// # Errors
+    /// Fails if the instance runs a different program.
+    pub fn summary_of(
+        &self,
+        program: &Program,
+        instance: &Address,
+    ) -> Result<Option<InstanceSummary>, SandboxError> {
+        let view = query::instance(self.state(), instance).map_err(ShardError::from)?;
+        let Some(view) = view else {
+            let ended = self.log.ends.get(instance);
+            return Ok(ended.map(|ended| {
+                let status = Status::of(ended.status, ended.error.as_ref());
+                self.summary(instance, status, ended.result.as_ref())
+            }));
+        };
+        let state = query::open_states(program, &view).map_err(ShardError::from)?;
+        let status = Status::of(view.status, view.error.as_ref());
+        Ok(Some(InstanceSummary {
+            state,
+            ..self.summary(instance, status, view.result.as_ref())
+        }))
+    }
+
+    fn summary(
+        &self,
+        instance: &Address,
+        status: Status,
+        result: Option<&cluster::Body>,
+    ) -> InstanceSummary {
+        let failed = status == Status::Failed;
+        let error = self.log.failures.get(instance).filter(|_| failed);
+        InstanceSummary {
+            status,
+            result: result.map(data).unwrap_or_default(),
+            error: error.cloned(),
+            state: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The stored state of limiters, which implement the `limit` option.
+
+use serde::{Deserialize, Serialize};
+use transport::{Address, ShardId, Stamp};
+use vm::{CallId, Data};
+
+use crate::address::group_of;
+use crate::message::Body;
+
+/// Entries of [`RecentStarts`] that are exact. Beyond them, starts within this fraction of the window share an entry.
+const EXACT_STARTS: usize = 128;
+
+/// The limits on concurrent runs and on the start rate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LimitRule {
+    pub(crate) runs: Option<u32>,
+    /// The number of starts per window, and the window in milliseconds.
+    pub(crate) starts: Option<(u32, u64)>,
+    /// Whether each key group is limited separately.
+    pub(crate) by_group: bool,
+}
+
+/// The state of a limiter, for one key group or for all keys.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Limiter {
+    pub(crate) rule: LimitRule,
+    /// The runs that hold a slot, with their shards. Empty without a concurrency limit.
+    pub(crate) holders: Vec<(ShardId, [u8; 16])>,
+    /// The queue number of the next waiting run.
+    pub(crate) next: u64,
+    /// The time of the oldest start in the window, followed by the number of starts in it.
+    pub(crate) since_ms: u64,
+    pub(crate) started: u32,
+    /// The times of these starts. They are stored in a record of their own.
+    #[serde(skip)]
+    pub(crate) recent: RecentStarts,
+    /// Whether the store may have that record.
+    #[serde(skip)]
+    pub(crate) has_stored_starts: bool,
+}
+
+/// A run queued at a limiter.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct QueuedRun {
+    pub(crate) from: Address,
+    pub(crate) call: CallId,
+    pub(crate) stamp: Stamp,
+}
+
+/// A run's request for a slot: the limiter, the encoded rule, the run's address, and its call.
+pub(crate) type SlotRequest = (Address, Body, Address, CallId);
+
+impl LimitRule {
+    /// Decodes the rule from a run's slot request.
+    pub(crate) fn read(body: &Body) -> LimitRule {
+        let request = body.data().unwrap_or_default();
+        let number = |name: &str| match request.property(name) {
+            Some(Data::Number(number)) => Some(*number as u64),
+            _ => None,
+        };
+        let count = |name: &str| number(name).map(|count| count.min(u64::from(u32::MAX)) as u32);
+        LimitRule {
+            runs: count("runs"),
+            starts: count("starts").zip(number("every")),
+            by_group: request.property("per").is_some(),
+        }
+    }
+
+    /// Returns the key group in which a run is counted.
+    pub(crate) fn group(self, run: &Address) -> u64 {
+        match self.by_group {
+            true => crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default())),
+            false => 0,
+        }
+    }
+
+    /// Returns the body of the message that releases a slot.
+    pub(crate) fn release_body(self) -> Body {
+        match self.by_group {
+            true => {
+                let per = Data::object_from([("per", Data::from("group"))]);
+                Body::from_data(per.unwrap_or_default())
+            }
+            false => Body::default(),
+        }
+    }
+}
+
+impl Limiter {
+    /// Returns whether another run may start.
+    pub(crate) fn has_capacity(&self) -> bool {
+        let started = self.rule.starts.is_none_or(|(max, _)| self.started < max);
+        let holders = self
+            .rule
+            .runs
+            .is_none_or(|max| self.holders.len() < max as usize);
+        started && holders
+    }
+}
+
+/// The starts in the sliding window of a rate limit, oldest first: a time in milliseconds, and how many there were.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RecentStarts(Vec<(u64, u32)>);
+
+impl RecentStarts {
+    /// Takes over the count of a fixed window, as semantics version 3 left it.
+    pub(crate) fn adopt(&mut self, limiter: &Limiter) {
+        if self.0.is_empty() && limiter.started > 0 {
+            self.0.push((limiter.since_ms, limiter.started));
+        }
+    }
+
+    /// Adds a start. Merged starts count from the latest of them, so the rate is never exceeded.
+    pub(crate) fn add(&mut self, now_ms: u64, every_ms: u64) {
+        let width_ms = match self.0.len() < EXACT_STARTS {
+            true => 1,
+            false => every_ms.div_ceil(EXACT_STARTS as u64).max(1),
+        };
+        match self.0.last_mut() {
+            Some(last) if last.0 / width_ms == now_ms / width_ms => *last = (now_ms, last.1 + 1),
+            _ => self.0.push((now_ms, 1)),
+        }
+    }
+
+    /// Removes the starts that have left the window.
+    pub(crate) fn expire(&mut self, now_ms: u64, every_ms: u64) {
+        self.0
+            .retain(|(at_ms, _)| at_ms.saturating_add(every_ms) > now_ms);
+    }
+
+    pub(crate) fn count(&self) -> u32 {
+        self.0.iter().map(|(_, count)| count).sum()
+    }
+
+    pub(crate) fn oldest_ms(&self) -> Option<u64> {
+        self.0.first().map(|(at_ms, _)| *at_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_high_rate_needs_few_entries_and_no_start_expires_early() {
+        const EVERY_MS: u64 = 10_000;
+        let mut starts = RecentStarts::default();
+        for now_ms in 1..=3 * EVERY_MS {
+            starts.expire(now_ms, EVERY_MS);
+            starts.add(now_ms, EVERY_MS);
+            let exact = now_ms.min(EVERY_MS) as u32;
+            assert!((exact..=exact + 100).contains(&starts.count()), "{now_ms}");
+            assert!(starts.0.len() <= 2 * EXACT_STARTS + 2);
+        }
+    }
+}

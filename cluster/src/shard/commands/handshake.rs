@@ -1,0 +1,36 @@
+//! `Handshake` and `HandshakeAck`: a shard announces its new incarnation to another shard, and they exchange their
+//! positions in the old channels.
+//!
+//! Both channels then restart at number 1. Both commands are idempotent.
+
+use crate::entries::command::{Handshake, HandshakeAck};
+use crate::entries::outcome::Outcome;
+use crate::shard::{ShardError, Workers};
+
+pub(crate) fn handshake(
+    workers: &mut Workers,
+    handshake: &Handshake,
+) -> Result<Outcome, ShardError> {
+    let known = workers.outbox.incarnations.of(handshake.source);
+    let outcome = workers.outbox.handshake(handshake)?;
+    workers
+        .outbox
+        .records
+        .untrack_scheduled(Some(handshake.source))?;
+    // On a repeated handshake, runs that started since the first one keep their slots.
+    if workers.outbox.incarnations.of(handshake.source) > known {
+        workers.free_lost_slots(Some(handshake.source))?;
+        workers.repeat_slot_requests(Some(handshake.source))?;
+    }
+    workers.run_queue()?;
+    Ok(outcome)
+}
+
+pub(crate) fn handshake_ack(
+    workers: &mut Workers,
+    handshake_ack: &HandshakeAck,
+) -> Result<Outcome, ShardError> {
+    workers.outbox.handshake_ack(handshake_ack)?;
+    workers.run_queue()?;
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,34 @@
+//! `ServiceReport`: applies the result or progress of a service request, and returns whether the request was still
+//! open.
+
+use crate::entries::command::{EffectDone, EffectResult};
+use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport};
+use crate::entries::outcome::Outcome;
+use crate::shard::{ShardError, Workers};
+
+pub(crate) fn apply(workers: &mut Workers, report: &ServiceReport) -> Result<Outcome, ShardError> {
+    let wanted = workers.apply_report(report)?;
+    workers.run_queue()?;
+    Ok(Outcome::Wanted(wanted))
+}
+
+/// Applies an `EffectDone` from a version 1 leader to a request that a dispatcher now holds.
+pub(crate) fn apply_legacy(
+    workers: &mut Workers,
+    done: &EffectDone,
+) -> Result<Outcome, ShardError> {
+    let event = match &done.result {
+        EffectResult::Acknowledged => RequestEvent::Answer(None),
+        EffectResult::Answer(body) => RequestEvent::Answer(Some(body.clone())),
+        EffectResult::Unanswered { .. } => return Ok(Outcome::Done),
+        EffectResult::TooLarge { reason } => RequestEvent::Error(ServiceError::new(
+            crate::codes::TOO_LARGE,
+            reason.clone(),
+            false,
+        )),
+    };
+    let request = done.message;
+    workers.apply_report(&ServiceReport { request, event })?;
+    workers.run_queue()?;
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,110 @@
+//! Tests of the data that `retention` removes, and of stored failure values.
+
+use super::super::next_runs::{emitted, replays};
+use super::super::scripts::{bench as old_bench, send_json};
+use super::*;
+
+const SCRIPT: &str = "
+const body = (self, { outbox, complete, fail }) => withState(() => null, last => whileLoop(() => waitFor(m => true, m => sequence([
+  modifyState(last, computeState([m], m => () => m.throws ? m.not.there : m)),
+  send(outbox, m),
+  reply(m, m),
+  whenState(readState(m, m => m.fail), fail(m)),
+  whenState(readState(m, m => m.end), complete(m)),
+]))));
+export const Person = act(body, { key: m => m.id, retention: '1s', labels: last => ({ mail: last?.mail }) });
+export const Other = act(body, { key: m => m.id });
+";
+
+fn bench(version: u32) -> Bench {
+    let mut bench = old_bench(&[("test.js", SCRIPT)]);
+    assert_eq!(bench.one(Command::SetSemantics(version)), Outcome::Done);
+    bench
+}
+
+/// Returns the key families of the records that contain a string.
+fn found(bench: &Bench, text: &str) -> String {
+    let all = bench.shard.store().scan(&[1], None, 100_000).unwrap();
+    let has = |bytes: &[u8]| {
+        bytes
+            .windows(text.len())
+            .any(|part| part == text.as_bytes())
+    };
+    let found = all.iter().filter(|(key, value)| has(key) || has(value));
+    found.map(|(key, _)| char::from(key[0])).collect()
+}
+
+#[test]
+fn only_the_dead_letters_of_a_run_outlive_its_retention() {
+    for (end, runs_again) in [
+        ("end", false),
+        ("fail", false),
+        ("throws", false),
+        ("end", true),
+        ("throws", true),
+    ] {
+        let mut bench = bench(4);
+        send_json(
+            &mut bench,
+            "Other/o",
+            r#"{ "throws": 1, "mail": "before@" }"#,
+        );
+        bench.advance(1);
+        send_json(&mut bench, "Person/p", r#"{ "mail": "secret@" }"#);
+        send_json(
+            &mut bench,
+            "Other/o",
+            r#"{ "throws": 1, "mail": "beside@" }"#,
+        );
+        send_json(
+            &mut bench,
+            "Person/p",
+            &format!(r#"{{ "{end}": 1, "mail": "secret@" }}"#),
+        );
+        bench.advance(999);
+        assert!(found(&bench, "secret@").contains('R'), "{end}");
+        let next = runs_again.then(|| send_json(&mut bench, "Person/p", r#"{ "mail": "next@" }"#));
+        bench.advance(1);
+        let dead_letters = if end == "throws" { "x" } else { "" };
+        assert_eq!(
+            found(&bench, "secret@"),
+            dead_letters,
+            "{end}, {runs_again}"
+        );
+        if let Some(next) = next {
+            assert!(
+                query::reply(bench.shard.store(), next.message)
+                    .unwrap()
+                    .is_some()
+            );
+            assert_eq!(emitted(&bench, "Person/p").len(), 1);
+        }
+    }
+}
+
+#[test]
+fn replies_are_removed_even_if_their_steps_were_pruned_or_predate_the_index() {
+    for (version, history_steps) in [(4, 2), (3, 1000)] {
+        let mut bench = bench(version);
+        bench.shard.workers.outbox.records.limits.history_steps = history_steps;
+        for _ in 0..300 {
+            send_json(&mut bench, "Person/p", r#"{ "mail": "secret@" }"#);
+        }
+        bench.one(Command::SetSemantics(4));
+        receipt(bench.kill("Person/p"));
+        bench.advance(1000);
+        assert_eq!(found(&bench, "secret@"), "", "{version}");
+    }
+}
+
+#[test]
+fn the_value_of_a_failure_is_stored_from_version_4_on() {
+    for (version, value) in [(3, None), (4, Some(r#"{"fail":1}"#))] {
+        let mut bench = bench(version);
+        send_json(&mut bench, "Other/o", r#"{ "fail": 1 }"#);
+        let error = bench.view("Other/o").unwrap().error.unwrap();
+        assert_eq!(error.value.as_deref(), value);
+        assert!(error.stack.iter().all(|line| line.line > 0));
+        replays(&bench, "Other/o");
+    }
+}

@@ -1,0 +1,130 @@
+//! Delivers a reply to the instance that made the call.
+//!
+//! A reply bypasses the mailbox and never starts a run. If its turn fails, the worker is back at its call, so the reply
+//! is delivered again after the backoff.
+
+mod child_calls;
+mod limiters;
+mod retried_calls;
+mod unanswered;
+
+use transport::Address;
+use vm::{CallId, Data, Intent};
+
+use crate::address::is_limiter;
+use crate::codes;
+use crate::message::Message;
+use crate::record::{Failure, InstanceRecord, InstanceStatus, MessageFate};
+use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::{ShardError, Workers};
+
+impl Workers {
+    /// Delivers a reply to the caller, or holds it while the caller is paused or backing off.
+    pub(crate) fn deliver_reply(
+        &mut self,
+        call: CallId,
+        message: Message,
+    ) -> Result<(), ShardError> {
+        let is_from_limiter = message.from.as_ref().is_some_and(is_limiter);
+        if is_from_limiter && !self.awaits_slot(&message.to, call)? {
+            // The run ended while it was queued, or was lost in a recovery of its shard.
+            self.outbox
+                .records
+                .note_message(&message, MessageFate::Late);
+            return self.outbox.release_unused_slot(call, message);
+        }
+        let Some((handle, mut instance)) = self.take(&message.to)? else {
+            let cause = Failure::new(
+                codes::UNKNOWN_INSTANCE,
+                format!("there is no instance {}", message.to),
+            );
+            return self.outbox.records.dead_letter(message, cause, None);
+        };
+        if instance.record.status != InstanceStatus::Running {
+            // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
+            if vm::semantics::reports_missing_replies(self.outbox.records.semantics)
+                && matches!(message.body.data(), Ok(Data::Error(_)))
+            {
+                self.outbox
+                    .records
+                    .note_message(&message, MessageFate::Late);
+                self.cache.put(handle, instance);
+                return Ok(());
+            }
+            let cause = Failure::new(
+                codes::ENDED,
+                format!(
+                    "{} is {}, and a reply does not start it again",
+                    message.to,
+                    instance.record.status.as_str()
+                ),
+            );
+            self.cache.put(handle, instance);
+            return self.outbox.records.dead_letter(message, cause, None);
+        }
+        self.outbox.load_for_input(&mut instance)?;
+        if !instance.record.is_suspended() {
+            return self.turn(handle, instance, &TurnTrigger::message(message));
+        }
+        let waits = instance.run.as_ref().is_some_and(|run| run.awaits(call));
+        let is_first = !instance
+            .record
+            .retry_replies
+            .iter()
+            .any(|kept| kept.intent == message.intent);
+        if waits && is_first {
+            self.outbox
+                .records
+                .note_message(&message, MessageFate::Waiting);
+            instance.record.retry_replies.push(message);
+        } else {
+            self.outbox.records.emit_late(&message.to, &message.body);
+            self.outbox
+                .records
+                .note_message(&message, MessageFate::Late);
+        }
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+
+    /// Delivers a source's value to a reader. While the reader is paused or backing off, only the latest value is held.
+    pub(crate) fn deliver_update(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        message: Message,
+    ) -> Result<(), ShardError> {
+        self.outbox.load_for_input(&mut instance)?;
+        if !instance.record.is_suspended() {
+            return self.turn(handle, instance, &TurnTrigger::message(message));
+        }
+        self.outbox
+            .records
+            .note_message(&message, MessageFate::Waiting);
+        let watch = |intent: Intent| match intent {
+            Intent::Emit(watch, _) => Some(watch),
+            _ => None,
+        };
+        let new = watch(message.intent);
+        let kept = &mut instance.record.retry_replies;
+        kept.retain(|kept| watch(kept.intent).is_none() || watch(kept.intent) != new);
+        kept.push(message);
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+
+    /// Delivers replies that were held during a backoff or pause. If a turn fails, the remaining ones are held again.
+    pub(crate) fn redeliver(&mut self, replies: Vec<Message>) -> Result<(), ShardError> {
+        for message in replies {
+            self.deliver(message)?;
+        }
+        Ok(())
+    }
+
+    /// Holds a reply whose turn failed until the backoff ends.
+    pub(crate) fn hold_reply(record: &mut InstanceRecord, trigger: &TurnTrigger) {
+        let address: Address = record.address.clone();
+        record.retry_replies.extend(trigger.as_message(&address));
+    }
+}

@@ -1,0 +1,454 @@
+//! Limiters, at which the runs of a worker with the `limit` option wait to start.
+//!
+//! Runs start in the order in which they reached the limiter, and release their slot however they end. After the loss
+//! of a quorum the limit may be exceeded for a while, but no slot leaks and no run waits forever.
+
+use transport::{Address, ShardId, Stamp};
+use vm::{CallId, Intent};
+
+use crate::codes;
+use crate::keys::{self, decode};
+use crate::message::{Body, Message, Parcel};
+use crate::record::limiter::{LimitRule, Limiter, QueuedRun, RecentStarts, SlotRequest};
+use crate::record::{Failure, InstanceRecord, InstanceStatus, MessageFate};
+use crate::shard::state::timers::TimerKind;
+use crate::shard::{Outbox, Records, ShardError, Workers};
+
+impl Workers {
+    /// Handles a request for a slot, a change of the limit, or the release of a slot.
+    pub(crate) fn deliver_to_limiter(&mut self, message: Message) -> Result<(), ShardError> {
+        let home = self.outbox.records.shard_of(&message.to);
+        if home != self.outbox.records.identity.shard {
+            return self.outbox.send_to(home, &Parcel::Message(message));
+        }
+        let rule = LimitRule::read(&message.body);
+        let group = rule.group(message.from.as_ref().unwrap_or(&message.to));
+        let at = (message.to.clone(), group);
+        let mut limiter = self.outbox.records.limiter(&at)?;
+        match (message.intent, &message.from) {
+            (Intent::Ask(call), Some(from)) => {
+                self.apply_rule(&at, &mut limiter, rule);
+                let waiting = QueuedRun {
+                    from: from.clone(),
+                    call,
+                    stamp: message.stamp.clone(),
+                };
+                self.outbox.records.enqueue_run(&at, &mut limiter, &waiting);
+                self.outbox
+                    .records
+                    .note_message(&message, MessageFate::Waiting);
+                self.outbox.notify_schedule(from, &message.stamp)?;
+            }
+            // The run is already queued, and its worker now has a different limit.
+            (Intent::Tell, Some(_)) => self.apply_rule(&at, &mut limiter, rule),
+            (Intent::Withdraw(call), _) => {
+                self.outbox.records.remove_run(&at, &mut limiter, call)?
+            }
+            _ => {
+                let reason = format!("{} takes no messages", message.to);
+                let cause = Failure::new(codes::UNKNOWN_INSTANCE, reason);
+                return self.outbox.records.dead_letter(message, cause, None);
+            }
+        }
+        self.admit_runs(&at, limiter)
+    }
+
+    /// Applies the worker's current limit, and moves the end of the rate window to match it.
+    fn apply_rule(
+        &mut self,
+        (address, group): &(Address, u64),
+        limiter: &mut Limiter,
+        rule: LimitRule,
+    ) {
+        let every = |rule: &LimitRule| rule.starts.map(|(_, every_ms)| every_ms);
+        let (before, now) = (every(&limiter.rule), every(&rule));
+        limiter.rule = rule;
+        if limiter.started == 0 || before == now {
+            return;
+        }
+        let name = crate::hash::key(address.namespace(), address.name());
+        let ends = |every_ms: u64| limiter.since_ms.saturating_add(every_ms);
+        let store = &mut *self.outbox.records.store;
+        if let Some(due_ms) = before.map(ends) {
+            self.timers
+                .cancel(store, TimerKind::Limiter, name, *group, due_ms);
+        }
+        match now.map(ends) {
+            Some(due_ms) => {
+                self.timers
+                    .set(store, TimerKind::Limiter, name, *group, due_ms, address);
+            }
+            None => (limiter.started, limiter.recent) = (0, RecentStarts::default()),
+        }
+    }
+
+    /// The oldest start has left the window of a rate limit. Before version 4 the window was fixed, and all starts left it.
+    pub(crate) fn advance_rate_window(
+        &mut self,
+        address: Address,
+        group: u64,
+    ) -> Result<(), ShardError> {
+        let at = (address, group);
+        let mut limiter = self.outbox.records.limiter(&at)?;
+        limiter.started = 0;
+        if let Some((_, every_ms)) = limiter.rule.starts {
+            limiter.recent.expire(self.outbox.records.now_ms, every_ms);
+            if let Some(oldest_ms) = limiter.recent.oldest_ms() {
+                limiter.started = limiter.recent.count();
+                self.count_from(&at, &mut limiter, oldest_ms, every_ms);
+            }
+        }
+        self.admit_runs(&at, limiter)
+    }
+
+    /// Sets the timer for when a start leaves the window.
+    fn count_from(
+        &mut self,
+        (address, group): &(Address, u64),
+        limiter: &mut Limiter,
+        since_ms: u64,
+        every_ms: u64,
+    ) {
+        limiter.since_ms = since_ms;
+        self.timers.set(
+            &mut *self.outbox.records.store,
+            TimerKind::Limiter,
+            crate::hash::key(address.namespace(), address.name()),
+            *group,
+            since_ms.saturating_add(every_ms),
+            address,
+        );
+    }
+
+    /// Admits queued runs while there is capacity, then stores the limiter.
+    fn admit_runs(&mut self, at: &(Address, u64), mut limiter: Limiter) -> Result<(), ShardError> {
+        let mut is_waiting = true;
+        while limiter.has_capacity() {
+            let Some(waiting) = self.outbox.records.dequeue_run(at)? else {
+                is_waiting = false;
+                break;
+            };
+            self.admit(at, &mut limiter, waiting)?;
+        }
+        self.outbox.records.store_starts(at, &limiter);
+        let is_idle = !is_waiting && limiter.holders.is_empty() && limiter.started == 0;
+        self.outbox
+            .records
+            .store_limiter(at, (!is_idle).then_some(&limiter));
+        Ok(())
+    }
+
+    /// Admits a run by replying to its request.
+    fn admit(
+        &mut self,
+        at: &(Address, u64),
+        limiter: &mut Limiter,
+        waiting: QueuedRun,
+    ) -> Result<(), ShardError> {
+        let (address, now_ms) = (&at.0, self.outbox.records.now_ms);
+        if limiter.rule.runs.is_some() {
+            let records = &mut self.outbox.records;
+            limiter
+                .holders
+                .push((records.shard_of(&waiting.from), waiting.call.run));
+            if records.tracks_holders() {
+                let holder = keys::encode_record(&waiting.from);
+                records
+                    .store
+                    .put(&keys::slot_holder(&waiting.call.run), holder);
+            }
+        }
+        if let Some((_, every_ms)) = limiter.rule.starts {
+            if limiter.started == 0 {
+                self.count_from(at, limiter, now_ms, every_ms);
+            }
+            limiter.started += 1;
+            if self.outbox.records.slides_windows() {
+                limiter.recent.add(now_ms, every_ms);
+            }
+        }
+        let stamp = self.outbox.records.own_stamp(Some(&waiting.stamp));
+        let fate = MessageFate::Acknowledged {
+            answer: Some(stamp.id),
+        };
+        let from = Some(waiting.from.clone());
+        self.outbox
+            .records
+            .note(&waiting.stamp, from, address, fate);
+        self.outbox.send(Parcel::Message(Message {
+            stamp,
+            from: Some(address.clone()),
+            to: waiting.from,
+            program: None,
+            hops: 0,
+            body: limiter.rule.release_body(),
+            intent: Intent::Answer(waiting.call),
+        }))
+    }
+
+    /// Frees slots after a recovery: those of runs in the recovered shard, or those of all remote runs if this shard
+    /// was recovered.
+    pub(in crate::shard) fn free_lost_slots(
+        &mut self,
+        of: Option<ShardId>,
+    ) -> Result<(), ShardError> {
+        let here = self.outbox.records.identity.shard;
+        for (key, bytes) in crate::shard::scan_all(&*self.outbox.records.store, keys::LIMITER)? {
+            let (at, _): ((Address, u64), Limiter) = decode(&key, &bytes)?;
+            let mut limiter = self.outbox.records.limiter(&at)?;
+            let is_lost = |(shard, _): &mut (ShardId, [u8; 16])| match of {
+                Some(recovered) => *shard == recovered,
+                None => *shard != here,
+            };
+            for (_, run) in limiter.holders.extract_if(.., is_lost) {
+                self.outbox.records.remove_holder(&run);
+            }
+            self.admit_runs(&at, limiter)?;
+        }
+        // A notification that a schedule waits for may be lost as well.
+        self.outbox.resume_due_runs()
+    }
+
+    /// Repeats the slot requests to the limiters of one other shard, or of all, because a request or its reply may be
+    /// lost.
+    pub(in crate::shard) fn repeat_slot_requests(
+        &mut self,
+        of: Option<ShardId>,
+    ) -> Result<(), ShardError> {
+        let here = self.outbox.records.identity.shard;
+        for (key, bytes) in crate::shard::scan_all(&*self.outbox.records.store, keys::SLOT_REQUEST)?
+        {
+            let request: SlotRequest = decode(&key, &bytes)?;
+            let (limiter, _, requester, call) = &request;
+            let home = self.outbox.records.shard_of(limiter);
+            // A limiter in this shard is consistent with the shard's runs.
+            if home == here || of.is_some_and(|shard| shard != home) {
+                continue;
+            }
+            let Some((handle, mut instance)) = self.take(requester)? else {
+                continue;
+            };
+            if instance.record.status == InstanceStatus::Running {
+                self.outbox.load_run(&mut instance)?;
+            }
+            let is_waiting = instance.run.as_ref().is_some_and(|run| run.awaits(*call));
+            let cause = instance.record.cause.clone();
+            self.cache.put(handle, instance);
+            if is_waiting {
+                self.outbox.repeat_slot_request(&cause, &request)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the run that a limiter admitted is still running.
+    pub(super) fn awaits_slot(
+        &mut self,
+        instance: &Address,
+        call: CallId,
+    ) -> Result<bool, ShardError> {
+        let Some((handle, instance)) = self.take(instance)? else {
+            return Ok(false);
+        };
+        let record = &instance.record;
+        let is_waiting = record.status == InstanceStatus::Running && record.run.0 == call.run;
+        self.cache.put(handle, instance);
+        Ok(is_waiting)
+    }
+}
+
+impl Outbox {
+    /// Withdraws a request and sends it again, so that the limiter counts the run once even if it knew the request.
+    fn repeat_slot_request(
+        &mut self,
+        cause: &Stamp,
+        (limiter, body, requester, call): &SlotRequest,
+    ) -> Result<(), ShardError> {
+        for intent in [Intent::Withdraw(*call), Intent::Ask(*call)] {
+            let stamp = self.records.own_stamp(Some(cause));
+            self.send(Parcel::Message(Message {
+                stamp,
+                from: Some(requester.clone()),
+                to: limiter.clone(),
+                program: None,
+                hops: 0,
+                body: body.clone(),
+                intent,
+            }))?;
+        }
+        Ok(())
+    }
+
+    /// Releases a slot that no run is waiting for.
+    pub(super) fn release_unused_slot(
+        &mut self,
+        call: CallId,
+        message: Message,
+    ) -> Result<(), ShardError> {
+        let Some(limiter) = message.from else {
+            return Ok(());
+        };
+        let stamp = self.records.own_stamp(Some(&message.stamp));
+        self.send(Parcel::Message(Message {
+            stamp,
+            from: Some(message.to),
+            to: limiter,
+            program: None,
+            hops: 0,
+            body: message.body,
+            intent: Intent::Withdraw(call),
+        }))
+    }
+
+    /// Releases the slot of a run that ends or restarts.
+    pub(crate) fn release_slot(&mut self, record: &InstanceRecord) -> Result<(), ShardError> {
+        let key = keys::slot_request(record.slot);
+        let Some(bytes) = self.records.store.get(&key)? else {
+            return Ok(());
+        };
+        let (limiter, body, _, _): SlotRequest = decode(&key, &bytes)?;
+        self.records.store.delete(&key);
+        let stamp = self.records.own_stamp(Some(&record.cause));
+        let run = record.run.0;
+        self.send(Parcel::Message(Message {
+            stamp,
+            from: Some(record.address.clone()),
+            to: limiter,
+            program: None,
+            hops: 0,
+            body,
+            intent: Intent::Withdraw(CallId { run, number: 0 }),
+        }))
+    }
+}
+
+impl Records {
+    /// Stores a run's request for a slot.
+    pub(crate) fn store_slot_request(
+        &mut self,
+        instance: &InstanceRecord,
+        limiter: &Address,
+        body: &Body,
+    ) {
+        // It is the run's first call.
+        let (run, number) = (instance.run.0, 0);
+        let call = CallId { run, number };
+        let bytes = keys::encode_record(&(limiter, body, &instance.address, call));
+        self.meta.link(keys::SLOT_REQUEST, &bytes);
+        self.store.put(&keys::slot_request(instance.slot), bytes);
+    }
+
+    fn limiter(&self, (address, group): &(Address, u64)) -> Result<Limiter, ShardError> {
+        let key = keys::limiter(address, *group);
+        let Some(bytes) = self.store.get(&key)? else {
+            return Ok(Limiter::default());
+        };
+        let (_, mut limiter): ((Address, u64), Limiter) = decode(&key, &bytes)?;
+        if self.slides_windows() && limiter.started > 0 {
+            let key = keys::limiter_starts(address, *group);
+            let recent = self.store.get(&key)?.map(|bytes| decode(&key, &bytes));
+            let mut recent: RecentStarts = recent.transpose()?.unwrap_or_default();
+            recent.adopt(&limiter);
+            limiter.recent = recent;
+            limiter.has_stored_starts = true;
+        }
+        Ok(limiter)
+    }
+
+    /// Returns whether rate limits use a sliding window. A fixed one admits twice the rate around its end.
+    fn slides_windows(&self) -> bool {
+        vm::semantics::slides_rate_windows(self.semantics)
+    }
+
+    /// Returns whether the addresses of slot holders are stored, for deadlock detection.
+    fn tracks_holders(&self) -> bool {
+        vm::semantics::tracks_slot_holders(self.semantics)
+    }
+
+    fn remove_holder(&mut self, run: &[u8; 16]) {
+        if self.tracks_holders() {
+            self.store.delete(&keys::slot_holder(run));
+        }
+    }
+
+    fn store_starts(&mut self, (address, group): &(Address, u64), limiter: &Limiter) {
+        let key = keys::limiter_starts(address, *group);
+        if limiter.recent.oldest_ms().is_some() {
+            let bytes = keys::encode_record(&limiter.recent);
+            self.meta.link(keys::LIMITER_STARTS, &bytes);
+            self.store.put(&key, bytes);
+        } else if limiter.has_stored_starts {
+            self.store.delete(&key);
+        }
+    }
+
+    fn store_limiter(&mut self, (address, group): &(Address, u64), limiter: Option<&Limiter>) {
+        let key = keys::limiter(address, *group);
+        match limiter {
+            Some(limiter) => {
+                let bytes = keys::encode_record(&((address, group), limiter));
+                self.meta.link(keys::LIMITER, &bytes);
+                self.store.put(&key, bytes);
+            }
+            None => self.store.delete(&key),
+        }
+    }
+
+    fn enqueue_run(
+        &mut self,
+        (address, group): &(Address, u64),
+        limiter: &mut Limiter,
+        waiting: &QueuedRun,
+    ) {
+        let key = keys::limiter_queue(address, *group, limiter.next);
+        self.store.put_new(&key, keys::encode_record(waiting));
+        limiter.next += 1;
+    }
+
+    /// Removes and returns the run that has waited longest.
+    fn dequeue_run(&mut self, at: &(Address, u64)) -> Result<Option<QueuedRun>, ShardError> {
+        let (from, until) = range(at);
+        let first = self.store.scan(&from, Some(&until), 1)?;
+        let Some((key, bytes)) = first.into_iter().next() else {
+            return Ok(None);
+        };
+        self.store.delete(&key);
+        Ok(Some(decode(&key, &bytes)?))
+    }
+
+    /// Removes an ended run from the slot holders or from the queue.
+    fn remove_run(
+        &mut self,
+        at: &(Address, u64),
+        limiter: &mut Limiter,
+        call: CallId,
+    ) -> Result<(), ShardError> {
+        const PAGE: usize = 1000;
+        if let Some(index) = limiter.holders.iter().position(|(_, run)| *run == call.run) {
+            limiter.holders.remove(index);
+            self.remove_holder(&call.run);
+            return Ok(());
+        }
+        let (mut from, until) = range(at);
+        loop {
+            let page = self.store.scan(&from, Some(&until), PAGE)?;
+            for (key, bytes) in &page {
+                let waiting: QueuedRun = decode(key, bytes)?;
+                if waiting.call.run == call.run {
+                    self.store.delete(key);
+                    return Ok(());
+                }
+            }
+            match page.last() {
+                Some((key, _)) if page.len() == PAGE => from = crate::store::successor(key),
+                _ => return Ok(()),
+            }
+        }
+    }
+}
+
+/// Returns the key range of a limiter's queue.
+fn range((address, group): &(Address, u64)) -> (Vec<u8>, Vec<u8>) {
+    let key = |number| keys::limiter_queue(address, *group, number);
+    (key(0), key(u64::MAX))
+}

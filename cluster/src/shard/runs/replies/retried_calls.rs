@@ -1,0 +1,125 @@
+//! Deduplicates calls that are retried after a timeout, so that a worker processes each call once.
+//!
+//! A retry is dropped while the earlier request is in the mailbox, in progress, or answered. It is delivered if the
+//! worker dropped the earlier request without a reply. Services deduplicate by step key instead.
+
+use transport::{Address, MessageId};
+use vm::{CallId, Intent};
+
+use crate::entries::command::Idempotency;
+use crate::entries::outcome::{Outcome, Progress, Receipt};
+use crate::message::Message;
+use crate::query;
+use crate::record::{InstanceStatus, MessageFate};
+use crate::shard::requests::idempotency;
+use crate::shard::turns::deliver::key_of_call;
+use crate::shard::{Records, ShardError, Workers};
+
+impl Workers {
+    /// Returns whether the worker has answered this call or still may. Otherwise records the message as the call's
+    /// request.
+    pub(in crate::shard) fn is_duplicate_call(
+        &mut self,
+        call: CallId,
+        message: &Message,
+    ) -> Result<bool, ShardError> {
+        let (to, id) = (&message.to, message.stamp.id);
+        let is_duplicate_call = match self.outbox.records.call_receipt(call, to)? {
+            None => false,
+            Some(call_receipt) if call_receipt.message == id => return Ok(false),
+            Some(call_receipt) => {
+                call_receipt.progress != Progress::Queued
+                    || self.is_open(call, to, call_receipt.message)?
+            }
+        };
+        if !is_duplicate_call {
+            let records = &mut self.outbox.records;
+            records.store_call_receipt(call, to, id, Progress::Queued)?;
+        }
+        Ok(is_duplicate_call)
+    }
+
+    /// Returns whether an unanswered request is in the mailbox or in progress.
+    fn is_open(
+        &mut self,
+        call: CallId,
+        to: &Address,
+        request: MessageId,
+    ) -> Result<bool, ShardError> {
+        let earlier = query::message(&*self.outbox.records.store, request)?;
+        match earlier.map(|earlier| earlier.fate) {
+            Some(MessageFate::Waiting) => Ok(true),
+            Some(MessageFate::Applied { .. }) => self.holds(call, to),
+            _ => Ok(false),
+        }
+    }
+
+    fn holds(&mut self, call: CallId, address: &Address) -> Result<bool, ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(false);
+        };
+        let is_running = instance.record.status == InstanceStatus::Running;
+        if is_running {
+            self.outbox.load_run(&mut instance)?;
+        }
+        let run = instance.run.as_ref().filter(|_| is_running);
+        let holds = run.is_some_and(|run| run.holds(call));
+        self.cache.put(handle, instance);
+        Ok(holds)
+    }
+}
+
+impl Records {
+    /// Marks a retryable call as answered.
+    pub(in crate::shard) fn note_reply(
+        &mut self,
+        intent: Intent,
+        by: &Address,
+    ) -> Result<(), ShardError> {
+        match intent {
+            Intent::Answer(call) if call.is_retried() => match self.call_receipt(call, by)? {
+                Some(call_receipt) => {
+                    self.store_call_receipt(call, by, call_receipt.message, Progress::Forwarded)
+                }
+                None => Ok(()),
+            },
+            _ => Ok(()),
+        }
+    }
+
+    fn call_receipt(&self, call: CallId, of: &Address) -> Result<Option<Receipt>, ShardError> {
+        let call_receipt = as_key(call);
+        let scope = idempotency::scope(of, &call_receipt.key);
+        let known = idempotency::lookup(&*self.store, &scope, &call_receipt, self.now_ms)?;
+        Ok(match known {
+            Some(Outcome::Accepted(receipt)) => Some(receipt),
+            _ => None,
+        })
+    }
+
+    fn store_call_receipt(
+        &mut self,
+        call: CallId,
+        of: &Address,
+        message: MessageId,
+        progress: Progress,
+    ) -> Result<(), ShardError> {
+        let call_receipt = as_key(call);
+        let scope = idempotency::scope(of, &call_receipt.key);
+        let receipt = Receipt {
+            message,
+            instance: None,
+            progress,
+            duplicate: false,
+        };
+        self.store_receipt(&scope, call_receipt.digest, self.now_ms, receipt)
+    }
+}
+
+/// Converts a call to an idempotency key, which is stored and expires like a client's.
+fn as_key(call: CallId) -> Idempotency {
+    Idempotency {
+        key: format!("call {}", key_of_call(call)),
+        digest: [0; 32],
+    }
+}

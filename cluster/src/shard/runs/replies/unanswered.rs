@@ -1,0 +1,174 @@
+//! Sends an error to callers whose request a worker failed on, or left unanswered at its end.
+//!
+//! A call fails once no run can answer it. A dead letter, which may be retried, and a successful end fail only calls
+//! that specify how to handle a missing reply. A daemon that keeps running may choose not to answer.
+
+use transport::{Address, Stamp};
+use vm::{CallId, Intent};
+
+use crate::codes;
+use crate::engine::{Effect, End, Thrown, TurnResult, exit};
+use crate::message::{Message, Parcel};
+use crate::record::{Failure, InstanceStatus, TurnInput};
+use crate::shard::state::cache::Instance;
+use crate::shard::turns::effects::resolve;
+use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::{Outbox, Records, ShardError, Workers};
+
+/// An accepted call and its caller.
+pub(in crate::shard) type HeldCall = (CallId, Address);
+
+/// The calls that a turn may leave unanswered, and the error to send them.
+pub(in crate::shard) struct UnansweredCalls {
+    held_calls: Vec<HeldCall>,
+    error: Thrown,
+    hops: u32,
+}
+
+impl Records {
+    /// Returns the calls that a run holds before a turn.
+    pub(in crate::shard) fn held_calls(&self, instance: &Instance) -> Vec<HeldCall> {
+        match vm::semantics::reports_missing_replies(self.semantics) {
+            true => calls_held_by(instance),
+            false => Vec::new(),
+        }
+    }
+
+    /// Returns the calls that a turn may have left unanswered by failing or ending the run. The message of a turn that
+    /// threw is excluded, because it becomes a dead letter.
+    pub(in crate::shard) fn unanswered_after(
+        &self,
+        instance: &Instance,
+        before: Vec<HeldCall>,
+        trigger: &TurnTrigger,
+        ran: &TurnResult,
+    ) -> Option<UnansweredCalls> {
+        if !vm::semantics::reports_missing_replies(self.semantics) {
+            return None;
+        }
+        let (held_calls, error) = match &ran.end {
+            End::Failed(thrown) | End::Trapped(thrown) => (calls_held_by(instance), thrown.clone()),
+            End::KilledSelf => (calls_held_by(instance), killed("it ended itself")),
+            End::Completed(_) => (
+                unanswered_at_end(before, trigger, ran),
+                Failure::new(codes::ENDED, "it completed without a `reply`").into(),
+            ),
+            End::Waiting | End::Deferred => return None,
+        };
+        Some(UnansweredCalls {
+            held_calls,
+            error,
+            hops: trigger.hops + 1,
+        })
+    }
+
+    /// Fails the calls that a run no longer holds after a failed turn.
+    pub(in crate::shard) fn fail_dropped_calls(
+        &mut self,
+        instance: &Instance,
+        open: UnansweredCalls,
+    ) {
+        let held = calls_held_by(instance);
+        let record = &instance.record;
+        let by = (&record.address, &record.cause, open.hops);
+        for held_call in open.held_calls {
+            if !held.contains(&held_call) {
+                self.fail_call(held_call, by, &open.error);
+            }
+        }
+    }
+
+    /// Fails the call of a message that became a dead letter.
+    pub(in crate::shard) fn fail_dead_letter_call(&mut self, letter: &Message, cause: &Failure) {
+        if let (Intent::Ask(call), Some(from)) = (letter.intent, &letter.from)
+            && call.handles_errors()
+        {
+            let error = cause.clone().into();
+            let by = (&letter.to, &letter.stamp, letter.hops + 1);
+            self.fail_call((call, from.clone()), by, &error);
+        }
+    }
+
+    /// Queues an error reply. `by` is the callee, the cause, and the length of the message chain.
+    fn fail_call(&mut self, held_call: HeldCall, by: (&Address, &Stamp, u32), error: &Thrown) {
+        let ((call, to), (from, cause, hops)) = (held_call, by);
+        let stamp = self.own_stamp(Some(cause));
+        self.error_replies.push(Message {
+            stamp,
+            from: Some(from.clone()),
+            to,
+            program: None,
+            hops,
+            body: exit::no_reply(from, error, self.wording()),
+            intent: Intent::Answer(call),
+        });
+    }
+}
+
+impl Outbox {
+    /// Fails all calls that a run holds, when it ends without a turn.
+    pub(in crate::shard) fn fail_held_calls(
+        &mut self,
+        instance: &mut Instance,
+        reason: &str,
+    ) -> Result<(), ShardError> {
+        let reports = vm::semantics::reports_missing_replies(self.records.semantics);
+        if !reports || instance.record.status != InstanceStatus::Running {
+            return Ok(());
+        }
+        self.load_run(instance)?;
+        let error = killed(reason);
+        let by = (&instance.record.address, &instance.record.cause, 0);
+        for held_call in calls_held_by(instance) {
+            self.records.fail_call(held_call, by, &error);
+        }
+        Ok(())
+    }
+}
+
+impl Workers {
+    /// Sends the command's error replies, and runs the resulting jobs within its budget.
+    pub(in crate::shard) fn send_error_replies(&mut self) -> Result<(), ShardError> {
+        while !self.outbox.records.error_replies.is_empty() {
+            for message in std::mem::take(&mut self.outbox.records.error_replies) {
+                self.outbox.send(Parcel::Message(message))?;
+            }
+            self.run_queue()?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the calls that a completed run left unanswered, if they specify how to handle a missing reply.
+fn unanswered_at_end(
+    mut held_calls: Vec<HeldCall>,
+    trigger: &TurnTrigger,
+    ran: &TurnResult,
+) -> Vec<HeldCall> {
+    if let TurnInput::Message {
+        from: Some(from),
+        call: Some(call),
+        ..
+    } = &trigger.input
+    {
+        held_calls.push((*call, from.clone()));
+    }
+    let answers = |effect: &Effect, held: CallId| matches!(effect, Effect::Send { intent: Intent::Answer(call), .. } if *call == held);
+    held_calls.retain(|(call, _)| {
+        call.handles_errors() && !ran.effects.iter().any(|effect| answers(effect, *call))
+    });
+    held_calls
+}
+
+fn killed(reason: &str) -> Thrown {
+    Failure::new(codes::KILLED, reason).into()
+}
+
+/// Returns the calls from other workers that a run holds.
+fn calls_held_by(instance: &Instance) -> Vec<HeldCall> {
+    let held_calls = instance.run.iter().flat_map(|run| run.unanswered());
+    // Every caller has an address.
+    let resolved =
+        held_calls.filter_map(|(call, from)| Some((call, resolve(&instance.record, &from).ok()?)));
+    resolved.collect()
+}

@@ -1,0 +1,105 @@
+//! Replies that arrive after the response: through a webhook (`Http` with `webhook`), or from a bus service that had
+//! accepted the request.
+//!
+//! A step has the same webhook address in all attempts. The address cannot be guessed, because its token derives from a
+//! secret that only this shard has. A repeated reply is distinguished from a different one.
+
+use transport::MessageId;
+
+use super::step_of;
+use crate::builtin::BuiltIn;
+use crate::entries::dispatch::{RequestEvent, ServiceReport};
+use crate::entries::outcome::{Progress, Receipt};
+use crate::keys::{self, QueryError};
+use crate::message::{Body, Message};
+use crate::query::receipts;
+use crate::record::{RequestRecord, RequestState};
+use crate::shard::{Records, ShardError};
+
+/// The key derivation context of the secret.
+const SECRET_CONTEXT: &str = "troupe: answers that are posted";
+
+/// Returns whether the request is answered through a webhook.
+fn has_webhook(message: &Message) -> bool {
+    BuiltIn::of(message.to.name()) == Some(BuiltIn::Http)
+        && message.body.data().is_ok_and(|body| {
+            let webhook = body.property("webhook");
+            webhook.is_some_and(|webhook| !webhook.is_nullish())
+        })
+}
+
+/// Returns the receipt scope of a request's reply.
+fn scope_of_answer(request: MessageId) -> [u8; 32] {
+    blake3::derive_key("troupe: the answer to a request", &request.0)
+}
+
+fn digest(answer: Option<&Body>) -> [u8; 32] {
+    *blake3::hash(answer.map_or(&[], |body| &**body.bytes())).as_bytes()
+}
+
+impl Records {
+    /// Creates the webhook secret on the first `Http` request. It derives from the entry's entropy, which the leader
+    /// takes from the operating system and no worker sees.
+    pub(super) fn ensure_webhook_secret(&mut self, service: &str) -> Result<(), QueryError> {
+        let key = keys::webhook_secret();
+        let is_due = BuiltIn::of(service) == Some(BuiltIn::Http)
+            && vm::semantics::accepts_posted_replies(self.semantics)
+            && self.store.get(&key)?.is_none();
+        if is_due {
+            let secret = blake3::derive_key(SECRET_CONTEXT, &self.entropy);
+            self.meta.link(keys::WEBHOOK_SECRET, &secret);
+            self.store.put(&key, bytes::Bytes::copy_from_slice(&secret));
+        }
+        Ok(())
+    }
+
+    /// Stores a receipt by which a webhook reply finds its request.
+    pub(super) fn note_webhook(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
+        if !vm::semantics::accepts_posted_replies(self.semantics) || !has_webhook(&request.message)
+        {
+            return Ok(());
+        }
+        let scope = receipts::scope_of_step(step_of(&request.message));
+        let receipt = receipt(request.message.stamp.id);
+        self.store_receipt(&scope, [0; 32], request.expires_ms, receipt)
+    }
+
+    /// Stores the digest of a reply whose sender may repeat it after a lost acknowledgement.
+    pub(super) fn note_late_answer(
+        &mut self,
+        request: &RequestRecord,
+        answer: Option<&Body>,
+    ) -> Result<(), ShardError> {
+        let is_late =
+            matches!(request.state, RequestState::Accepted(_)) || has_webhook(&request.message);
+        if !vm::semantics::accepts_posted_replies(self.semantics) || !is_late {
+            return Ok(());
+        }
+        let id = request.message.stamp.id;
+        self.store_receipt(
+            &scope_of_answer(id),
+            digest(answer),
+            self.now_ms,
+            receipt(id),
+        )
+    }
+
+    /// Returns whether the report repeats the reply that the request already received.
+    pub(super) fn is_repeated_reply(&self, report: &ServiceReport) -> Result<bool, ShardError> {
+        let RequestEvent::Answer(answer) = &report.event else {
+            return Ok(false);
+        };
+        let scope = scope_of_answer(report.request);
+        let earlier = receipts::message(&*self.store, &scope, digest(answer.as_ref()))?;
+        Ok(earlier.is_some())
+    }
+}
+
+fn receipt(message: MessageId) -> Receipt {
+    Receipt {
+        message,
+        instance: None,
+        progress: Progress::Queued,
+        duplicate: false,
+    }
+}

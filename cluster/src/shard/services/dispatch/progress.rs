@@ -1,0 +1,165 @@
+//! Reports the progress and failed attempts of open requests to their senders.
+//!
+//! Progress causes a turn, and a failed attempt adds a line to history. Later attempts are reported at growing
+//! intervals, so that a long outage does not fill a history.
+
+use crate::shard::{Outbox, Records, Workers};
+use vm::{Data, Intent};
+
+use super::ShardError;
+use crate::codes;
+use crate::entries::dispatch::ServiceError;
+use crate::keys;
+use crate::message::{Body, Message, Parcel};
+use crate::record::{
+    AttemptError, InstanceStatus, MessageFate, RequestRecord, TurnInput, TurnOutcome,
+};
+use crate::shard::turns::turn::TurnTrigger;
+
+/// The number of attempts that are all reported. After that, only powers of two are.
+const ATTEMPTS_REPORTED: u32 = 4;
+
+impl Records {
+    /// Stores the error of a call's latest attempt, for operators.
+    pub(super) fn note_error(&mut self, request: &RequestRecord, error: &ServiceError) {
+        let call = request.message.intent.call_id();
+        let Some(call) = call.filter(|_| self.tracks_calls()) else {
+            return;
+        };
+        let record = AttemptError {
+            at_ms: self.now_ms,
+            code: error.code.clone(),
+            status: error.status,
+            message: error.summary(),
+        };
+        self.store
+            .put(&keys::call_error(&call), keys::encode_record(&record));
+    }
+
+    /// Like [`Records::note_error`], for an attempt that got no reply.
+    pub(super) fn note_no_response(&mut self, request: &RequestRecord, reason: &str) {
+        let error = ServiceError::new(codes::SERVICE_SILENT, reason, true);
+        self.note_error(request, &error);
+    }
+}
+
+impl Outbox {
+    /// Sends a service's progress report to the caller.
+    pub(super) fn report_progress(
+        &mut self,
+        request: &Message,
+        body: Body,
+    ) -> Result<(), ShardError> {
+        match request.intent.call_id() {
+            Some(call) => self.notify_sender(request, body, Intent::Progress(call)),
+            None => Ok(()),
+        }
+    }
+
+    /// Reports a failed attempt, and the delay before the next one, to the request's sender.
+    pub(super) fn report_attempt(
+        &mut self,
+        request: &RequestRecord,
+        note: &str,
+        delay_ms: u64,
+    ) -> Result<(), ShardError> {
+        let attempts = request.attempts;
+        if attempts > ATTEMPTS_REPORTED && !attempts.is_power_of_two() {
+            return Ok(());
+        }
+        let delay = match delay_ms {
+            0 => None,
+            ms if ms.is_multiple_of(1000) => Some(format!("{} s", ms / 1000)),
+            ms => Some(format!("{ms} ms")),
+        };
+        let line = self.records.wording().attempt_note(note, delay.as_deref());
+        let line = Body::from_data(Data::text(line));
+        self.notify_sender(&request.message, line, Intent::Report)
+    }
+
+    pub(super) fn notify_sender(
+        &mut self,
+        request: &Message,
+        body: Body,
+        intent: Intent,
+    ) -> Result<(), ShardError> {
+        let to = request.from.clone().filter(|sender| sender.key().is_some());
+        let Some(to) = to else { return Ok(()) };
+        let stamp = self.records.own_stamp(Some(&request.stamp));
+        self.send(Parcel::Message(Message {
+            stamp,
+            from: Some(request.to.without_key()),
+            to,
+            program: None,
+            hops: 0,
+            body,
+            intent,
+        }))
+    }
+}
+
+impl Workers {
+    /// Delivers a progress report if the call is still waiting.
+    pub(crate) fn deliver_progress(
+        &mut self,
+        call: vm::CallId,
+        message: Message,
+    ) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(&message.to)? else {
+            return Ok(());
+        };
+        let runs = instance.record.status == InstanceStatus::Running;
+        let is_suspended = instance.record.is_suspended();
+        if runs && (!is_suspended || self.outbox.records.tracks_calls()) {
+            self.outbox.load_run(&mut instance)?;
+            let awaits = instance.run.as_ref().is_some_and(|run| run.awaits(call));
+            if awaits && !is_suspended {
+                return self.turn(handle, instance, &TurnTrigger::message(message));
+            }
+            if awaits {
+                // Only the newest report is held until the instance continues.
+                let kept = &mut instance.record.retry_replies;
+                let older = kept.iter().position(|kept| kept.intent == message.intent);
+                let records = &mut self.outbox.records;
+                if let Some(older) = older {
+                    records.note_message(&kept.remove(older), MessageFate::Late);
+                }
+                records.note_message(&message, MessageFate::Waiting);
+                kept.push(message);
+                self.cache.put(handle, instance);
+                return Ok(());
+            }
+        }
+        self.cache.put(handle, instance);
+        self.outbox
+            .records
+            .note_message(&message, MessageFate::Late);
+        Ok(())
+    }
+
+    /// Adds the result of an attempt to the sender's history.
+    pub(crate) fn deliver_report(&mut self, message: Message) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(&message.to)? else {
+            return Ok(());
+        };
+        if instance.record.status != InstanceStatus::Running {
+            self.cache.put(handle, instance);
+            return Ok(());
+        }
+        instance.record.step += 1;
+        let note = message.body.data().ok();
+        let note = note.as_ref().and_then(Data::as_text);
+        let input = TurnInput::Attempt {
+            from: message.from,
+            note: note
+                .map(vm::text::Text::to_string_lossy)
+                .unwrap_or_default(),
+        };
+        let trigger = TurnTrigger::input(message.stamp, input);
+        self.outbox
+            .records
+            .note_without_turn(&mut instance, &trigger, &TurnOutcome::Waiting)?;
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+}

@@ -1,0 +1,168 @@
+//! Moves requests between the sections of the request index.
+//!
+//! A request is in exactly one section, and every request that waits for a time has a timer.
+
+use crate::shard::{Records, Workers};
+use transport::{Address, MessageId};
+
+use super::ShardError;
+use super::order::ordered_sender;
+use crate::keys::{self, decode};
+use crate::message::Message;
+use crate::record::{RequestRecord, RequestState};
+use crate::shard::state::timers::TimerKind;
+
+impl Workers {
+    /// Marks a request as ready to send.
+    pub(super) fn ready_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
+        let number = self.next_request_number(&request.message);
+        let slot = self.dispatchers.slot(&request.message.to.without_key());
+        let id = keys::encode_record(&request.message.stamp.id);
+        self.outbox
+            .records
+            .store
+            .put(&keys::request_ready(slot, number), id);
+        self.outbox.records.store_request(&RequestRecord {
+            state: RequestState::Ready,
+            number,
+            ..request
+        });
+        Ok(())
+    }
+
+    /// Makes a request wait until `due_ms`, in the given state.
+    pub(super) fn delay_request(
+        &mut self,
+        request: RequestRecord,
+        state: RequestState,
+        due_ms: u64,
+    ) -> Result<(), ShardError> {
+        let service = request.message.to.without_key();
+        self.unindex_request(&request);
+        let number = self.next_request_number(&request.message);
+        let slot = self.dispatchers.slot(&service);
+        let id = keys::encode_record(&request.message.stamp.id);
+        self.outbox
+            .records
+            .store
+            .put(&keys::request_timed(slot, due_ms, number), id);
+        self.timers.set(
+            &mut *self.outbox.records.store,
+            TimerKind::Service,
+            slot,
+            number,
+            due_ms,
+            &service,
+        );
+        self.outbox.records.store_request(&RequestRecord {
+            state,
+            number,
+            ..request
+        });
+        self.send_ready(&service)
+    }
+
+    /// Retries or abandons the requests of a service that are due.
+    pub(crate) fn process_due_requests(&mut self, service: &Address) -> Result<(), ShardError> {
+        let slot = self.dispatchers.slot(service);
+        let from = keys::requests(slot, keys::RequestSection::Timed);
+        let until = keys::request_timed(slot, self.outbox.records.now_ms.saturating_add(1), 0);
+        if slot == 0 {
+            return Ok(());
+        }
+        for (key, bytes) in crate::shard::scan_range(&*self.outbox.records.store, from, &until)? {
+            let id: MessageId = decode(&key, &bytes)?;
+            let Some(mut request) = self.outbox.records.open_request(id)? else {
+                continue;
+            };
+            if request.expires_ms <= self.outbox.records.now_ms {
+                let reason = self.outbox.records.wording().request_expired();
+                self.abandon_request(&request, reason)?;
+                continue;
+            }
+            self.unindex_request(&request);
+            if matches!(request.state, RequestState::Accepted(_)) {
+                request.attempts += 1;
+                let reason = "the service accepted the request, but did not reply in the time that it specified";
+                self.outbox.records.note_no_response(&request, reason);
+            }
+            self.ready_request(request)?;
+        }
+        self.send_ready(service)
+    }
+
+    /// Removes a request from its section of the index.
+    pub(super) fn unindex_request(&mut self, request: &RequestRecord) {
+        let service = request.message.to.without_key();
+        let slot = self.dispatchers.slot(&service);
+        let number = request.number;
+        match request.state {
+            RequestState::Ready => {
+                self.outbox
+                    .records
+                    .store
+                    .delete(&keys::request_ready(slot, number));
+                self.dispatcher(&service).remove(number);
+            }
+            RequestState::BackingOff(due_ms) | RequestState::Accepted(due_ms) => {
+                self.outbox
+                    .records
+                    .store
+                    .delete(&keys::request_timed(slot, due_ms, number));
+                let store = &mut *self.outbox.records.store;
+                self.timers
+                    .cancel(store, TimerKind::Service, slot, number, due_ms);
+            }
+            RequestState::Held => {
+                if let Some(sender) = ordered_sender(&request.message) {
+                    self.outbox
+                        .records
+                        .store
+                        .delete(&keys::request_held(slot, &sender, number));
+                }
+            }
+        }
+    }
+
+    /// Removes a finished request, and releases those that it blocked.
+    pub(super) fn remove_request(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
+        let service = request.message.to.without_key();
+        self.unindex_request(request);
+        self.outbox.records.delete_request(request);
+        let dispatcher = self.dispatcher(&service);
+        dispatcher.record.waiting = dispatcher.record.waiting.saturating_sub(1);
+        dispatcher.changed = true;
+        self.release_sender(&request.message)?;
+        self.send_ready(&service)
+    }
+
+    pub(super) fn next_request_number(&mut self, message: &Message) -> u64 {
+        let dispatcher = self.dispatcher(&message.to.without_key());
+        let number = dispatcher.record.next;
+        dispatcher.record.next += 1;
+        dispatcher.changed = true;
+        number
+    }
+}
+
+impl Records {
+    /// Deletes the records of a request, except for its index entry.
+    pub(super) fn delete_request(&mut self, request: &RequestRecord) {
+        let id = request.message.stamp.id;
+        self.meta.link(keys::REQUEST, &id.0);
+        self.store.delete(&keys::request(id));
+        if let Some(call) = request.message.intent.call_id() {
+            self.store.delete(&keys::request_of_call(&call));
+            if self.tracks_calls() {
+                self.store.delete(&keys::call_error(&call));
+            }
+        }
+    }
+
+    pub(super) fn store_request(&mut self, request: &RequestRecord) {
+        let bytes = keys::encode_record(request);
+        self.meta.link(keys::REQUEST, &bytes);
+        self.store
+            .put(&keys::request(request.message.stamp.id), bytes);
+    }
+}

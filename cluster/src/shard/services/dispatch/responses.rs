@@ -1,0 +1,294 @@
+//! Handles service responses: replies, work in progress, errors and timeouts.
+//!
+//! The first reply or permanent error to any attempt ends the request. Later responses change nothing.
+
+use crate::shard::{Outbox, Records, Workers};
+use transport::Address;
+use vm::{Data, Intent};
+
+use super::{ShardError, attempts_of, failure, is_repeat, send_action};
+use crate::codes;
+use crate::entries::action::Action;
+use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport, is_retryable};
+use crate::message::{Body, Message, Parcel};
+use crate::record::MessageFate;
+use crate::record::{RequestRecord, RequestState};
+
+impl Workers {
+    /// Applies a report on a request. Returns false if the request is no longer open, unless the report repeats the
+    /// accepted reply.
+    pub(crate) fn apply_report(&mut self, report: &ServiceReport) -> Result<bool, ShardError> {
+        let Some(request) = self.outbox.records.open_request(report.request)? else {
+            return self.outbox.records.is_repeated_reply(report);
+        };
+        let service = request.message.to.without_key();
+        match &report.event {
+            RequestEvent::Answer(body) => {
+                let records = &mut self.outbox.records;
+                records.note_late_answer(&request, body.as_ref())?;
+                self.widen(&service);
+                self.remove_request(&request)?;
+                self.outbox.answer_request(&request.message, body.clone())?;
+            }
+            RequestEvent::Working { for_ms } => self.mark_accepted(request, *for_ms)?,
+            RequestEvent::Progress { for_ms, body } => {
+                let original = request.message.clone();
+                self.mark_accepted(request, *for_ms)?;
+                self.outbox.report_progress(&original, body.clone())?;
+            }
+            RequestEvent::Error(error) => self.fail_request(request, error)?,
+            RequestEvent::NoResponse { attempt, reason } => {
+                if *attempt == request.attempts + 1 && request.state == RequestState::Ready {
+                    self.narrow(&service);
+                    self.handle_no_response(request, reason)?;
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Suspends retries for `for_ms` while the service works on a request, and unblocks the sender's next message.
+    fn mark_accepted(&mut self, request: RequestRecord, for_ms: u64) -> Result<(), ShardError> {
+        let until_ms = self.outbox.records.now_ms.saturating_add(for_ms);
+        // Accepted work extends the request's expiry, unless the call has its own timeout.
+        let expires_ms = match has_own_timeout(&request.message) {
+            true => request.expires_ms,
+            false => until_ms.saturating_add(self.outbox.records.limits.service_time_to_live_ms),
+        };
+        let due_ms = until_ms.min(expires_ms);
+        if !matches!(request.state, RequestState::Accepted(_)) {
+            self.widen(&request.message.to.without_key());
+        }
+        let message = request.message.clone();
+        let request = RequestRecord {
+            expires_ms,
+            ..request
+        };
+        self.delay_request(request, RequestState::Accepted(due_ms), due_ms)?;
+        self.release_sender(&message)?;
+        self.send_ready(&message.to.without_key())
+    }
+
+    /// Retries a failed request after a backoff, or ends it.
+    fn fail_request(
+        &mut self,
+        mut request: RequestRecord,
+        error: &ServiceError,
+    ) -> Result<(), ShardError> {
+        let service = request.message.to.without_key();
+        if error.status == Some(429) {
+            self.narrow(&service);
+        } else {
+            self.widen(&service);
+        }
+        let is_repeat = is_repeat(&request);
+        let may_pass = error.passing
+            || error
+                .status
+                .is_some_and(|code| is_retryable(code, is_repeat));
+        request.attempts += 1;
+        let backoff_ms = self
+            .outbox
+            .records
+            .request_backoff_ms(&request)
+            .max(error.retry_after_ms.unwrap_or(0));
+        let due_ms = self.outbox.records.now_ms.saturating_add(backoff_ms);
+        let may_retry = attempts_of(&request.message).is_none_or(|max| request.attempts < max);
+        if may_pass && may_retry && due_ms < request.expires_ms {
+            self.outbox
+                .records
+                .note_still_waiting(&request.message, request.attempts)?;
+            self.outbox.records.note_error(&request, error);
+            self.outbox
+                .report_attempt(&request, &describe(error), backoff_ms)?;
+            return self.delay_request(request, RequestState::BackingOff(due_ms), due_ms);
+        }
+        self.remove_request(&request)?;
+        match &error.answer {
+            Some(answer) => self
+                .outbox
+                .answer_request(&request.message, Some(answer.clone())),
+            None => {
+                let error = ServiceError {
+                    passing: may_pass,
+                    ..error.clone()
+                };
+                self.outbox.reject_request(&request.message, &error)
+            }
+        }
+    }
+
+    /// Requeues a request that got no response behind the waiting ones, so that it cannot block them. A call with an
+    /// attempt limit retries on its own instead.
+    fn handle_no_response(
+        &mut self,
+        mut request: RequestRecord,
+        reason: &str,
+    ) -> Result<(), ShardError> {
+        if request.expires_ms <= self.outbox.records.now_ms {
+            return self.abandon_request(&request, reason);
+        }
+        if attempts_of(&request.message).is_some() {
+            return Ok(());
+        }
+        request.attempts += 1;
+        self.outbox
+            .records
+            .note_still_waiting(&request.message, request.attempts)?;
+        self.outbox.records.note_no_response(&request, reason);
+        self.outbox.report_attempt(&request, reason, 0)?;
+        let service = request.message.to.without_key();
+        self.unindex_request(&request);
+        self.ready_request(request)?;
+        self.send_ready(&service)
+    }
+
+    /// Resends a request because the caller's timeout for this attempt expired.
+    pub(super) fn retry_after_timeout(
+        &mut self,
+        mut request: RequestRecord,
+    ) -> Result<(), ShardError> {
+        let max = attempts_of(&request.message).unwrap_or(u32::MAX);
+        if request.state != RequestState::Ready || request.attempts + 1 >= max {
+            return Ok(());
+        }
+        request.attempts += 1;
+        self.outbox
+            .records
+            .note_still_waiting(&request.message, request.attempts)?;
+        let reason = self.outbox.records.wording().attempt_timed_out();
+        self.outbox.records.note_no_response(&request, reason);
+        self.outbox.report_attempt(&request, reason, 0)?;
+        self.outbox.records.store_request(&request);
+        self.resend(&request)
+    }
+
+    /// Resends a request if it is in flight.
+    pub(super) fn resend(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
+        let service = request.message.to.without_key();
+        let dispatcher = self.dispatcher(&service);
+        if dispatcher.window.contains_key(&request.number) {
+            let action = send_action(&*self.outbox.records.store, request, true)?;
+            self.outbox.records.actions.extend(action);
+        }
+        Ok(())
+    }
+
+    /// Abandons a request that has expired.
+    pub(super) fn abandon_request(
+        &mut self,
+        request: &RequestRecord,
+        reason: &str,
+    ) -> Result<(), ShardError> {
+        let message = format!(
+            "the service {} did not answer in {} attempts: {reason}",
+            request.message.to.without_key(),
+            request.attempts + 1,
+        );
+        self.outbox
+            .records
+            .actions
+            .push(Action::AbandonRequest(request.message.stamp.id));
+        self.remove_request(request)?;
+        if has_own_timeout(&request.message) {
+            // The worker handles the call's timeout itself.
+            self.outbox
+                .records
+                .note_message(&request.message, MessageFate::Late);
+            return Ok(());
+        }
+        let error = ServiceError::new(codes::SERVICE_SILENT, message, true);
+        self.outbox.reject_request(&request.message, &error)
+    }
+}
+
+impl Records {
+    /// Returns the backoff before the next attempt.
+    fn request_backoff_ms(&self, request: &RequestRecord) -> u64 {
+        if let Intent::Request(_, terms) = request.message.intent
+            && let Some(backoff) = terms.backoff
+        {
+            return backoff.delay_ms(request.attempts);
+        }
+        let doublings = request.attempts.min(32) - 1;
+        let backoff_ms = self.limits.service_backoff_min_ms;
+        backoff_ms
+            .saturating_mul(1 << doublings)
+            .min(self.limits.service_backoff_max_ms)
+    }
+}
+
+impl Outbox {
+    /// Forwards a service's reply to the sender. For a call, an empty reply becomes `null`.
+    fn answer_request(&mut self, original: &Message, body: Option<Body>) -> Result<(), ShardError> {
+        let is_call = original.intent.call_id().is_some();
+        let body = body.or_else(|| is_call.then(|| Body::from_data(Data::Null)));
+        let Some((body, to)) = body.zip(original.from.clone()) else {
+            self.records
+                .note_message(original, MessageFate::Acknowledged { answer: None });
+            return Ok(());
+        };
+        self.reply_of_service(original, to, body)
+    }
+
+    /// Reports a permanent failure to the caller, or turns a one-way message into a dead letter.
+    pub(super) fn reject_request(
+        &mut self,
+        original: &Message,
+        error: &ServiceError,
+    ) -> Result<(), ShardError> {
+        match (original.intent.call_id(), original.from.clone()) {
+            (Some(_), Some(to)) => {
+                // Before version 3 the worker did not receive the service's retry delay.
+                let is_exposed = vm::semantics::exposes_retry_hints(self.records.semantics);
+                let error = ServiceError {
+                    retry_after_ms: error.retry_after_ms.filter(|_| is_exposed),
+                    ..error.clone()
+                };
+                self.reply_of_service(original, to, error.to_body())
+            }
+            _ => self
+                .records
+                .dead_letter(original.clone(), failure(error), None),
+        }
+    }
+
+    fn reply_of_service(
+        &mut self,
+        original: &Message,
+        to: Address,
+        body: Body,
+    ) -> Result<(), ShardError> {
+        let stamp = self.records.own_stamp(Some(&original.stamp));
+        let answer = Some(stamp.id);
+        self.records
+            .note_message(original, MessageFate::Acknowledged { answer });
+        self.send(Parcel::Message(Message {
+            stamp,
+            from: Some(original.to.without_key()),
+            to,
+            program: None,
+            hops: 0,
+            body,
+            intent: original
+                .intent
+                .call_id()
+                .map_or(Intent::Tell, Intent::Answer),
+        }))
+    }
+}
+
+/// Formats a service error for history.
+fn describe(error: &ServiceError) -> String {
+    match error.status {
+        Some(status) if !error.message.contains(&status.to_string()) => {
+            format!("{status} {}", error.message)
+        }
+        _ => error.message.clone(),
+    }
+}
+
+/// Returns whether a call has its own timeout.
+fn has_own_timeout(message: &Message) -> bool {
+    matches!(message.intent, Intent::Request(_, terms) if terms.until_ms.is_some())
+}

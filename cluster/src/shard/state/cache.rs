@@ -1,0 +1,248 @@
+//! The cache of decoded instances.
+//!
+//! A turn takes an instance out, changes it, and puts it back. Each changed instance is written once per entry. No
+//! result depends on the cache's contents, and between entries it stays within its memory budget.
+
+use std::ops::{Deref, DerefMut};
+
+use bytes::Bytes;
+use transport::Address;
+
+use crate::engine::Run;
+use crate::hash;
+use crate::keys::{self, decode};
+use crate::large::{self, PIECE_BYTES};
+use crate::record::InstanceRecord;
+use crate::record::Meta;
+use crate::shard::ShardError;
+use crate::shard::state::instance_counts::{Counts, Tally};
+use crate::shard::state::slot_map::SlotMap;
+use crate::store::StateStore;
+
+/// A part of an instance that is stored. Mutable access marks it, so that no change can stay in the cache alone.
+pub(crate) struct Tracked<T> {
+    value: T,
+    is_changed: bool,
+}
+
+impl<T> Deref for Tracked<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T> DerefMut for Tracked<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.is_changed = true;
+        &mut self.value
+    }
+}
+
+/// An instance in memory.
+pub(crate) struct Instance {
+    /// The stored record. While `run` is decoded, the snapshot is created only when the record is written.
+    pub record: Tracked<InstanceRecord>,
+    /// The decoded run.
+    pub run: Tracked<Option<Box<dyn Run>>>,
+    /// The hash of the stored record.
+    stored_hash: Option<u128>,
+    /// Its contribution to the counts when it was last read or written.
+    tally: Option<Tally>,
+    /// The number of pieces in which it is stored.
+    pieces: u32,
+    /// Its approximate memory use when it was last read or written, in bytes.
+    weight: usize,
+    /// Whether it was used since the last sweep.
+    used: bool,
+}
+
+/// The cache slot to which a taken instance returns.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CacheHandle(usize);
+
+/// The cache.
+#[derive(Default)]
+pub(crate) struct InstanceCache {
+    slots: SlotMap<Box<Instance>>,
+    changed: Vec<usize>,
+    hand: usize,
+    /// The number of instances that were taken or reserved and not yet put back.
+    out: usize,
+    /// The sum of all weights.
+    bytes: usize,
+}
+
+/// The fixed memory cost of an instance: its structures, its index entry, and allocator overhead.
+const FIXED_WEIGHT: usize = size_of::<Instance>() + 512;
+
+/// The memory that a decoded run takes per encoded byte. Small workers measured 5.4 to 6.1 (`cargo bench -p
+/// troupe-compiler -- memory`), long strings less.
+const WEIGHT_OF_RUN_BYTE: usize = 6;
+
+/// Estimates the memory use of an instance from the encoded sizes of its record and run.
+const fn weight(record_bytes: usize, run_bytes: usize) -> usize {
+    FIXED_WEIGHT + record_bytes + run_bytes.saturating_mul(WEIGHT_OF_RUN_BYTE)
+}
+
+impl Instance {
+    pub(crate) fn new(record: InstanceRecord) -> Box<Instance> {
+        Box::new(Instance {
+            record: Tracked {
+                value: record,
+                is_changed: true,
+            },
+            run: Tracked {
+                value: None,
+                is_changed: false,
+            },
+            stored_hash: None,
+            tally: None,
+            pieces: 0,
+            weight: 0,
+            used: true,
+        })
+    }
+
+    /// Replaces the snapshot by the run that it encodes. The stored form does not change.
+    pub(crate) fn set_decoded(&mut self, run: Box<dyn Run>) {
+        self.record.value.snapshot = None;
+        self.run.value = Some(run);
+    }
+
+    /// Returns whether the instance can accept a message now.
+    pub(crate) fn is_open(&self) -> bool {
+        !self.record.is_suspended() && self.run.as_ref().is_some_and(|run| run.accepts_messages())
+    }
+}
+
+impl InstanceCache {
+    /// Takes an instance from the cache or the store. It must be put back before it is taken again, and before the
+    /// entry ends.
+    ///
+    /// # Panics
+    ///
+    /// If the instance is already taken. Treating it as missing would lose it.
+    pub(crate) fn take(
+        &mut self,
+        address: &Address,
+        store: &dyn StateStore,
+    ) -> Result<Option<(CacheHandle, Box<Instance>)>, ShardError> {
+        if let Some(at) = self.slots.find(hash::address(address), address) {
+            let instance = self.slots.content(at).take();
+            let instance = instance.expect("an instance is put back before it is taken again");
+            self.out += 1;
+            return Ok(Some((CacheHandle(at), instance)));
+        }
+        let key = keys::instance(address);
+        let Some((bytes, pieces)) = large::get(store, &key)? else {
+            return Ok(None);
+        };
+        let mut instance = Instance::new(decode(&key, &bytes)?);
+        instance.record.is_changed = false;
+        instance.stored_hash = Some(hash::record(&bytes));
+        instance.tally = Some(Tally::of(&instance.record));
+        instance.pieces = pieces;
+        let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
+        instance.weight = weight(bytes.len(), run_bytes);
+        self.bytes += instance.weight;
+        Ok(Some((self.reserve(address.clone()), instance)))
+    }
+
+    /// Reserves a cache slot for an instance that is not cached.
+    pub(crate) fn reserve(&mut self, address: Address) -> CacheHandle {
+        self.out += 1;
+        CacheHandle(self.slots.add(hash::address(&address), address))
+    }
+
+    /// Puts an instance back. It is written at the end of the entry if it was accessed mutably.
+    pub(crate) fn put(&mut self, handle: CacheHandle, mut instance: Box<Instance>) {
+        let changed = std::mem::take(&mut instance.record.is_changed)
+            | std::mem::take(&mut instance.run.is_changed);
+        instance.used = true;
+        self.out -= 1;
+        *self.slots.content(handle.0) = Some(instance);
+        if changed && self.changed.last() != Some(&handle.0) {
+            self.changed.push(handle.0);
+        }
+    }
+
+    /// Deletes a taken instance from the cache and the store.
+    pub(crate) fn remove(
+        &mut self,
+        handle: CacheHandle,
+        instance: &Instance,
+        store: &mut dyn StateStore,
+        (meta, counts): (&mut Meta, &mut Counts),
+    ) {
+        meta.fold(instance.stored_hash, None);
+        let address = &instance.record.address;
+        let key = keys::instance(address);
+        counts.update(store, (&key, address), instance.tally, None);
+        large::delete(store, &key, instance.pieces);
+        self.bytes -= instance.weight;
+        self.out -= 1;
+        self.slots.free(handle.0);
+    }
+
+    /// Returns the approximate memory use of all instances, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Writes each changed instance once, and updates the shard's hash.
+    pub(crate) fn write(
+        &mut self,
+        store: &mut dyn StateStore,
+        meta: &mut Meta,
+        counts: &mut Counts,
+    ) {
+        assert_eq!(self.out, 0, "every instance that was taken was put back");
+        self.changed.sort_unstable();
+        self.changed.dedup();
+        for at in self.changed.drain(..) {
+            let Some(instance) = self.slots.content(at).as_mut() else {
+                continue;
+            };
+            if let Some(run) = &*instance.run {
+                instance.record.value.snapshot = Some(run.snapshot());
+            }
+            let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
+            let bytes = keys::encode_record(&*instance.record);
+            self.bytes -= instance.weight;
+            instance.weight = weight(bytes.len(), run_bytes);
+            self.bytes += instance.weight;
+            if instance.run.is_some() {
+                instance.record.value.snapshot = None;
+            }
+            let hash = hash::record(&bytes);
+            meta.fold(instance.stored_hash, Some(hash));
+            instance.stored_hash = Some(hash);
+            let address = &instance.record.address;
+            let key = keys::instance(address);
+            let tally = Some(Tally::of(&instance.record));
+            counts.update(store, (&key, address), instance.tally, tally);
+            instance.tally = tally;
+            instance.pieces = large::put(store, &key, bytes, instance.pieces, PIECE_BYTES);
+        }
+    }
+
+    /// Evicts instances that were not used recently, until the rest take at most `bytes_max` bytes. Call it after
+    /// [`InstanceCache::write`].
+    pub(crate) fn evict(&mut self, bytes_max: usize) {
+        let mut looked_at = 0;
+        while self.bytes > bytes_max && looked_at < 2 * self.slots.len() {
+            looked_at += 1;
+            self.hand = (self.hand + 1) % self.slots.len();
+            let Some(instance) = self.slots.content(self.hand).as_mut() else {
+                continue;
+            };
+            if std::mem::take(&mut instance.used) {
+                continue;
+            }
+            self.bytes -= instance.weight;
+            self.slots.free(self.hand);
+        }
+    }
+}

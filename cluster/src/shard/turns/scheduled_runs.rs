@@ -1,0 +1,259 @@
+//! Tracks the active runs of a schedule in the name's home shard, for `overlap: "skip"` and ordered starts.
+//!
+//! A run is started like a called child, so the schedule is notified however it ends, even if it cannot start.
+//!
+//! The runs of different times live in different shards, so they would reach the limiter of a `limit` in any order. If
+//! the worker has one, its due runs start one by one: each when the limiter has queued the previous one, or that has
+//! ended.
+
+use serde::{Deserialize, Serialize};
+use transport::{Address, ShardId, Stamp};
+use vm::schedule::tick_name;
+use vm::{CallId, Intent};
+
+use crate::entries::action::Action;
+use crate::keys::{self, decode};
+use crate::message::{Body, ChildCall, Message, Parcel, ProgramId, Spawn};
+use crate::query::scheduled_run;
+use crate::shard::{Outbox, Records, ShardError, Workers};
+
+/// The run id in the calls of schedules. Real run ids are hashes, so none equals it.
+const SCHEDULE_RUN: [u8; 16] = *b"troupe/schedules";
+
+/// The time that denotes the run in transit to the limiter, in keys and calls. No schedule has this time.
+const IN_TRANSIT: u64 = 0;
+
+/// How long the run in transit blocks the next due run. It is checked only when another run becomes due.
+const TRANSIT_MS_MAX: u64 = 60_000;
+
+/// A run that waits to be started, or is in transit.
+#[derive(Serialize, Deserialize)]
+struct DueRun {
+    run: Address,
+    program: ProgramId,
+    /// When it became due, or was started.
+    since_ms: u64,
+}
+
+/// Returns whether a schedule made this call.
+pub(in crate::shard) fn is_schedule_call(call: CallId) -> bool {
+    call.run == SCHEDULE_RUN
+}
+
+impl Outbox {
+    /// Starts the run for a time. Returns false if it is skipped because another run is active.
+    pub(super) fn start_alone(
+        &mut self,
+        name: &Address,
+        program: ProgramId,
+        time_ms: u64,
+    ) -> Result<bool, ShardError> {
+        let Ok(child) = name.with_key(tick_name(time_ms)) else {
+            return Ok(true);
+        };
+        if let Some(active) = scheduled_run(&*self.records.store, name)? {
+            if self.records.observed {
+                let skipped = Action::Skipped { run: child, active };
+                self.records.actions.push(skipped);
+            }
+            return Ok(false);
+        }
+        self.start_scheduled(name, program, time_ms)?;
+        Ok(true)
+    }
+
+    /// Starts the run for a time, unless it exists.
+    pub(in crate::shard) fn start_scheduled(
+        &mut self,
+        name: &Address,
+        program: ProgramId,
+        time_ms: u64,
+    ) -> Result<(), ShardError> {
+        let Ok(run) = name.with_key(tick_name(time_ms)) else {
+            return Ok(());
+        };
+        let key = keys::scheduled(name, time_ms);
+        if self.records.store.get(&key)?.is_some() {
+            return Ok(());
+        }
+        if !self.starts_in_order(name, program)? {
+            return self.start_watched(run, program, time_ms);
+        }
+        self.records.store_due(run, program, time_ms);
+        let in_transit = self.records.in_transit(name)?;
+        match in_transit.is_some_and(|due| self.records.now_ms < due.since_ms + TRANSIT_MS_MAX) {
+            true => Ok(()),
+            false => self.start_next_due(name),
+        }
+    }
+
+    /// Returns whether the runs of a schedule must reach their limiter in time order.
+    pub(super) fn starts_in_order(
+        &mut self,
+        name: &Address,
+        program: ProgramId,
+    ) -> Result<bool, ShardError> {
+        Ok(self.records.orders_scheduled_runs()
+            && self
+                .installed(program)?
+                .is_ok_and(|program| program.is_limited(name.name())))
+    }
+
+    /// Starts the oldest due run, in place of the one that was in transit.
+    fn start_next_due(&mut self, name: &Address) -> Result<(), ShardError> {
+        let store = &mut *self.records.store;
+        let (from, until) = (
+            keys::due_run(name, IN_TRANSIT + 1),
+            keys::due_run(name, u64::MAX),
+        );
+        let Some((key, bytes)) = store.scan(&from, Some(&until), 1)?.pop() else {
+            store.delete(&keys::due_run(name, IN_TRANSIT));
+            return Ok(());
+        };
+        store.delete(&key);
+        let due: DueRun = decode(&key, &bytes)?;
+        self.records
+            .store_due(due.run.clone(), due.program, IN_TRANSIT);
+        self.start_watched(due.run, due.program, keys::number_of(&key)?)
+    }
+
+    /// Stops waiting for runs in transit. After the loss of a quorum their notifications may never arrive.
+    pub(in crate::shard) fn resume_due_runs(&mut self) -> Result<(), ShardError> {
+        for (key, bytes) in crate::shard::scan_all(&*self.records.store, keys::DUE_RUN)? {
+            if keys::number_of(&key)? == IN_TRANSIT {
+                let due: DueRun = decode(&key, &bytes)?;
+                self.start_next_due(&due.run.without_key())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notifies the schedule that may have started a run that a limiter has queued it. Applies only if the run's key is
+    /// a time.
+    pub(in crate::shard) fn notify_schedule(
+        &mut self,
+        run: &Address,
+        cause: &Stamp,
+    ) -> Result<(), ShardError> {
+        let is_time = |key: &str| key.len() == "1970-01-01T00:00:00Z".len() && key.ends_with('Z');
+        if !(self.records.orders_scheduled_runs() && run.key().is_some_and(is_time)) {
+            return Ok(());
+        }
+        let stamp = self.records.own_stamp(Some(cause));
+        self.send(Parcel::Message(Message {
+            stamp,
+            from: Some(run.clone()),
+            to: run.without_key(),
+            program: None,
+            hops: 0,
+            body: Body::default(),
+            intent: Intent::Answer(CallId {
+                run: SCHEDULE_RUN,
+                number: IN_TRANSIT,
+            }),
+        }))
+    }
+
+    /// Starts a run whose end the schedule is notified of.
+    fn start_watched(
+        &mut self,
+        child: Address,
+        program: ProgramId,
+        time_ms: u64,
+    ) -> Result<(), ShardError> {
+        let name = child.without_key();
+        self.records.store_scheduled(&child, time_ms);
+        let spawn = Spawn {
+            watcher: Some(name),
+            ..self.root(child, program)
+        };
+        let call = CallId {
+            run: SCHEDULE_RUN,
+            number: time_ms,
+        };
+        self.send(Parcel::Call(ChildCall { spawn, call }))
+    }
+}
+
+impl Workers {
+    /// Handles the notice that a scheduled run has ended, could not start, or is queued at its limiter.
+    pub(super) fn scheduled_ended(
+        &mut self,
+        call: CallId,
+        message: Message,
+    ) -> Result<(), ShardError> {
+        let home = self.outbox.records.shard_of(&message.to);
+        if home != self.outbox.records.identity.shard {
+            return self.outbox.send_to(home, &Parcel::Message(message));
+        }
+        if call.number != IN_TRANSIT {
+            let key = keys::scheduled(&message.to, call.number);
+            self.outbox.records.store.delete(&key);
+        }
+        match self.outbox.records.in_transit(&message.to)? {
+            Some(due) if Some(&due.run) == message.from.as_ref() => {
+                self.outbox.start_next_due(&message.to)
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Records {
+    fn orders_scheduled_runs(&self) -> bool {
+        vm::semantics::orders_scheduled_runs(self.semantics)
+    }
+
+    fn store_due(&mut self, run: Address, program: ProgramId, time_ms: u64) {
+        let (key, since_ms) = (keys::due_run(&run, time_ms), self.now_ms);
+        let bytes = keys::encode_record(&DueRun {
+            run,
+            program,
+            since_ms,
+        });
+        self.meta.link(keys::DUE_RUN, &bytes);
+        self.store.put(&key, bytes);
+    }
+
+    fn in_transit(&self, name: &Address) -> Result<Option<DueRun>, ShardError> {
+        let key = keys::due_run(name, IN_TRANSIT);
+        let due = self.store.get(&key)?.map(|bytes| decode(&key, &bytes));
+        Ok(due.transpose()?)
+    }
+
+    fn store_scheduled(&mut self, run: &Address, time_ms: u64) {
+        let bytes = keys::encode_record(run);
+        self.meta.link(keys::SCHEDULED, &bytes);
+        self.store.put(&keys::scheduled(run, time_ms), bytes);
+    }
+
+    /// Stops a schedule from starting runs.
+    pub(in crate::shard) fn pause_schedule(&mut self, name: &Address) {
+        let bytes = keys::encode_record(name);
+        self.meta.link(keys::PAUSED_SCHEDULE, &bytes);
+        self.store.put(&keys::paused_schedule(name), bytes);
+    }
+
+    /// Lets a schedule start runs again.
+    pub(in crate::shard) fn resume_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
+        let key = keys::paused_schedule(name);
+        if self.store.get(&key)?.is_some() {
+            self.store.delete(&key);
+        }
+        Ok(())
+    }
+
+    /// Stops tracking runs after a recovery: those in the recovered shard, or all if this shard was recovered.
+    pub(in crate::shard) fn untrack_scheduled(
+        &mut self,
+        of: Option<ShardId>,
+    ) -> Result<(), ShardError> {
+        for (key, bytes) in crate::shard::scan_all(&*self.store, keys::SCHEDULED)? {
+            let run: Address = decode(&key, &bytes)?;
+            if of.is_none_or(|shard| shard == self.shard_of(&run)) {
+                self.store.delete(&key);
+            }
+        }
+        Ok(())
+    }
+}

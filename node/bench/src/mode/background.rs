@@ -1,0 +1,193 @@
+//! Measures the latency of adds before and during background work: backups, 8 MiB values, or queries over all
+//! instances.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use api::{QueryPage, QueryRequest};
+use bytes::Bytes;
+use hyper::Method;
+use tokio::task::JoinSet;
+
+use crate::arguments::{BenchArguments, Work};
+use crate::drive::drive;
+use crate::pace::Load;
+use crate::report::{Figure, Row};
+use crate::rounds::{check, measure, prepare};
+use crate::servers::{Script, Servers};
+use crate::stats::ClientStats;
+use crate::traffic::{Client, Reply};
+use crate::work::adds::Adds;
+
+/// The default rate. It is far below capacity, so that latencies do not include queueing.
+const RATE: u64 = 1_000;
+/// The default number of clients.
+const CLIENTS: u32 = 64;
+/// The number of clients that send large values.
+const LARGE_CLIENTS: usize = 2;
+/// The size of a large value, slightly below the message limit.
+const LARGE_BYTES: usize = (8 << 20) - (1 << 10);
+/// The timeout of a backup.
+const BACKUP_TIMEOUT: Duration = Duration::from_secs(600);
+const BLOB: Script = ("blob.js", include_str!("../workers/blob.js"));
+
+/// Progress counters of the background work.
+#[derive(Default)]
+struct BackgroundProgress {
+    done: AtomicU64,
+    /// Bytes transferred, or instances scanned for a query.
+    bytes: AtomicU64,
+}
+
+pub(crate) async fn beside(
+    servers: &Servers,
+    arguments: &BenchArguments,
+    work: Work,
+) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
+    let (label, family) = match work {
+        Work::Backup => ("a backup that is read", "b"),
+        Work::Query => ("a query over all workers", "q"),
+        _ => ("values of 8 MiB", "l"),
+    };
+    let job = prepare(servers, Adds::new("add", family, arguments.workers)).await?;
+    // Create every counter first, so that there is data to back up or scan.
+    let each = Load {
+        count: Some(arguments.workers),
+        ..Load::closed(CLIENTS, BACKUP_TIMEOUT)
+    };
+    drive(&job, servers, &each, &Arc::new(ClientStats::new())).await?;
+    servers.deploy(&[BLOB]).await?;
+    let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
+    let load = Load {
+        rate: Some(arguments.rate.unwrap_or(RATE)),
+        ..Load::closed(clients, Duration::from_secs(arguments.seconds))
+    };
+    let alone = measure(servers, &job, &load, arguments.rounds).await?;
+    let (beside, start) = (Arc::new(BackgroundProgress::default()), Instant::now());
+    // Dropping the set aborts the background work.
+    let mut others = others(servers, work, &beside);
+    let together = tokio::select! {
+        measured = measure(servers, &job, &load, arguments.rounds) => measured?,
+        Some(ended) = others.join_next() => match ended? {
+            Ok(()) => bail!("{label}: the background work stopped unexpectedly"),
+            Err(error) => return Err(error.context(label)),
+        },
+    };
+    let seconds = start.elapsed().as_secs_f64();
+    others.shutdown().await;
+    check(servers, &job).await?;
+    let done = beside.done.load(Ordering::Relaxed) as f64;
+    ensure!(
+        done > 0.0,
+        "{label}: none completed during the measurement; raise --seconds"
+    );
+    let bytes = beside.bytes.load(Ordering::Relaxed) as f64;
+    let nodes = servers.settings.nodes;
+    let figure = |name: &str, unit: &str, value: f64| {
+        Figure::of(
+            format!("{label}, beside adds: {name}"),
+            nodes,
+            unit,
+            &[value],
+        )
+    };
+    let figures = match work {
+        Work::Query => vec![
+            figure("one takes", "s", seconds / done)?,
+            figure("workers", "a second", bytes / seconds)?,
+        ],
+        _ => vec![
+            figure("done", "a second", done / seconds)?,
+            figure("size", "MB a second", bytes / 1e6 / seconds)?,
+        ],
+    };
+    let named = |row: Row, work: String| Row { work, ..row };
+    let rows = vec![
+        named(alone, format!("add, before {label}")),
+        named(together, format!("add beside {label}")),
+    ];
+    Ok((rows, figures))
+}
+
+fn others(
+    servers: &Servers,
+    work: Work,
+    beside: &Arc<BackgroundProgress>,
+) -> JoinSet<anyhow::Result<()>> {
+    let mut others = JoinSet::new();
+    match work {
+        Work::Backup => {
+            let client = servers.client(0).with_timeout(BACKUP_TIMEOUT);
+            others.spawn(backups(client, Arc::clone(beside)));
+        }
+        Work::Query => {
+            let client = servers.client(0).with_long_timeout();
+            others.spawn(queries(client, Arc::clone(beside)));
+        }
+        _ => {
+            for number in 0..LARGE_CLIENTS {
+                let client = servers.client(number).with_long_timeout();
+                others.spawn(large(client, number, Arc::clone(beside)));
+            }
+        }
+    }
+    others
+}
+
+/// Downloads backups in a loop.
+async fn backups(mut client: Client, beside: Arc<BackgroundProgress>) -> anyhow::Result<()> {
+    loop {
+        let request = client.call(Method::POST, "/v1/cluster/backup", None, Bytes::new());
+        beside.count(&request.await?)?;
+    }
+}
+
+/// Queries all counters in a loop.
+async fn queries(mut client: Client, beside: Arc<BackgroundProgress>) -> anyhow::Result<()> {
+    let mut request = QueryRequest {
+        matches: Some("s => s < 0".to_owned()),
+        limit: 1,
+        ..QueryRequest::default()
+    };
+    loop {
+        let page: QueryPage = client
+            .post_json("/v1/workers/Counter/query", &request)
+            .await?;
+        beside.bytes.fetch_add(page.looked_at, Ordering::Relaxed);
+        if page.next.is_none() {
+            beside.done.fetch_add(1, Ordering::Relaxed);
+        }
+        request.cursor = page.next;
+    }
+}
+
+/// Sends large values to one instance in a loop.
+async fn large(
+    mut client: Client,
+    number: usize,
+    beside: Arc<BackgroundProgress>,
+) -> anyhow::Result<()> {
+    let path = format!("/v1/workers/Blob/instances/{number}/messages");
+    let text = "x".repeat(LARGE_BYTES);
+    let body = Bytes::from(format!(r#"{{"type":"KEEP","text":"{text}"}}"#));
+    loop {
+        let sent = client.call(Method::POST, &path, None, body.clone()).await?;
+        beside
+            .bytes
+            .fetch_add(LARGE_BYTES as u64, Ordering::Relaxed);
+        beside.count(&sent)?;
+    }
+}
+
+impl BackgroundProgress {
+    fn count(&self, reply: &Reply) -> anyhow::Result<()> {
+        let body = || String::from_utf8_lossy(&reply.body).into_owned();
+        ensure!(reply.status.is_success(), "{}: {}", reply.status, body());
+        self.bytes
+            .fetch_add(reply.body.len() as u64, Ordering::Relaxed);
+        self.done.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+}

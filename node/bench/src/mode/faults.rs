@@ -1,0 +1,180 @@
+//! Injects faults and recovers from them: kills, pauses, partitions, bus outages and drains.
+
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use serde_json::json;
+
+use crate::arguments::{BenchArguments, Fault};
+use crate::servers::Servers;
+
+/// The duration of a bus outage, about that of upgrading the NATS server.
+const BUS_OUTAGE: Duration = Duration::from_secs(1);
+/// The timeout for leadership transfers.
+const LEADS_WITHIN: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A fault to inject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Injection {
+    Kill,
+    Pause,
+    Drain,
+    /// Drops a node's outgoing packets, incoming packets, or both.
+    Cut {
+        out: bool,
+        back: bool,
+    },
+    /// Kills the NATS server instead of a node.
+    Bus,
+}
+
+const PARTITION: Injection = Injection::Cut {
+    out: true,
+    back: true,
+};
+const MUTE: Injection = Injection::Cut {
+    out: true,
+    back: false,
+};
+const DEAF: Injection = Injection::Cut {
+    out: false,
+    back: true,
+};
+
+/// Returns the faults to cycle through, and their label in the results.
+fn injections(arguments: &BenchArguments) -> (&'static [Injection], &'static str) {
+    match arguments.fault {
+        _ if arguments.planned => (&[Injection::Drain], "drain"),
+        Fault::Kill => (&[Injection::Kill], "kill -9"),
+        Fault::Pause => (&[Injection::Pause], "pause"),
+        Fault::Both => (&[Injection::Kill, Injection::Pause], "kill -9 or pause"),
+        Fault::Partition => (&[PARTITION], "partition"),
+        Fault::Mute => (&[MUTE], "partition, only what it sends"),
+        Fault::Deaf => (&[DEAF], "partition, only what is sent to it"),
+        Fault::Bus => (&[Injection::Bus], "bus away for 1 s"),
+        Fault::All => (
+            &[
+                Injection::Kill,
+                Injection::Pause,
+                PARTITION,
+                MUTE,
+                DEAF,
+                Injection::Bus,
+            ],
+            "faults of all kinds",
+        ),
+    }
+}
+
+/// Returns the label of the selected faults.
+pub(super) fn label(arguments: &BenchArguments) -> &'static str {
+    injections(arguments).1
+}
+
+/// Returns whether the selected faults include a partition.
+pub(crate) fn cuts(arguments: &BenchArguments) -> bool {
+    let (ways, _) = injections(arguments);
+    ways.iter()
+        .any(|injection| matches!(injection, Injection::Cut { .. }))
+}
+
+/// Returns whether the selected faults require several nodes.
+pub(super) fn needs_others(arguments: &BenchArguments) -> bool {
+    cuts(arguments) || injections(arguments).0.contains(&Injection::Bus)
+}
+
+impl Injection {
+    /// Returns the fault for iteration `turn`.
+    pub(super) fn of(arguments: &BenchArguments, turn: u32) -> Injection {
+        let (ways, _) = injections(arguments);
+        ways[turn as usize % ways.len()]
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Injection::Kill => "kill",
+            Injection::Pause => "pause",
+            Injection::Drain => "drain",
+            PARTITION => "partition",
+            MUTE => "mute",
+            Injection::Cut { .. } => "deaf",
+            Injection::Bus => "bus",
+        }
+    }
+
+    /// Returns the name of the affected process.
+    pub(super) fn target_name(self, index: usize) -> String {
+        match self {
+            Injection::Bus => "nats".to_owned(),
+            _ => Servers::name(index),
+        }
+    }
+
+    /// Returns the fault's duration, if it is fixed rather than set by `--watch`.
+    pub(super) fn duration(self) -> Option<Duration> {
+        (self == Injection::Bus).then_some(BUS_OUTAGE)
+    }
+
+    pub(super) async fn inject(self, servers: &mut Servers, index: usize) -> anyhow::Result<()> {
+        match self {
+            Injection::Kill => servers.kill(index),
+            Injection::Pause => servers.signal(index, libc::SIGSTOP),
+            Injection::Drain => drain(servers, index, true).await,
+            Injection::Cut { out, back } => servers.cut_off(index, (out, back), true),
+            Injection::Bus => servers.bus()?.kill(),
+        }
+    }
+
+    pub(super) async fn recover(self, servers: &mut Servers, index: usize) -> anyhow::Result<()> {
+        match self {
+            Injection::Kill => servers.restart(index).await.map(drop),
+            Injection::Pause => servers.signal(index, libc::SIGCONT),
+            Injection::Drain => drain(servers, index, false).await,
+            Injection::Cut { out, back } => servers.cut_off(index, (out, back), false),
+            Injection::Bus => servers.bus()?.restart(),
+        }
+    }
+}
+
+/// Drains or undrains a node, and waits until it leads no shards or some shards, respectively.
+async fn drain(servers: &Servers, index: usize, away: bool) -> anyhow::Result<()> {
+    let verb = if away { "drain" } else { "undrain" };
+    let path = format!("/v1/cluster/nodes/{}/{verb}", Servers::name(index));
+    let reply = servers
+        .client(index + 1)
+        .with_long_timeout()
+        .post(&path, None, &json!({}))
+        .await?;
+    ensure!(
+        reply.status.is_success(),
+        "{path}: {}: {}",
+        reply.status,
+        String::from_utf8_lossy(&reply.body)
+    );
+    let led = until_leads(servers, index, LEADS_WITHIN, |leads| (leads == 0) == away).await?;
+    ensure!(
+        (led == 0) == away,
+        "{path}: timed out with the node leading {led} shards"
+    );
+    Ok(())
+}
+
+/// Waits until the number of shards that a node leads satisfies `wanted`, or until the timeout. Returns that number.
+pub(super) async fn until_leads(
+    servers: &Servers,
+    index: usize,
+    timeout: Duration,
+    wanted: impl Fn(u32) -> bool,
+) -> anyhow::Result<u32> {
+    let (name, deadline) = (Servers::name(index), Instant::now() + timeout);
+    loop {
+        let view = servers.view().await?;
+        let node = view.nodes.iter().find(|node| node.name == name);
+        let leads = node.map_or(0, |node| node.leads);
+        if wanted(leads) || Instant::now() > deadline {
+            return Ok(leads);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

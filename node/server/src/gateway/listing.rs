@@ -1,0 +1,128 @@
+//! Lists instances by status or label and counts them, using the shards' indexes.
+//!
+//! A status without an index, or a cluster on an earlier release, falls back to a scan.
+
+use std::collections::BTreeMap;
+
+use cluster::codes;
+use cluster::outcome::Rejection;
+use cluster::query::{InstanceView, Label};
+use cluster::record::{DisplayStatus, InstanceCounts};
+use futures::future::try_join_all;
+use transport::{Address, Namespace, ShardId};
+
+use super::queries::{Counts, Instances, InstancesByStatus, Labelled};
+use super::{Consistency, Gateway, GatewayError};
+
+/// A page of instances and the cursor of the next page.
+type Page = (Vec<InstanceView>, Option<Address>);
+
+/// A filter for listing instances.
+#[derive(Clone, Debug, Default)]
+pub struct InstanceFilter {
+    /// The required status.
+    pub status: Option<DisplayStatus>,
+    /// The required labels; all must match.
+    pub labels: Vec<Label>,
+}
+
+impl Gateway {
+    /// Returns a page of a shard's instances that match `filter`.
+    ///
+    /// # Errors
+    /// If the shard cannot be read.
+    pub async fn page_of(
+        &self,
+        shard: ShardId,
+        wanted: Instances,
+        filter: &InstanceFilter,
+    ) -> Result<Page, GatewayError> {
+        let (mut found, next) = match filter.labels.as_slice() {
+            [] => self.page_by_status(shard, wanted, filter.status).await?,
+            labels => {
+                let labels = labels.to_vec();
+                let labelled = Labelled { labels, of: wanted };
+                self.query_shard(shard, labelled, Consistency::Linearisable)
+                    .await?
+            }
+        };
+        let status = filter.status;
+        found.retain(|instance| status.is_none_or(|wanted| instance.display_status() == wanted));
+        Ok((found, next))
+    }
+
+    /// Returns a page of a shard's instances, from the status index if there is one.
+    async fn page_by_status(
+        &self,
+        shard: ShardId,
+        wanted: Instances,
+        status: Option<DisplayStatus>,
+    ) -> Result<Page, GatewayError> {
+        let limit = wanted.limit;
+        let page = |found: Vec<InstanceView>| {
+            let last = found.last().filter(|_| found.len() == limit);
+            let next = last.map(|instance| instance.address.clone());
+            (found, next)
+        };
+        let consistency = Consistency::Linearisable;
+        let listed = status
+            .filter(|status| status.is_indexed() && self.supports(vm::semantics::counts_instances));
+        if let Some(status) = listed {
+            let of = wanted.clone();
+            let query = InstancesByStatus { status, of };
+            if let Some(found) = self.query_shard(shard, query, consistency).await? {
+                return Ok(page(found));
+            }
+        }
+        Ok(page(self.query_shard(shard, wanted, consistency).await?))
+    }
+
+    /// Returns the instance counts of each worker by status.
+    ///
+    /// # Errors
+    /// If a shard cannot be read or is still counting its instances after an upgrade.
+    pub async fn instance_counts(
+        &self,
+        namespace: &Namespace,
+    ) -> Result<BTreeMap<Address, InstanceCounts>, GatewayError> {
+        if !self.supports(vm::semantics::counts_instances) {
+            return Err(self.upgrade_in_progress());
+        }
+        let shards = self.shards().into_iter();
+        let reads = shards.map(|shard| self.instance_counts_in(shard, namespace));
+        let mut all = BTreeMap::<Address, InstanceCounts>::new();
+        for (name, instance_counts) in try_join_all(reads).await?.into_iter().flatten() {
+            all.entry(name).or_default().add(&instance_counts);
+        }
+        Ok(all)
+    }
+
+    async fn instance_counts_in(
+        &self,
+        shard: ShardId,
+        namespace: &Namespace,
+    ) -> Result<Vec<(Address, InstanceCounts)>, GatewayError> {
+        let (mut all, mut after) = (Vec::new(), None);
+        loop {
+            let counts = Counts {
+                namespace: namespace.clone(),
+                after,
+            };
+            let page = self
+                .query_shard(shard, counts, Consistency::Linearisable)
+                .await?;
+            let Some(page) = page else {
+                return Err(GatewayError::Refused(Rejection::new(
+                    codes::SEMANTICS,
+                    "the cluster is still counting its instances after an upgrade; retry shortly",
+                )));
+            };
+            let is_last = page.len() < cluster::limits::PAGE_ROWS_MAX;
+            after = page.last().map(|(name, _)| name.clone());
+            all.extend(page);
+            if is_last {
+                return Ok(all);
+            }
+        }
+    }
+}

@@ -1,0 +1,271 @@
+//! The gateway, through which client requests from HTTP and the bus enter the cluster.
+//!
+//! It stamps a request, finds its shard and proposes it to the leader. Retries until the deadline reuse the request's
+//! sequence number, so nothing is applied twice.
+
+mod admission;
+mod arrivals;
+mod backup;
+mod bus;
+mod callbacks;
+mod consistent_cut;
+mod dead_letters;
+mod debug;
+mod deploy;
+mod details;
+mod error;
+mod expression;
+mod forks;
+mod history_point;
+mod idempotency;
+mod isolation;
+mod listen;
+mod listing;
+mod members;
+mod migration_preview;
+mod names;
+mod normalization;
+mod parse;
+mod past_states;
+mod program_cache;
+pub mod queries;
+mod reactive;
+mod reads;
+mod recordings;
+mod recovery;
+mod replaying;
+mod replies;
+mod reply_status;
+mod restart;
+mod route;
+mod schedules;
+mod select;
+mod services;
+mod stories;
+mod upgrade;
+mod waits;
+mod writes;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use cluster::SystemState;
+use cluster::command::{GatewayHeader, GatewaySequence, Idempotency};
+use cluster_raft::Groups;
+use tokio::sync::Semaphore;
+use transport::{
+    Address, Bus, GatewayOrigin, HybridTime, MessageId, Namespace, NodeId, ShardId, SpanSink,
+    Stamp, TraceContext,
+};
+
+use crate::subscriptions::Subscriptions;
+
+pub use admission::GatewayLimits;
+pub use bus::serve_bus;
+pub use consistent_cut::{CutSelection, InstanceAtCut};
+pub use dead_letters::{DeadLetterAction, DeadLetterId};
+pub use debug::{SearchMode, SearchResult};
+pub use deploy::{
+    Deploy, Deployed, Migration, MigrationOptions, OutdatedInstances, Replaced, Scripts,
+    program_with,
+};
+pub use details::InstanceDetails;
+pub use error::GatewayError;
+pub use expression::StateExpression;
+pub use forks::ForkChanges;
+pub use history_point::HistoryPoint;
+pub use isolation::{WorkerAction, balance_quotas};
+pub use listen::Listener;
+pub(crate) use listen::Wakeup;
+pub use listing::InstanceFilter;
+pub use migration_preview::{MigrationPreview, MigrationTarget, PreviewPage};
+pub use past_states::{PastStates, PastStep, StepRange, Verified};
+pub use queries::DecodedInstance;
+pub use queries::wire::Consistency;
+pub use reads::serve_queries;
+pub use recordings::RecordingOptions;
+pub use recovery::Recovery;
+pub use replies::Replied;
+pub use reply_status::ReplyStatus;
+pub use schedules::{ScheduleStatus, ScheduledRuns};
+pub use select::{Row, Select, Selected};
+pub use stories::{MessageInfo, Story};
+pub use writes::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait};
+
+/// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
+pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);
+
+/// The key of the one instance of a worker without `key`.
+const DEFAULT_KEY: &str = "default";
+
+/// The gateway of a node.
+pub struct Gateway {
+    groups: Groups,
+    bus: Arc<dyn Bus>,
+    spans: Arc<dyn SpanSink>,
+    limits: vm::Limits,
+    message_bytes_max: usize,
+    admission: admission::Admission,
+    /// Allows one replay at a time, so that replays do not starve live turns.
+    replay_permits: Semaphore,
+    programs: program_cache::ProgramCache<vm::Program>,
+    expressions: expression::ExpressionCache,
+    sequence: AtomicU64,
+    clock: AtomicU64,
+    subscription_rejections: AtomicU64,
+    subscriptions: Subscriptions,
+}
+
+impl Gateway {
+    /// Creates a gateway. `of_turns` are the VM limits of the node's turns.
+    #[must_use]
+    pub fn new(
+        groups: Groups,
+        bus: Arc<dyn Bus>,
+        spans: Arc<dyn SpanSink>,
+        limits: GatewayLimits,
+        of_turns: vm::Limits,
+    ) -> Gateway {
+        Gateway {
+            groups,
+            bus,
+            spans,
+            limits: of_turns,
+            message_bytes_max: limits.message_bytes_max,
+            admission: admission::Admission::new(limits),
+            replay_permits: Semaphore::new(1),
+            programs: program_cache::ProgramCache::default(),
+            expressions: expression::ExpressionCache::default(),
+            sequence: AtomicU64::new(1),
+            clock: AtomicU64::new(0),
+            subscription_rejections: AtomicU64::new(0),
+            subscriptions: Subscriptions::default(),
+        }
+    }
+
+    /// Counts a subscription message that was dropped because no worker can accept it.
+    pub(crate) fn count_subscription_rejection(&self) {
+        self.subscription_rejections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the number of rejected subscription messages.
+    #[must_use]
+    pub fn subscription_rejections(&self) -> u64 {
+        self.subscription_rejections.load(Ordering::Relaxed)
+    }
+
+    /// Returns the status of the worker subscriptions on this node.
+    #[must_use]
+    pub fn subscriptions(&self) -> &Subscriptions {
+        &self.subscriptions
+    }
+
+    /// Returns the node's raft groups.
+    #[must_use]
+    pub fn groups(&self) -> &Groups {
+        &self.groups
+    }
+
+    /// Returns the numbers of in-flight and queued client requests.
+    #[must_use]
+    pub fn requests(&self) -> (u64, u64) {
+        self.admission.counts()
+    }
+
+    /// Returns the bus.
+    #[must_use]
+    pub fn bus(&self) -> &dyn Bus {
+        &*self.bus
+    }
+
+    /// Returns this node's copy of the system state: members, shard map, programs and names.
+    #[must_use]
+    pub fn system(&self) -> Arc<SystemState> {
+        Arc::clone(&self.groups.system().borrow())
+    }
+
+    /// Returns the VM limits, which also bound message bodies.
+    #[must_use]
+    pub fn limits(&self) -> &vm::Limits {
+        &self.limits
+    }
+
+    /// Returns the shard of an address.
+    ///
+    /// # Errors
+    /// If the cluster has not formed yet.
+    pub fn shard_of(&self, address: &Address) -> Result<ShardId, GatewayError> {
+        let shard_count = self.system().shard_count;
+        if shard_count == 0 {
+            return Err(GatewayError::NotReady);
+        }
+        Ok(cluster::shard_of(address, shard_count))
+    }
+
+    /// Builds an address from the parts of a request.
+    ///
+    /// # Errors
+    /// If the namespace, name or key is invalid.
+    pub fn address(
+        &self,
+        namespace: &str,
+        name: &str,
+        key: Option<&str>,
+    ) -> Result<Address, GatewayError> {
+        let namespace = Namespace::new(namespace)?;
+        let resolved = self.resolve_name(&namespace, name);
+        let name = resolved.as_deref().unwrap_or(name);
+        Ok(match key {
+            Some(key) => Address::instance(namespace, name, key)?,
+            None => Address::bare(namespace, name)?,
+        })
+    }
+
+    /// Assigns a request its sequence number, id, time and trace context.
+    fn header(
+        &self,
+        trace: Option<&TraceContext>,
+        idempotency: Option<Idempotency>,
+    ) -> Result<GatewayHeader, GatewayError> {
+        let cluster = self.groups.cluster().ok_or(GatewayError::NotReady)?;
+        let origin = GatewaySequence {
+            node: NodeId(self.groups.local()),
+            incarnation: self.groups.incarnation(),
+            sequence: self.sequence.fetch_add(1, Ordering::Relaxed),
+        };
+        let id = MessageId::root(&GatewayOrigin {
+            cluster,
+            node: origin.node,
+            node_incarnation: origin.incarnation,
+            sequence: origin.sequence,
+        });
+        let mut stamp = Stamp::root(id, self.tick(), trace);
+        let is_sampled = self.spans.samples(&stamp);
+        stamp.trace.set_sampled(is_sampled);
+        Ok(GatewayHeader {
+            origin,
+            stamp,
+            idempotency,
+        })
+    }
+
+    fn tick(&self) -> HybridTime {
+        let wall_ms = self.groups.wall_ms();
+        let ticked = self
+            .clock
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |packed| {
+                Some(HybridTime::from_packed(packed).tick(wall_ms).packed())
+            });
+        let before = ticked.unwrap_or_else(|packed| packed);
+        HybridTime::from_packed(before).tick(wall_ms)
+    }
+}
+
+/// Returns the local wall-clock time in Unix nanoseconds, for spans.
+pub(crate) fn unix_nanos() -> u64 {
+    let since = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,184 @@
+//! Resolves worker names to their active programs, and builds the errors for unknown workers and instances.
+//!
+//! A worker that was just deployed through another node is always found.
+
+use std::sync::Arc;
+
+use cluster::codes;
+use cluster::engine::script;
+use cluster::message::ProgramId;
+use cluster::outcome::Rejection;
+use cluster::record::InstanceStatus;
+use transport::{Address, Namespace};
+use vm::Program;
+
+use super::queries::{self, Serving};
+use super::{Consistency, DEFAULT_KEY, Gateway, GatewayError};
+
+impl Gateway {
+    /// Returns the active program of a worker. External services are not workers; clients reach them on the bus
+    /// directly.
+    ///
+    /// # Errors
+    /// `E-unknown-worker`, or if the name's home shard cannot be read.
+    pub async fn require_worker(&self, to: &Address) -> Result<ProgramId, GatewayError> {
+        let serving = self.serving(to).await?;
+        serving.ok_or_else(|| self.unknown_worker(to))
+    }
+
+    /// Like [`Gateway::require_worker`], but also accepts a running instance of an undeployed worker.
+    ///
+    /// # Errors
+    /// As for [`Gateway::require_worker`].
+    pub(super) async fn require_receiver(&self, to: &Address) -> Result<(), GatewayError> {
+        if self.serving(to).await?.is_some() {
+            return Ok(());
+        }
+        let found = match to.key() {
+            Some(_) => self.instance(to, Consistency::Linearisable).await?,
+            None => None,
+        };
+        match found {
+            Some(found) if found.view.status == InstanceStatus::Running => Ok(()),
+            _ => Err(self.unknown_worker(to)),
+        }
+    }
+
+    /// Returns the active program of a worker name, if any.
+    ///
+    /// # Errors
+    /// If the name's home shard cannot be read.
+    pub async fn serving(&self, to: &Address) -> Result<Option<ProgramId>, GatewayError> {
+        let name = (to.namespace().clone(), to.name().to_owned());
+        if let Some(active) = self.system().names.get(&name) {
+            return Ok(Some(active.program));
+        }
+        // This node's system state may lag behind the latest deploy; the home shard does not.
+        let bare = to.without_key();
+        let home = self.shard_of(&bare)?;
+        self.query_shard(home, Serving(bare), Consistency::Linearisable)
+            .await
+    }
+
+    /// Returns a decoded program, from the cache or from the home shard of `of`.
+    ///
+    /// # Errors
+    /// If the shard cannot be read or does not have the program.
+    pub async fn program(&self, id: ProgramId, of: &Address) -> Result<Arc<Program>, GatewayError> {
+        if let Some(known) = self.programs.known(id) {
+            return Ok(known);
+        }
+        let shard = self.shard_of(&of.without_key())?;
+        let read = self.query_shard(shard, queries::Program(id), Consistency::Linearisable);
+        let bytes = read.await?;
+        let decode = || match bytes {
+            Some(bytes) => {
+                let length = bytes.len();
+                script::decode(&bytes).map(|program| Some((program, length)))
+            }
+            None => Ok(None),
+        };
+        let unreadable = |why: String| GatewayError::Unavailable {
+            detail: format!("cannot read program {id}: {why}"),
+            unknown: false,
+        };
+        let program = self.programs.get(id, decode).map_err(unreadable)?;
+        program.ok_or_else(|| unreadable(format!("it is not installed in shard {shard}")))
+    }
+
+    /// Resolves the target of a start without a key: the default instance of an unkeyed daemon, or the instance that
+    /// the `key` function derives from the first message. The start must go to that instance's shard, which alone knows
+    /// whether it is running.
+    ///
+    /// # Errors
+    /// If the program cannot be read or the `key` function fails.
+    pub(super) async fn start_target(
+        &self,
+        to: &Address,
+        program: ProgramId,
+        message: Option<&vm::Data>,
+    ) -> Result<Address, GatewayError> {
+        if to.key().is_some() {
+            return Ok(to.clone());
+        }
+        let program = self.program(program, to).await?;
+        let name = to.name();
+        let options = program.worker(name).map(|worker| &worker.options);
+        match (options, message) {
+            (Some(options), Some(message)) if options.keyed() => {
+                let key = program.key_of(name, message, &self.limits);
+                let key = key.map_err(|error| {
+                    let detail = format!(
+                        "the `key` function of {name} returned no key for the message: {error}"
+                    );
+                    GatewayError::Refused(Rejection::new(codes::KEY_FAILED, detail))
+                })?;
+                Ok(to.with_key(key)?)
+            }
+            (Some(options), _) if options.daemon && !options.keyed() => {
+                Ok(to.with_key(DEFAULT_KEY)?)
+            }
+            _ => Ok(to.clone()),
+        }
+    }
+
+    /// Returns the deployed worker names of a namespace, from this node's system state.
+    #[must_use]
+    pub fn names(&self, namespace: &Namespace) -> Vec<(String, ProgramId)> {
+        let system = self.system();
+        let all = system.names.iter();
+        let own = all.filter(|((space, _), _)| space == namespace);
+        own.map(|((_, name), active)| (name.clone(), active.program))
+            .collect()
+    }
+
+    /// Returns the error for an unknown worker, with the closest deployed name.
+    pub(super) fn unknown_worker(&self, to: &Address) -> GatewayError {
+        GatewayError::UnknownWorker {
+            name: to.name().to_owned(),
+            guess: self.guess(to),
+        }
+    }
+
+    /// Returns the error for an unknown instance, with a hint that fits its worker.
+    pub async fn unknown_instance(&self, address: &Address) -> GatewayError {
+        let name = address.name();
+        let serving = self.serving(address).await.ok().flatten();
+        let hint = match serving {
+            None => match self.guess(address) {
+                Some(guess) => format!("no worker `{name}` is deployed; did you mean `{guess}`?"),
+                None => format!(
+                    "no worker `{name}` is deployed; `troupe list` shows the existing instances"
+                ),
+            },
+            Some(id) => {
+                let program = self.program(id, address).await.ok();
+                let worker = program.as_ref().and_then(|program| program.worker(name));
+                let options = worker.map(|worker| &worker.options);
+                let is_default = address.key() == Some(DEFAULT_KEY);
+                match options {
+                    Some(options) if options.reactive => {
+                        format!(
+                            "{name} is a reactive function; read it with `troupe watch {name} ARGS`"
+                        )
+                    }
+                    Some(options) if is_default && (options.keyed() || !options.daemon) => format!(
+                        "{name} can have many instances; specify one as {name}/KEY, or list them with `troupe \
+                         list {name}`"
+                    ),
+                    _ => format!("`troupe list {name}` shows its instances"),
+                }
+            }
+        };
+        GatewayError::UnknownInstance {
+            address: address.to_string(),
+            hint,
+        }
+    }
+
+    fn guess(&self, to: &Address) -> Option<String> {
+        let names = self.names(to.namespace());
+        let names = names.iter().map(|(name, _)| name.as_str());
+        vm::closest(to.name(), names).map(str::to_owned)
+    }
+}

@@ -1,0 +1,95 @@
+//! Queries about flow control: the missed times of a schedule, and deadlocks.
+
+use std::time::Duration;
+
+use cluster::deadlock::{self, Blocked, Deadlock, Node, Search, Step};
+use cluster::engine::script;
+use cluster::query::{self, InstanceView, QueryError};
+use cluster::record::{InstanceStatus, MissedTimes};
+use cluster::store::StateRead;
+use serde::{Deserialize, Serialize};
+use transport::Address;
+
+use super::ShardQuery;
+use super::wire::Consistency;
+use crate::gateway::Gateway;
+
+/// How long the search for a deadlock may delay the response about an instance.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The times of a schedule that started no run.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Missed(pub Address);
+
+impl ShardQuery for Missed {
+    type Response = Vec<MissedTimes>;
+    const QUERY_TAG: u32 = 50;
+    const RESPONSE_TAG: u32 = 50;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        MissedTimes::of(reader, &self.0)
+    }
+}
+
+/// The dependencies of a blocked run or concurrency limiter.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct WaitsFor(pub Node);
+
+impl ShardQuery for WaitsFor {
+    type Response = Option<Blocked>;
+    const QUERY_TAG: u32 = 51;
+    const RESPONSE_TAG: u32 = 51;
+
+    fn execute(
+        &self,
+        gateway: &Gateway,
+        reader: &dyn StateRead,
+    ) -> Result<Self::Response, QueryError> {
+        let program = |id| {
+            gateway
+                .programs
+                .get(id, || query::decoded_program(reader, id))
+        };
+        deadlock::read(reader, &self.0, program)
+    }
+}
+
+impl Gateway {
+    /// Describes the deadlock that an instance is stuck in. None if there is none, or a shard does not respond in time.
+    pub async fn deadlock(&self, view: &InstanceView) -> Option<String> {
+        if view.status != InstanceStatus::Running
+            || !self.supports(vm::semantics::tracks_slot_holders)
+        {
+            return None;
+        }
+        let confirmed = async {
+            let program = self.program(view.program, &view.address).await.ok()?;
+            let run = script::run(&program, view.snapshot.as_ref()?).ok()?;
+            run.waits_only_for_replies().then_some(())?;
+            // Shards are read at different times. If no run advanced between two searches, all were blocked
+            // simultaneously.
+            let found = self.search(&view.address, Consistency::Local).await?;
+            let again = self.search(&view.address, Consistency::Linearisable);
+            (again.await? == found).then(|| found.to_string())
+        };
+        let confirmed = tokio::time::timeout(SEARCH_TIME_MAX, Box::pin(confirmed));
+        confirmed.await.ok()?
+    }
+
+    async fn search(&self, instance: &Address, consistency: Consistency) -> Option<Deadlock> {
+        let mut search = Search::new(instance.clone());
+        loop {
+            let node = match search.advance() {
+                Step::Read(node) => node,
+                Step::Done(found) => return found,
+            };
+            let shard = self.shard_of(node.address()).ok()?;
+            let blocked = self
+                .query_shard(shard, WaitsFor(node.clone()), consistency)
+                .await;
+            search.add(node, blocked.ok()?);
+            // Local reads are ready at once, and would keep the timeout from firing.
+            tokio::task::yield_now().await;
+        }
+    }
+}

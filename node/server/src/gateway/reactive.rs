@@ -1,0 +1,49 @@
+//! Reads reactive functions. A read is a logged command, because it starts the function's instance if needed and keeps
+//! it alive.
+
+use cluster::command::{Command, ReadRequest};
+use cluster::message::Body;
+use cluster::query::InstanceView;
+use transport::Address;
+
+use super::queries::Computed;
+use super::writes::Admitted;
+use super::{Consistency, Delivery, Gateway, GatewayError};
+
+impl Gateway {
+    /// Requests that a reactive function be computed and kept up to date for a minute, and waits for the commit.
+    /// `source` is its instance and `arguments` the array from which the key was derived.
+    ///
+    /// # Errors
+    /// `E-unknown-worker`, `E-reactive`, or if no leader accepts the request in time.
+    pub async fn read_reactive(
+        &self,
+        source: &Address,
+        arguments: &vm::Data,
+        delivery: &Delivery,
+    ) -> Result<Admitted, GatewayError> {
+        self.require_worker(source).await?;
+        let gateway = self.header(delivery.trace.as_ref(), None)?;
+        let stamp = gateway.stamp.clone();
+        let command = Command::Read(ReadRequest {
+            gateway,
+            source: source.clone(),
+            arguments: Body::from_data(arguments.clone()),
+        });
+        self.admit(source, delivery, stamp, command).await
+    }
+
+    /// Returns the instance of a reactive function and its result. The result has neither `value` nor `error` until it
+    /// is first computed.
+    ///
+    /// # Errors
+    /// If no node responds in time or the state cannot be read.
+    pub async fn reactive_result(
+        &self,
+        source: &Address,
+    ) -> Result<Option<(InstanceView, Body)>, GatewayError> {
+        let shard = self.shard_of(source)?;
+        self.query_shard(shard, Computed(source.clone()), Consistency::Linearisable)
+            .await
+    }
+}

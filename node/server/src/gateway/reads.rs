@@ -1,0 +1,166 @@
+//! Routes read queries to a local replica if there is one, otherwise to the shard's leader.
+//!
+//! For a linearisable read, a replica first obtains the read index from the leader and catches up to it.
+
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use cluster::query::QueryError;
+use cluster_raft::rpc::CallHandler;
+use futures::future::BoxFuture;
+use transport::ShardId;
+
+use super::queries::ShardQuery;
+use super::queries::wire::{AnyQuery, Consistency, Pending, decode_query, failed};
+use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
+
+/// How long to wait for a remote response before looking up the leader again.
+const READ_DEADLINE: std::time::Duration = std::time::Duration::from_millis(1500);
+
+/// The nice increment for long queries. A higher value would make requests wait on the store that such a query is
+/// reading.
+const LONG_QUERY_NICE: i32 = 5;
+
+impl Gateway {
+    /// Executes a query on a shard, retrying until the deadline.
+    ///
+    /// # Errors
+    /// If no node responds in time or the state cannot be read.
+    pub async fn query_shard<Q: ShardQuery>(
+        &self,
+        shard: ShardId,
+        query: Q,
+        consistency: Consistency,
+    ) -> Result<Q::Response, GatewayError> {
+        let mut pending = Pending::new(query);
+        // Boxed to keep the futures of the many nested callers small and cheap to compile.
+        Box::pin(self.query_with_retries(shard, &mut pending, consistency)).await?;
+        Ok(pending.response())
+    }
+
+    async fn query_with_retries(
+        &self,
+        shard: ShardId,
+        query: &mut dyn AnyQuery,
+        consistency: Consistency,
+    ) -> Result<(), GatewayError> {
+        let deadline = tokio::time::Instant::now() + HANDOVER_DEADLINE;
+        let mut backoff = super::route::Backoff::default();
+        loop {
+            let tried = match self.groups.holds(shard) {
+                true => self.query_local(shard, query, consistency).await?,
+                false => self.query_leader(shard, query, consistency).await?,
+            };
+            let why = match tried {
+                Ok(()) => return Ok(()),
+                Err(why) => why,
+            };
+            if !backoff.sleep_before(deadline).await {
+                let detail = format!("cannot read shard {shard}: {why}");
+                return Err(GatewayError::Unavailable {
+                    detail,
+                    unknown: false,
+                });
+            }
+        }
+    }
+
+    /// Makes one attempt on the local replica. The inner error is retryable.
+    async fn query_local(
+        &self,
+        shard: ShardId,
+        query: &mut dyn AnyQuery,
+        consistency: Consistency,
+    ) -> Result<Result<(), String>, GatewayError> {
+        let linearisable = consistency == Consistency::Linearisable;
+        match self.groups.read(shard, linearisable).await {
+            Ok(reader) => {
+                let result = match query.is_long() {
+                    true => run_low_priority(|| query.execute_local(self, &*reader)),
+                    false => query.execute_local(self, &*reader),
+                };
+                result.map(Ok).map_err(|error| unreadable(shard, &error))
+            }
+            Err(error) => Ok(Err(error.to_string())),
+        }
+    }
+
+    /// Makes one attempt on the shard's leader. The inner error is retryable.
+    async fn query_leader(
+        &self,
+        shard: ShardId,
+        query: &mut dyn AnyQuery,
+        consistency: Consistency,
+    ) -> Result<Result<(), String>, GatewayError> {
+        let Some(leader) = self.groups.leader_of(shard) else {
+            return Ok(Err("it has no leader".to_owned()));
+        };
+        let call = query
+            .call(shard, consistency)
+            .map_err(|error| GatewayError::BadRequest(error.to_string()))?;
+        Ok(match self.groups.call(leader, call, READ_DEADLINE).await {
+            Ok(reply) => query.decode_response(&reply),
+            Err(error) => Err(error.to_string()),
+        })
+    }
+}
+
+/// Runs `compute` on a thread with a lower priority than client requests.
+fn run_low_priority<T: Send>(compute: impl FnOnce() -> T + Send) -> T {
+    // Lets the runtime move this thread's other tasks elsewhere.
+    tokio::task::block_in_place(|| {
+        std::thread::scope(|scope| {
+            let thread = scope.spawn(|| {
+                if let Err(error) = rustix::process::nice(LONG_QUERY_NICE) {
+                    tracing::debug!(%error, "cannot lower the priority of a query thread");
+                }
+                compute()
+            });
+            thread
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
+    })
+}
+
+/// Registers the handler for queries from other nodes.
+pub fn serve_queries(gateway: &Arc<Gateway>) {
+    // Weak, because the gateway owns the groups, which own the handler.
+    gateway
+        .groups
+        .set_handler(Arc::new(Handler(Arc::downgrade(gateway))));
+}
+
+struct Handler(Weak<Gateway>);
+
+impl CallHandler for Handler {
+    fn handle(&self, call: Bytes) -> BoxFuture<'static, Bytes> {
+        let gateway = self.0.upgrade();
+        Box::pin(async move {
+            match gateway {
+                Some(gateway) => reply(&gateway, &call).await,
+                None => failed("the node is stopping"),
+            }
+        })
+    }
+}
+
+async fn reply(gateway: &Gateway, call: &[u8]) -> Bytes {
+    let (shard, mut query, consistency) = match decode_query(call) {
+        Ok(incoming) => incoming,
+        Err(why) => return failed(&why),
+    };
+    match gateway.query_local(shard, &mut *query, consistency).await {
+        Ok(Ok(())) => query.reply(),
+        Ok(Err(why)) => failed(&why),
+        Err(error) => failed(&error.to_string()),
+    }
+}
+
+fn unreadable(shard: ShardId, error: &QueryError) -> GatewayError {
+    let detail = format!("cannot read the state of shard {shard}: {error}");
+    GatewayError::Unavailable {
+        detail,
+        unknown: false,
+    }
+}

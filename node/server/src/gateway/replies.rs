@@ -1,0 +1,117 @@
+//! Implements `?wait=reply`: follows an accepted message until its worker replies or the run ends.
+//!
+//! The reply is stored with the message, so any node can wait for it and a retried request gets the same reply.
+
+use api::{JsonText, Outcome};
+use cluster::message::Body;
+use cluster::record::{Failure, InstanceStatus, shown_status};
+use cluster_raft::state_machine::events::Topic;
+use tokio::time::Instant;
+use transport::{Address, MessageId};
+
+use super::listen::{Listener, Wakeup};
+use super::queries::Reply;
+use super::reply_status::ReplyStatus;
+use super::waits::WAIT_MAX;
+use super::{Admitted, Gateway, GatewayError};
+use crate::http::views;
+
+/// The result of waiting for a reply.
+#[derive(Debug)]
+pub enum Replied {
+    /// The reply, or the result of the run.
+    Value(Body),
+    /// No reply will come.
+    Never(Outcome),
+}
+
+impl Replied {
+    /// Returns the reply as JSON.
+    ///
+    /// # Errors
+    /// `NoReply`, with the message's outcome.
+    pub fn value(self, admitted: &Admitted) -> Result<JsonText, GatewayError> {
+        let outcome = match self {
+            Replied::Value(body) => return views::value(&body),
+            Replied::Never(outcome) => outcome,
+        };
+        let error = outcome.error;
+        let value = error.as_ref().and_then(|error| error.value.clone());
+        let error = error.map(|error| format!(": [{}] {}", error.code, error.message));
+        let (to, id) = (&admitted.to, admitted.receipt.message);
+        let (status, error) = (outcome.status, error.unwrap_or_default());
+        let detail = format!("{to} did not reply to {id}: {status}{error}");
+        Err(GatewayError::NoReply(detail, value))
+    }
+}
+
+impl Gateway {
+    /// Waits for the reply to a message that was just accepted. Returns `None` on timeout.
+    ///
+    /// # Errors
+    /// If the shard cannot be read.
+    pub async fn wait_for_reply(
+        &self,
+        admitted: &mut Admitted,
+    ) -> Result<Option<Replied>, GatewayError> {
+        let (id, instance) = (admitted.receipt.message, &admitted.receipt.instance);
+        let at = instance.clone().unwrap_or_else(|| admitted.to.clone());
+        self.reply_to(id, at, admitted.listener.take()).await
+    }
+
+    /// Like [`Gateway::wait_for_reply`], for a message that was sent to `at` earlier.
+    ///
+    /// # Errors
+    /// If the shard cannot be read.
+    pub async fn reply_to(
+        &self,
+        id: MessageId,
+        mut at: Address,
+        listener: Option<Listener>,
+    ) -> Result<Option<Replied>, GatewayError> {
+        let deadline = Instant::now() + WAIT_MAX;
+        let mut shard = self.shard_of(&at)?;
+        let topic = Topic::Reply(id);
+        let listener = listener.filter(|listener| listener.is_of(shard, &topic));
+        let mut listener = listener.unwrap_or_else(|| self.listen(shard, topic.clone()));
+        let mut consistency = listener.initial_consistency();
+        loop {
+            match self.query_shard(shard, Reply(id), consistency).await? {
+                ReplyStatus::Reply(body) => return Ok(Some(Replied::Value(body))),
+                ReplyStatus::Completed(result) => {
+                    return Ok(Some(Replied::Value(result.unwrap_or_default())));
+                }
+                ReplyStatus::Refused(record) => {
+                    let outcome = self.outcome_of(&record.fate, shard).await?;
+                    return Ok(outcome.map(Replied::Never));
+                }
+                ReplyStatus::Ended(status, error) => {
+                    return Ok(Some(Replied::Never(ended(status, error.as_ref()))));
+                }
+                ReplyStatus::Routed(instance) if instance != at => {
+                    shard = self.shard_of(&instance)?;
+                    at = instance;
+                    listener = self.listen(shard, topic.clone());
+                    consistency = listener.initial_consistency();
+                    continue;
+                }
+                ReplyStatus::Routed(_) | ReplyStatus::Pending => {}
+            }
+            consistency = match listener.next(deadline).await {
+                // The local replica published the event, so a local read sees the change.
+                Wakeup::Event(_) => listener.initial_consistency(),
+                Wakeup::Poll => super::Consistency::Linearisable,
+                Wakeup::TimedOut => return Ok(None),
+            };
+        }
+    }
+}
+
+fn ended(status: InstanceStatus, error: Option<&Failure>) -> Outcome {
+    Outcome {
+        status: shown_status(status.as_str(), error).to_owned(),
+        result: None,
+        error: error.map(views::failure),
+        dead_letter: None,
+    }
+}

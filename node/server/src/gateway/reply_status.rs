@@ -1,0 +1,126 @@
+//! Determines from a shard's state whether a message has been replied to, or never will be.
+
+use cluster::limits::PAGE_ROWS_MAX;
+use cluster::message::Body;
+use cluster::query::{self, InstanceView, QueryError};
+use cluster::record::{Failure, InstanceStatus, MessageFate, MessageRecord, TurnOutcome};
+use cluster::store::StateRead;
+use serde::{Deserialize, Serialize};
+use transport::{Address, MessageId, RunId};
+use vm::CallId;
+
+use super::Gateway;
+use crate::http::views;
+
+/// The status of the reply to a message.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum ReplyStatus {
+    /// The worker replied.
+    Reply(Body),
+    /// The message was routed to this instance.
+    Routed(Address),
+    /// The run completed with this result instead of replying.
+    Completed(Option<Body>),
+    /// The message became a dead letter, was dropped, or its turn was reverted.
+    Refused(Box<MessageRecord>),
+    /// The run ended without a reply.
+    Ended(InstanceStatus, Option<Failure>),
+    /// A reply may still come.
+    Pending,
+}
+
+/// Returns the status of the reply to message `id`.
+pub(super) fn reply_status(
+    gateway: &Gateway,
+    reader: &dyn StateRead,
+    id: MessageId,
+) -> Result<ReplyStatus, QueryError> {
+    if let Some(reply) = query::reply(reader, id)? {
+        return Ok(ReplyStatus::Reply(reply));
+    }
+    let Some(record) = query::message(reader, id)? else {
+        return Ok(ReplyStatus::Pending);
+    };
+    let (run, step, outcome) = match &record.fate {
+        MessageFate::Routed { instance } => return Ok(ReplyStatus::Routed(instance.clone())),
+        MessageFate::Applied { run, step, outcome } => (*run, *step, outcome.clone()),
+        fate => {
+            return Ok(match views::outcome_of(fate) {
+                Some(_) => ReplyStatus::Refused(Box::new(record)),
+                None => ReplyStatus::Pending,
+            });
+        }
+    };
+    if !matches!(outcome, TurnOutcome::Waiting | TurnOutcome::Completed) {
+        return Ok(ReplyStatus::Refused(Box::new(record)));
+    }
+    let Some(view) = query::instance(reader, &record.to)? else {
+        return Ok(ReplyStatus::Pending);
+    };
+    if view.run != run {
+        return end_of(reader, &record.to, run, step);
+    }
+    if cannot_reply(gateway, reader, &view, id)? {
+        let reason = "the worker processed the message and continued without calling `reply`";
+        return Ok(no_reply(view.status, reason));
+    }
+    Ok(of_run(view))
+}
+
+/// Returns the status for a run that did not fail but will never reply.
+fn no_reply(status: InstanceStatus, reason: &str) -> ReplyStatus {
+    ReplyStatus::Ended(status, Some(Failure::new(vm::NO_REPLY, reason)))
+}
+
+/// Returns how an earlier run, which processed the message at `step`, ended.
+fn end_of(
+    reader: &dyn StateRead,
+    instance: &Address,
+    run: RunId,
+    step: u64,
+) -> Result<ReplyStatus, QueryError> {
+    let steps = query::history(reader, instance, step, PAGE_ROWS_MAX)?;
+    let of_run = steps.into_iter().take_while(|(_, step)| step.run == run);
+    Ok(match of_run.last().map(|(_, step)| step.outcome) {
+        Some(TurnOutcome::Failed(error) | TurnOutcome::Trapped(error)) => {
+            ReplyStatus::Ended(InstanceStatus::Failed, Some(error))
+        }
+        Some(TurnOutcome::Killed) => ReplyStatus::Ended(InstanceStatus::Killed, None),
+        _ => no_reply(InstanceStatus::Completed, "the run has ended"),
+    })
+}
+
+/// Returns whether a running daemon can no longer reply to a message. Other workers may still complete with a result.
+fn cannot_reply(
+    gateway: &Gateway,
+    reader: &dyn StateRead,
+    view: &InstanceView,
+    message: MessageId,
+) -> Result<bool, QueryError> {
+    let Some(snapshot) = &view.snapshot else {
+        return Ok(false);
+    };
+    let decode = || query::decoded_program(reader, view.program);
+    let Some(program) = gateway.programs.get(view.program, decode)? else {
+        return Ok(false);
+    };
+    let worker = program.worker(&view.worker);
+    if !worker.is_some_and(|worker| worker.options.daemon) {
+        return Ok(false);
+    }
+    let run = cluster::engine::script::run(&program, snapshot);
+    Ok(run.is_ok_and(|run| !run.holds(CallId::of_client(message.0))))
+}
+
+/// Returns the reply status implied by the status of the run that processed the message.
+fn of_run(view: InstanceView) -> ReplyStatus {
+    let is_defined = |result: &Body| !matches!(result.data(), Ok(vm::Data::Undefined));
+    match view.status {
+        InstanceStatus::Running => ReplyStatus::Pending,
+        InstanceStatus::Completed => match view.result.filter(is_defined) {
+            Some(result) => ReplyStatus::Completed(Some(result)),
+            None => no_reply(view.status, "the run ended without a `reply` or a result"),
+        },
+        status => ReplyStatus::Ended(status, view.error),
+    }
+}

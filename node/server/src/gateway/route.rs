@@ -1,0 +1,115 @@
+//! Proposes commands to the leader of a shard or of the system group.
+//!
+//! `cluster_raft` retries through elections and lost connections until the deadline. It reuses the gateway sequence
+//! number, so a command is never applied twice.
+
+use std::time::Duration;
+
+use cluster::command::Command;
+use cluster::outcome::{Outcome, Rejection};
+use cluster::system::{SystemCommand, SystemOutcome};
+use cluster_raft::errors::ProposeError;
+use tokio::time::Instant;
+use transport::ShardId;
+
+use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
+
+/// The initial delay between attempts.
+const BACKOFF_MIN: Duration = Duration::from_millis(2);
+/// The maximum delay between attempts, well below the duration of an election.
+const BACKOFF_MAX: Duration = Duration::from_millis(40);
+
+/// Exponential backoff.
+#[derive(Debug)]
+pub(crate) struct Backoff {
+    next: Duration,
+    max: Duration,
+}
+
+impl Default for Backoff {
+    fn default() -> Backoff {
+        Backoff::new(BACKOFF_MIN, BACKOFF_MAX)
+    }
+}
+
+impl Backoff {
+    /// Creates a backoff that doubles from `min` up to `max`.
+    pub(crate) fn new(min: Duration, max: Duration) -> Backoff {
+        Backoff { next: min, max }
+    }
+
+    /// Returns when the next delay ends; `None` if that is past the deadline.
+    pub(crate) fn next(&mut self, deadline: Instant) -> Option<Instant> {
+        let end = Instant::now() + self.next;
+        self.next = (self.next * 2).min(self.max);
+        (end < deadline).then_some(end)
+    }
+
+    /// Sleeps for the next delay. Returns false without sleeping if it would pass the deadline.
+    pub(crate) async fn sleep_before(&mut self, deadline: Instant) -> bool {
+        let Some(end) = self.next(deadline) else {
+            return false;
+        };
+        tokio::time::sleep_until(end).await;
+        true
+    }
+}
+
+impl Gateway {
+    /// Proposes one command to a shard, wherever its leader is.
+    pub(super) async fn propose(
+        &self,
+        shard: ShardId,
+        command: Command,
+    ) -> Result<Outcome, GatewayError> {
+        let submitted = self
+            .groups
+            .submit(shard, vec![command], HANDOVER_DEADLINE)
+            .await;
+        let context = || format!("shard {shard} did not accept the request");
+        Ok(only(submitted.map_err(|error| refusal(error, &context()))?))
+    }
+
+    /// Proposes one command to the system group, wherever its leader is.
+    pub(super) async fn propose_system(
+        &self,
+        command: SystemCommand,
+    ) -> Result<SystemOutcome, GatewayError> {
+        let submitted = self
+            .groups
+            .propose_system(vec![command], HANDOVER_DEADLINE)
+            .await;
+        let context = || "the system group did not accept the request".to_owned();
+        Ok(only(submitted.map_err(|error| refusal(error, &context()))?))
+    }
+}
+
+/// Returns the outcome of a single proposed command.
+fn only<T>(mut outcomes: Vec<T>) -> T {
+    let only = outcomes.pop().filter(|_| outcomes.is_empty());
+    only.expect("one command has one outcome")
+}
+
+fn refusal(error: ProposeError, context: &str) -> GatewayError {
+    match error {
+        ProposeError::Overloaded { retry_after_ms, .. } => GatewayError::Refused(Rejection {
+            code: cluster::codes::BUSY.to_owned(),
+            message: error.to_string(),
+            retry_after_ms: Some(retry_after_ms),
+        }),
+        ProposeError::Behind { retry_after_ms, .. } => GatewayError::Refused(Rejection {
+            code: cluster::codes::DISK_BEHIND.to_owned(),
+            message: error.to_string(),
+            retry_after_ms: Some(retry_after_ms),
+        }),
+        ProposeError::Full { reason } => GatewayError::DiskFull { reason },
+        ProposeError::TooLarge { bytes_max, .. } => GatewayError::TooLarge { max: bytes_max },
+        ProposeError::Halted { reason } => {
+            GatewayError::Refused(Rejection::new(cluster::codes::DISAGREEMENT, reason))
+        }
+        other => GatewayError::Unavailable {
+            unknown: matches!(other, ProposeError::Unknown { .. }),
+            detail: format!("{context}: {other}"),
+        },
+    }
+}

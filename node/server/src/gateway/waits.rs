@@ -1,0 +1,347 @@
+//! Implements `?wait=turn` and `?wait=outcome`: follows an accepted request until its turn or its run ends.
+//!
+//! It uses a local replica's events if there is one and polls the shard otherwise, so any node can wait for any
+//! message, even across leader changes. On timeout the request is reported as accepted and still takes effect.
+
+use std::time::Duration;
+
+use api::Outcome;
+use cluster::action::{RunEnded, TurnEvent};
+use cluster::outcome::Progress;
+use cluster::query::InstanceView;
+use cluster::record::{InstanceStatus, MessageFate, TurnOutcome, shown_status};
+use cluster_raft::state_machine::events::{ShardEvent, Topic};
+use tokio::time::Instant;
+use transport::{Address, MessageId, RunId, ShardId};
+
+use super::listen::{Listener, Wakeup};
+use super::queries::{DeadLetters, DefersMailbox, Instance, Message};
+use super::{Admitted, Consistency, Gateway, GatewayError, MessageInfo, Wait};
+use crate::http::views;
+
+/// How long a request may wait for more than its commit.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// How long to follow a message that requires an existing run to that run's shard.
+const ARRIVAL_MAX: Duration = Duration::from_secs(5);
+
+/// The final fate of a message, and its recipient.
+type Settled = (MessageFate, Address);
+
+/// The current location of a followed message.
+struct Follow {
+    id: MessageId,
+    at: Address,
+    shard: ShardId,
+    /// Listens for the end of the instance's runs, if the client waits for the outcome.
+    ends: Option<Listener>,
+}
+
+impl Gateway {
+    /// Waits for the requested event. Returns `None` on timeout, or if only the commit was requested and the message
+    /// was not rejected.
+    ///
+    /// # Errors
+    /// If the shard cannot be read.
+    pub async fn wait(
+        &self,
+        wait: Wait,
+        admitted: &mut Admitted,
+    ) -> Result<Option<Outcome>, GatewayError> {
+        if wait == Wait::Commit {
+            return self.refused_on_arrival(admitted).await;
+        }
+        // The receipt has no instance if a worker name was routed within its home shard.
+        let start = match &admitted.receipt.instance {
+            Some(instance) => instance.clone(),
+            None => admitted.to.clone(),
+        };
+        let id = admitted.receipt.message;
+        let listener = admitted.listener.take();
+        let follow = Follow {
+            id,
+            shard: self.shard_of(&start)?,
+            at: start,
+            ends: None,
+        };
+        let listener = listener.filter(|listener| listener.is_of(follow.shard, &Topic::Turn(id)));
+        self.follow(wait, follow, admitted.first, listener).await
+    }
+
+    /// Returns the outcome of a message that requires an existing run, if another shard found none. Returns `None` if
+    /// it was delivered or its fate is still unknown.
+    async fn refused_on_arrival(
+        &self,
+        admitted: &Admitted,
+    ) -> Result<Option<Outcome>, GatewayError> {
+        let receipt = &admitted.receipt;
+        let (true, Progress::Forwarded, Some(instance)) =
+            (admitted.existing, &receipt.progress, &receipt.instance)
+        else {
+            return Ok(None);
+        };
+        let shard = self.shard_of(instance)?;
+        let mut listener = self.listen(shard, Topic::Turn(receipt.message));
+        let deadline = Instant::now() + ARRIVAL_MAX;
+        loop {
+            let message = Message(receipt.message);
+            let record = self
+                .query_shard(shard, message, Consistency::Linearisable)
+                .await?;
+            match record.map(|(record, _)| record.fate) {
+                Some(fate @ MessageFate::DeadLetter { .. }) => {
+                    return self.outcome_of(&fate, shard).await;
+                }
+                Some(MessageFate::Waiting | MessageFate::Applied { .. }) => return Ok(None),
+                _ => {}
+            }
+            if listener.next(deadline).await == Wakeup::TimedOut {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Like [`Gateway::wait`], for a message that was accepted earlier.
+    ///
+    /// # Errors
+    /// If the shard cannot be read.
+    pub async fn wait_for(
+        &self,
+        wait: Wait,
+        known: &MessageInfo,
+    ) -> Result<Option<Outcome>, GatewayError> {
+        let record = &known.record;
+        if wait == Wait::Commit {
+            return self.outcome_of(&record.fate, known.shard).await;
+        }
+        let follow = Follow {
+            id: record.stamp.id,
+            shard: match record.fate {
+                MessageFate::Routed { .. } => self.shard_of(&record.to)?,
+                _ => known.shard,
+            },
+            at: record.to.clone(),
+            ends: None,
+        };
+        self.follow(wait, follow, None, None).await
+    }
+
+    async fn follow(
+        &self,
+        wait: Wait,
+        mut follow: Follow,
+        first: Option<MessageId>,
+        listener: Option<Listener>,
+    ) -> Result<Option<Outcome>, GatewayError> {
+        let deadline = Instant::now() + WAIT_MAX;
+        let turn = self.wait_for_turn(&mut follow, wait, listener, deadline);
+        let Some((mut fate, mut instance)) = turn.await? else {
+            return Ok(None);
+        };
+        if let (Wait::Turn, Some(first), true) = (wait, first, continues(&fate)) {
+            follow.id = first;
+            let turn = self.wait_for_turn(&mut follow, wait, None, deadline);
+            let Some(settled) = turn.await? else {
+                return Ok(None);
+            };
+            (fate, instance) = settled;
+        }
+        let run = match (wait, &fate) {
+            (Wait::Outcome, MessageFate::Applied { run, .. }) => Some(*run),
+            (Wait::Outcome, MessageFate::Started { .. }) => None,
+            (_, MessageFate::Waiting) => return Ok(Some(views::kept())),
+            _ => return self.outcome_of(&fate, follow.shard).await,
+        };
+        let ends = follow.ends.filter(|_| follow.at == instance);
+        self.wait_for_end(&instance, run, ends, deadline).await
+    }
+
+    /// Converts a message's fate to an outcome, adding the cause of a dead letter. Returns `None` while the message is
+    /// pending.
+    ///
+    /// # Errors
+    /// If the shard cannot be read.
+    pub(crate) async fn outcome_of(
+        &self,
+        fate: &MessageFate,
+        shard: ShardId,
+    ) -> Result<Option<Outcome>, GatewayError> {
+        let Some(mut outcome) = views::outcome_of(fate) else {
+            return Ok(None);
+        };
+        if let MessageFate::DeadLetter { number, .. } = fate {
+            let (from, limit) = (*number, 1);
+            let letters = DeadLetters { from, limit };
+            let page = self
+                .query_shard(shard, letters, Consistency::Linearisable)
+                .await?;
+            if let Some((_, letter)) = page.into_iter().find(|(found, _)| found == number) {
+                outcome.error = Some(views::failure(&letter.cause));
+            }
+            outcome.dead_letter = Some(format!("{}/{number}", shard.0));
+        }
+        Ok(Some(outcome))
+    }
+
+    /// Follows a message from shard to shard until its fate is settled.
+    async fn wait_for_turn(
+        &self,
+        follow: &mut Follow,
+        wait: Wait,
+        listener: Option<Listener>,
+        deadline: Instant,
+    ) -> Result<Option<Settled>, GatewayError> {
+        let listen = |follow: &mut Follow| {
+            // Subscribe before waiting for the turn, because the run may end in it.
+            let ends = || self.listen(follow.shard, Topic::Ends(follow.at.clone()));
+            follow.ends = (wait == Wait::Outcome).then(ends);
+            self.listen(follow.shard, Topic::Turn(follow.id))
+        };
+        let mut listener = listener.unwrap_or_else(|| listen(follow));
+        let mut event = listener.try_next();
+        let mut consistency = listener.initial_consistency();
+        loop {
+            if let Some(ShardEvent::Turn(turn)) = event {
+                return Ok(Some(settled(&turn)));
+            }
+            let record = self
+                .query_shard(follow.shard, Message(follow.id), consistency)
+                .await?;
+            match record.map(|(record, _)| (record.fate, record.to)) {
+                Some((MessageFate::Routed { instance }, _)) if instance != follow.at => {
+                    follow.shard = self.shard_of(&instance)?;
+                    follow.at = instance;
+                    listener = listen(follow);
+                    consistency = listener.initial_consistency();
+                    event = None;
+                    continue;
+                }
+                Some((fate, to)) if views::outcome_of(&fate).is_some() => {
+                    return Ok(Some((fate, to)));
+                }
+                Some((fate @ MessageFate::Waiting, to))
+                    if wait == Wait::Turn && self.defers_mailbox(follow.shard, &to).await? =>
+                {
+                    return Ok(Some((fate, to)));
+                }
+                _ => {}
+            }
+            consistency = Consistency::Linearisable;
+            event = match listener.next(deadline).await {
+                Wakeup::Event(received) => Some(received),
+                Wakeup::Poll => None,
+                Wakeup::TimedOut => return Ok(None),
+            };
+        }
+    }
+
+    /// Returns whether an instance has deferred its messages to a later wait. False while nodes of an earlier release,
+    /// which lack this query, may serve.
+    async fn defers_mailbox(
+        &self,
+        shard: ShardId,
+        instance: &Address,
+    ) -> Result<bool, GatewayError> {
+        if !self.supports(vm::semantics::exposes_waits) {
+            return Ok(false);
+        }
+        let query = DefersMailbox(instance.clone());
+        self.query_shard(shard, query, Consistency::Linearisable)
+            .await
+    }
+
+    /// Waits until the run has ended or has been replaced by a later run.
+    async fn wait_for_end(
+        &self,
+        instance: &Address,
+        mut run: Option<RunId>,
+        listener: Option<Listener>,
+        deadline: Instant,
+    ) -> Result<Option<Outcome>, GatewayError> {
+        let shard = self.shard_of(instance)?;
+        let mut listener =
+            listener.unwrap_or_else(|| self.listen(shard, Topic::Ends(instance.clone())));
+        let mut event = listener.try_next();
+        // If the run is unknown, only a linearisable read identifies the current one.
+        let mut consistency = match run {
+            Some(_) => listener.initial_consistency(),
+            None => Consistency::Linearisable,
+        };
+        loop {
+            match event {
+                Some(ShardEvent::RunEnded(ended)) if Some(ended.run) == run => {
+                    return outcome(&ended).map(Some);
+                }
+                _ => {}
+            }
+            let view = self
+                .query_shard(shard, Instance(instance.clone()), consistency)
+                .await?;
+            let is_sure = std::mem::take(&mut consistency) == Consistency::Linearisable;
+            if let Some(shown) = view {
+                let view = shown.view;
+                let awaited = *run.get_or_insert(view.run);
+                if view.run != awaited && !is_sure {
+                    // Either a later run replaced it, or this replica has not applied its start yet.
+                    event = None;
+                    continue;
+                }
+                if view.run != awaited || view.status != InstanceStatus::Running {
+                    return end(&view, view.run == awaited).map(Some);
+                }
+            }
+            event = match listener.next(deadline).await {
+                Wakeup::Event(received) => Some(received),
+                Wakeup::Poll => None,
+                Wakeup::TimedOut => return Ok(None),
+            };
+        }
+    }
+}
+
+/// Returns whether a run continues after its start turn.
+fn continues(start: &MessageFate) -> bool {
+    match start {
+        MessageFate::Applied { outcome, .. } => *outcome == TurnOutcome::Waiting,
+        MessageFate::Started { .. } => true,
+        _ => false,
+    }
+}
+
+/// Converts a turn event.
+fn settled(turn: &TurnEvent) -> Settled {
+    let fate = MessageFate::Applied {
+        run: turn.run,
+        step: turn.step,
+        outcome: turn.outcome.clone(),
+    };
+    (fate, turn.instance.clone())
+}
+
+/// Converts a run-ended event.
+fn outcome(ended: &RunEnded) -> Result<Outcome, GatewayError> {
+    Ok(Outcome {
+        status: shown_status(ended.status.as_str(), ended.error.as_ref()).to_owned(),
+        result: ended.result.as_ref().map(views::value).transpose()?,
+        error: ended.error.as_ref().map(views::failure),
+        dead_letter: None,
+    })
+}
+
+fn end(view: &InstanceView, same_run: bool) -> Result<Outcome, GatewayError> {
+    if !same_run {
+        // A later run replaced the awaited one, whose outcome is only in history.
+        return Ok(Outcome {
+            status: "ended".to_owned(),
+            result: None,
+            error: None,
+            dead_letter: None,
+        });
+    }
+    Ok(Outcome {
+        status: shown_status(view.status.as_str(), view.error.as_ref()).to_owned(),
+        result: view.result.as_ref().map(views::value).transpose()?,
+        error: view.error.as_ref().map(views::failure),
+        dead_letter: None,
+    })
+}

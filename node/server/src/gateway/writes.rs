@@ -1,0 +1,423 @@
+//! Write requests: send, start, kill, pause and dead letter handling. Each becomes one command in one shard's log.
+
+mod leftovers;
+
+use cluster::codes;
+use cluster::command::{
+    Command, DeadLetterRequest, KillRequest, PauseRequest, SendRequest, StartRequest,
+};
+use cluster::message::Body;
+use cluster::outcome::{Outcome, Receipt};
+use cluster_raft::state_machine::events::Topic;
+use transport::{
+    Address, Attribute, HopKind, MessageId, ShardId, Span, SpanSink, Stamp, TraceContext,
+};
+
+use super::idempotency::{PropertyOrder, idempotency, is_reused};
+use super::{Gateway, GatewayError, Listener, unix_nanos};
+
+/// The event that a request waits for before the gateway responds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Wait {
+    /// The request is committed.
+    #[default]
+    Commit,
+    /// The turn that processes the request has finished.
+    Turn,
+    /// The run has ended.
+    Outcome,
+    /// The worker has replied.
+    Reply,
+}
+
+/// Options common to all write requests.
+#[derive(Clone, Debug, Default)]
+pub struct Delivery {
+    /// The client's trace context.
+    pub trace: Option<TraceContext>,
+    /// The client's idempotency key.
+    pub idempotency_key: Option<String>,
+    /// When to respond.
+    pub wait: Wait,
+}
+
+/// A request to send a message.
+#[derive(Clone, Debug)]
+pub struct SendCall {
+    /// An instance or a worker name.
+    pub to: Address,
+    /// The message body.
+    pub body: vm::Data,
+    /// Whether the message came from a worker's subscription. No client can receive a rejection then, so the shard
+    /// retains an undeliverable message.
+    pub from_subscription: bool,
+    /// The delivery options.
+    pub delivery: Delivery,
+    /// Whether to reject the message instead of starting a run.
+    pub existing: bool,
+}
+
+/// A request to start a run.
+#[derive(Clone, Debug)]
+pub struct StartCall {
+    /// An instance, or a worker name to generate a key.
+    pub to: Address,
+    /// The run's configuration.
+    pub config: Option<vm::Data>,
+    /// The run's first message.
+    pub message: Option<vm::Data>,
+    /// The delivery options.
+    pub delivery: Delivery,
+}
+
+/// A request to kill or cancel an instance.
+#[derive(Clone, Debug)]
+pub struct KillCall {
+    /// The instance.
+    pub target: Address,
+    /// Whether open sagas undo their steps first.
+    pub undo: bool,
+    /// The delivery options.
+    pub delivery: Delivery,
+}
+
+/// A committed request.
+#[derive(Debug)]
+pub struct Admitted {
+    /// The target: an instance or a worker name.
+    pub to: Address,
+    /// The stamp that the gateway assigned.
+    pub stamp: Stamp,
+    /// The shard's receipt.
+    pub receipt: Receipt,
+    /// The id of the run's first message, for a start that includes one.
+    pub first: Option<MessageId>,
+    /// Whether the request requires an existing run.
+    pub existing: bool,
+    /// Subscribed before the proposal if the client waits for more than the commit, so that no event is missed.
+    pub listener: Option<Listener>,
+}
+
+impl Admitted {
+    /// Returns whether an earlier request with the same idempotency key was accepted instead. The gateway's own retries
+    /// do not count.
+    #[must_use]
+    pub fn is_duplicate(&self) -> bool {
+        self.receipt.message != self.stamp.id
+    }
+}
+
+impl Gateway {
+    /// Sends a message and waits for the commit.
+    ///
+    /// # Errors
+    /// If the shard rejects the message or no leader accepts it in time.
+    pub async fn send(&self, call: &SendCall) -> Result<Admitted, GatewayError> {
+        if call.existing && !self.supports(vm::semantics::has_conditional_commands) {
+            return Err(self.upgrade_in_progress());
+        }
+        self.require_receiver(&call.to).await?;
+        let order = self.order();
+        let mut sent = self.send_once(call, order).await;
+        if self.arrived_since(&sent, &call.to).await {
+            sent = self.send_once(call, order).await;
+        }
+        match is_reused(&sent) {
+            true => self.send_once(call, order.other()).await,
+            false => sent,
+        }
+    }
+
+    /// Encodes a value for the log. An oversized value is rejected here, before anything is logged.
+    fn body(&self, value: vm::Data) -> Result<Body, GatewayError> {
+        let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
+        let max = of_shards.min(self.message_bytes_max);
+        let mut body = Body::from_data(value.clone());
+        if body.bytes().len() > max && self.supports(vm::semantics::compacts_bodies) {
+            body = Body::compact(value);
+        }
+        match body.bytes().len() <= max {
+            true => Ok(body),
+            false => Err(GatewayError::TooLarge { max }),
+        }
+    }
+
+    async fn send_once(
+        &self,
+        call: &SendCall,
+        order: PropertyOrder,
+    ) -> Result<Admitted, GatewayError> {
+        let body = self.body(call.body.clone())?;
+        let values = [Some(&call.body)];
+        let key = idempotency(&call.delivery, order, b"send", &call.to, &values);
+        let gateway = self.header(call.delivery.trace.as_ref(), key)?;
+        let stamp = gateway.stamp.clone();
+        let request = SendRequest {
+            gateway,
+            to: call.to.clone(),
+            from: None,
+            body,
+        };
+        let command = match (call.from_subscription, call.existing) {
+            (true, _) => Command::BusMessage(request),
+            (false, false) => Command::Send(request),
+            (false, true) => Command::SendExisting(request),
+        };
+        let admitted = self.admit(&call.to, &call.delivery, stamp, command).await?;
+        Ok(Admitted {
+            existing: call.existing,
+            ..admitted
+        })
+    }
+
+    /// Starts a run and waits for the commit.
+    ///
+    /// # Errors
+    /// As for [`Gateway::send`]; `E-running` if the instance is already running.
+    pub async fn start(&self, call: &StartCall) -> Result<Admitted, GatewayError> {
+        let program = self.require_worker(&call.to).await?;
+        let first = call.message.as_ref();
+        let to = self.start_target(&call.to, program, first).await?;
+        let order = self.order();
+        let started = self.start_once(call, &to, order).await;
+        match is_reused(&started) {
+            true => self.start_once(call, &to, order.other()).await,
+            false => started,
+        }
+    }
+
+    async fn start_once(
+        &self,
+        call: &StartCall,
+        to: &Address,
+        order: PropertyOrder,
+    ) -> Result<Admitted, GatewayError> {
+        let config = call.config.clone().map(|config| self.body(config));
+        let message = call.message.clone().map(|message| self.body(message));
+        let (config, message) = (config.transpose()?, message.transpose()?);
+        let values = [call.config.as_ref(), call.message.as_ref()];
+        let key = idempotency(&call.delivery, order, b"start", to, &values);
+        let gateway = self.header(call.delivery.trace.as_ref(), key)?;
+        let stamp = gateway.stamp.clone();
+        let has_message = message.is_some();
+        let command = Command::Start(StartRequest {
+            gateway,
+            to: to.clone(),
+            config,
+            message,
+        });
+        let admitted = self.admit(to, &call.delivery, stamp, command).await?;
+        let first = has_message.then(|| MessageId::first_of(admitted.receipt.message));
+        Ok(Admitted { first, ..admitted })
+    }
+
+    /// Kills or cancels an instance and waits for the commit.
+    ///
+    /// # Errors
+    /// As for [`Gateway::send`]; `E-unknown-instance` if the instance does not exist.
+    pub async fn kill(&self, call: &KillCall) -> Result<Admitted, GatewayError> {
+        if call.undo && !self.supports(vm::semantics::has_conditional_commands) {
+            return Err(self.upgrade_in_progress());
+        }
+        let killed = self.kill_once(call).await;
+        if self.arrived_since(&killed, &call.target).await {
+            return self.kill_once(call).await;
+        }
+        match killed {
+            Err(GatewayError::Refused(refusal)) if refusal.code == codes::UNKNOWN_INSTANCE => {
+                Err(self.unknown_instance(&call.target).await)
+            }
+            other => other,
+        }
+    }
+
+    async fn kill_once(&self, call: &KillCall) -> Result<Admitted, GatewayError> {
+        let kind: &[u8] = if call.undo { b"cancel" } else { b"kill" };
+        let key = idempotency(&call.delivery, PropertyOrder::Sent, kind, &call.target, &[]);
+        let gateway = self.header(call.delivery.trace.as_ref(), key)?;
+        let stamp = gateway.stamp.clone();
+        let request = KillRequest {
+            gateway,
+            target: call.target.clone(),
+        };
+        let command = match call.undo {
+            true => Command::Cancel(request),
+            false => Command::Kill(request),
+        };
+        self.admit(&call.target, &call.delivery, stamp, command)
+            .await
+    }
+
+    /// Pauses or resumes an instance and waits for the commit.
+    ///
+    /// # Errors
+    /// As for [`Gateway::kill`].
+    pub async fn pause(
+        &self,
+        target: &Address,
+        paused: bool,
+        delivery: &Delivery,
+    ) -> Result<(), GatewayError> {
+        let gateway = self.header(delivery.trace.as_ref(), None)?;
+        let stamp = gateway.stamp.clone();
+        let command = Command::Pause(PauseRequest {
+            gateway,
+            target: target.clone(),
+            paused,
+        });
+        match self.admit(target, delivery, stamp, command).await {
+            Err(GatewayError::Refused(refusal)) if refusal.code == codes::UNKNOWN_INSTANCE => {
+                Err(self.unknown_instance(target).await)
+            }
+            other => other.map(drop),
+        }
+    }
+
+    /// Resends a dead letter and removes it from the list.
+    ///
+    /// # Errors
+    /// As for [`Gateway::send`]; `E-unknown-dead-letter` if it does not exist.
+    pub async fn retry_dead_letter(
+        &self,
+        shard: ShardId,
+        number: u64,
+        delivery: &Delivery,
+    ) -> Result<(), GatewayError> {
+        let gateway = self.header(delivery.trace.as_ref(), None)?;
+        self.propose_checked(
+            shard,
+            Command::RetryDeadLetter(DeadLetterRequest { gateway, number }),
+        )
+        .await
+    }
+
+    /// Deletes a dead letter.
+    ///
+    /// # Errors
+    /// As for [`Gateway::retry_dead_letter`].
+    pub async fn discard_dead_letter(
+        &self,
+        shard: ShardId,
+        number: u64,
+        delivery: &Delivery,
+    ) -> Result<(), GatewayError> {
+        let gateway = self.header(delivery.trace.as_ref(), None)?;
+        self.propose_checked(
+            shard,
+            Command::DiscardDeadLetter(DeadLetterRequest { gateway, number }),
+        )
+        .await
+    }
+
+    async fn propose_checked(&self, shard: ShardId, command: Command) -> Result<(), GatewayError> {
+        match self.propose(shard, command).await? {
+            Outcome::Rejected(refusal) => Err(GatewayError::Refused(refusal)),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) async fn admit(
+        &self,
+        to: &Address,
+        delivery: &Delivery,
+        stamp: Stamp,
+        command: Command,
+    ) -> Result<Admitted, GatewayError> {
+        let span = self.span(to, &stamp, delivery.trace.as_ref());
+        let admitted = self.admit_untraced(to, delivery, stamp, command).await;
+        span.end(admitted.as_ref().err());
+        admitted
+    }
+
+    async fn admit_untraced(
+        &self,
+        to: &Address,
+        delivery: &Delivery,
+        stamp: Stamp,
+        command: Command,
+    ) -> Result<Admitted, GatewayError> {
+        let shard = self.shard_of(to)?;
+        let permit = self.admission.acquire().await?;
+        let topic = match delivery.wait {
+            Wait::Commit => None,
+            Wait::Turn | Wait::Outcome => Some(Topic::Turn(stamp.id)),
+            Wait::Reply => Some(Topic::Reply(stamp.id)),
+        };
+        let listener = topic.map(|topic| self.listen(shard, topic));
+        let outcome = self.propose(shard, command).await;
+        drop(permit);
+        match outcome? {
+            Outcome::Accepted(receipt) => Ok(Admitted {
+                to: to.clone(),
+                stamp,
+                receipt,
+                first: None,
+                existing: false,
+                listener,
+            }),
+            Outcome::Rejected(refusal) => Err(GatewayError::Refused(refusal)),
+            Outcome::ChannelExpects(_)
+            | Outcome::Done
+            | Outcome::Checkpoint(_)
+            | Outcome::Pruned(_)
+            | Outcome::HandshakeAck(_)
+            | Outcome::Cut(_)
+            | Outcome::Wanted(_)
+            | Outcome::Migrated(_)
+            | Outcome::Controlled(_)
+            | Outcome::ChannelExpectsInCut { .. } => {
+                panic!("a gateway request must be accepted or rejected")
+            }
+        }
+    }
+
+    /// Starts the request's span, if the trace is sampled.
+    fn span(&self, to: &Address, stamp: &Stamp, caller: Option<&TraceContext>) -> RequestSpan<'_> {
+        let start_unix_nanos = unix_nanos();
+        let is_wanted = self.spans.is_enabled() && stamp.trace.is_sampled();
+        let span = is_wanted.then(|| Span {
+            hop: HopKind::Gateway,
+            context: stamp.trace.child(stamp.id, HopKind::Gateway),
+            parent: caller.map(|caller| caller.span_id),
+            start_unix_nanos,
+            end_unix_nanos: start_unix_nanos,
+            attributes: vec![
+                (
+                    "messaging.destination.name",
+                    Attribute::Text(to.to_string()),
+                ),
+                ("troupe.message.id", Attribute::Text(stamp.id.to_string())),
+            ],
+            links: Vec::new(),
+            error: None,
+        });
+        RequestSpan {
+            sink: &*self.spans,
+            span,
+        }
+    }
+}
+
+/// Records the request's span on drop. If the client disconnects early, the message's later spans still need this
+/// parent.
+struct RequestSpan<'d> {
+    sink: &'d dyn SpanSink,
+    span: Option<Span>,
+}
+
+impl RequestSpan<'_> {
+    fn end(mut self, error: Option<&GatewayError>) {
+        if let Some(span) = &mut self.span {
+            span.error = error.map(ToString::to_string);
+        }
+    }
+}
+
+impl Drop for RequestSpan<'_> {
+    fn drop(&mut self) {
+        if let Some(mut span) = self.span.take() {
+            span.end_unix_nanos = unix_nanos();
+            self.sink.record(span);
+        }
+    }
+}

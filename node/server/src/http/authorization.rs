@@ -1,0 +1,158 @@
+//! Authorization middleware. Every route declares the permission that it needs; `access` decides who has it.
+//!
+//! A rejection names the client and the missing permission, and never reveals whether a resource exists. Every write
+//! and every rejection is logged with the target `audit`.
+
+mod caller;
+mod session;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use api::{IdentityView, Problem};
+use axum::Json;
+use axum::body::{Body, to_bytes};
+use axum::extract::{FromRequestParts, RawPathParams, Request};
+use axum::http::{HeaderValue, Method, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+
+use super::problems;
+use crate::access::{Access, AccessRequest, Permission};
+use crate::gateway::GatewayError;
+pub(super) use caller::Caller;
+use caller::{Authenticated, Credential, refusal};
+use session::{Session, guard_body};
+
+/// How much of a rejected request's body is read, and for how long, to keep its connection open.
+const DISCARD_BYTES_MAX: usize = 64 * 1024;
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Runs the handler if the client has the required permission. An unsecured node allows everything.
+pub(super) async fn check(need: Permission, request: Request, next: Next) -> Response {
+    let Some(access) = request.extensions().get::<Arc<Access>>().cloned() else {
+        return next.run(request).await;
+    };
+    let (mut parts, body) = request.into_parts();
+    let parameters = RawPathParams::from_request_parts(&mut parts, &()).await;
+    let parameter = |wanted: &str| {
+        let mut parameters = parameters.iter().flatten();
+        parameters
+            .find(|(name, _)| *name == wanted)
+            .map(|(_, value)| value)
+    };
+    let wanted = AccessRequest {
+        need,
+        namespace: parameter("namespace").unwrap_or("default"),
+        name: parameter("name"),
+    };
+    let changes = access.watch();
+    let rules = access.rules();
+    let credential = Credential::of(&parts);
+    let client = credential.client(&access, &rules).await;
+    if let Some(problem) = refusal(client.as_ref(), &wanted) {
+        let who = client.as_ref().map_or("?", |client| &client.name);
+        tracing::warn!(target: "audit", who, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
+        return discard_body(body, refused(&problem)).await;
+    }
+    let max = wanted
+        .is_of_namespace()
+        .then(|| rules.policy(wanted.namespace)?.requests)
+        .flatten();
+    let counted = max.map(|max| access.in_flight.try_acquire(wanted.namespace, max));
+    if let Some(None) = counted {
+        return discard_body(body, busy(wanted.namespace)).await;
+    }
+    let Some(client) = client else {
+        return next.run(Request::from_parts(parts, body)).await;
+    };
+    if parts.method != Method::GET {
+        tracing::info!(target: "audit", who = client.name.as_str(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
+    }
+    let known = Arc::new(Authenticated {
+        client,
+        owner: OnceLock::new(),
+    });
+    parts.extensions.insert(Arc::clone(&known));
+    let session = Session {
+        access: Arc::clone(&access),
+        rules: changes,
+        credential,
+        known,
+        need,
+        namespace: wanted.namespace.to_owned(),
+        name: wanted.name.map(str::to_owned),
+    };
+    run_until_revoked(session, Request::from_parts(parts, body), next).await
+}
+
+/// Runs the handler. Reads, long polls and streams end when the client loses its permission. Writes run to completion,
+/// because a partial deploy is worse than a complete one.
+async fn run_until_revoked(session: Session, request: Request, next: Next) -> Response {
+    let is_read = matches!(session.need, Permission::Read | Permission::Outcome);
+    let is_long_poll = request.uri().query().is_some_and(|query| {
+        let mut parameters = url::form_urlencoded::parse(query.as_bytes());
+        parameters.any(|(name, value)| name == "wait" && value != "commit")
+    });
+    let mut revoked = Box::pin(session.revoked());
+    tokio::select! {
+        biased;
+        problem = &mut revoked, if is_read || is_long_poll => match is_read {
+            true => refused(&problem),
+            // 401 and 403 mean that nothing was applied, so a client would send the message a second time.
+            false => GatewayError::Unavailable {
+                detail: format!("access was revoked while the request was waiting: {}", problem.detail),
+                unknown: true,
+            }
+            .into_response(),
+        },
+        response = next.run(request) => guard_body(response, revoked),
+    }
+}
+
+/// `GET /v1/whoami`
+pub(super) async fn who(caller: Caller) -> Json<IdentityView> {
+    Json(match caller.0 {
+        Some(known) => IdentityView {
+            name: Some(known.client.name.clone()),
+            may: known.client.may.clone(),
+        },
+        None => IdentityView {
+            name: None,
+            may: vec!["admin".to_owned()],
+        },
+    })
+}
+
+/// Reads the body of a rejected request. An unread body closes the connection, which would fail the client's next
+/// request unless the response announces it.
+async fn discard_body(body: Body, mut response: Response) -> Response {
+    let read = tokio::time::timeout(DISCARD_TIMEOUT, to_bytes(body, DISCARD_BYTES_MAX)).await;
+    if !matches!(read, Ok(Ok(_))) {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(header::CONNECTION, close);
+    }
+    response
+}
+
+fn busy(namespace: &str) -> Response {
+    let detail = format!("namespace `{namespace}` has reached its limit of concurrent requests");
+    let problem = Problem::new(429, "E-namespace-busy", "the namespace is busy", detail);
+    let problem =
+        problem.with_hint("retry later, or raise `requests` for the namespace in `access.toml`");
+    let mut response = problems::response(&problem).into_response();
+    let soon = HeaderValue::from_static("1");
+    response.headers_mut().insert(header::RETRY_AFTER, soon);
+    response
+}
+
+fn refused(problem: &Problem) -> Response {
+    let mut response = problems::response(problem).into_response();
+    if problem.status == 401 {
+        let scheme = HeaderValue::from_static("Bearer");
+        response
+            .headers_mut()
+            .insert(header::WWW_AUTHENTICATE, scheme);
+    }
+    response
+}

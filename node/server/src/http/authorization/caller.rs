@@ -1,0 +1,128 @@
+//! Identifies the client of a request and checks its permissions.
+//!
+//! A route is authorized by its path. A handler that returns data of workers that the path does not name must also
+//! check each owner of that data with [`Caller`].
+
+use std::sync::{Arc, OnceLock};
+
+use api::Problem;
+use axum::extract::FromRequestParts;
+use axum::http::header;
+use axum::http::request::Parts;
+use axum::response::Response;
+use transport::Address;
+
+use crate::access::{Access, AccessRequest, Client, Permission, Rules};
+use crate::http::tls::ClientCertificate;
+use crate::http::{Context, problems};
+
+/// The prefix of a token in the `Authorization` header.
+const BEARER: &str = "Bearer ";
+
+/// How a request identifies its client.
+pub(super) enum Credential {
+    Token(String),
+    Certificate(ClientCertificate),
+    None,
+}
+
+impl Credential {
+    pub(super) fn of(parts: &Parts) -> Credential {
+        let token = || {
+            let value = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?;
+            let is_token = value.get(..BEARER.len())?.eq_ignore_ascii_case(BEARER);
+            is_token.then(|| Credential::Token(value[BEARER.len()..].trim().to_owned()))
+        };
+        let certificate = || parts.extensions.get().cloned().map(Credential::Certificate);
+        token().or_else(certificate).unwrap_or(Credential::None)
+    }
+
+    /// Returns the client that the credential currently identifies.
+    pub(super) async fn client(&self, access: &Access, rules: &Rules) -> Option<Client> {
+        match self {
+            Credential::Token(token) => access.authenticate(rules, token).await,
+            Credential::Certificate(certified) => rules.by_certificate(certified.names()).cloned(),
+            Credential::None => None,
+        }
+    }
+}
+
+/// The client of an admitted request.
+#[derive(Debug)]
+pub(super) struct Authenticated {
+    pub(super) client: Client,
+    /// The worker that the request turned out to be about, if its path names none.
+    pub(super) owner: OnceLock<String>,
+}
+
+/// The client of a request; `None` on an unsecured node.
+pub(in crate::http) struct Caller(pub(super) Option<Arc<Authenticated>>);
+
+impl FromRequestParts<Context> for Caller {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, context: &Context) -> Result<Caller, Response> {
+        match parts.extensions.get().cloned() {
+            None if context.access.is_some() => Err(problems::response(&unknown_client())),
+            known => Ok(Caller(known)),
+        }
+    }
+}
+
+impl Caller {
+    /// Returns whether the caller may read the worker of an address.
+    pub(in crate::http) fn may_read(&self, owner: &Address) -> bool {
+        self.may(Permission::Read, owner)
+    }
+
+    /// Authorizes access to the outcome of a message by its receiver, for as long as the request is open.
+    ///
+    /// # Errors
+    /// The caller may neither send to the receiver nor read it. The problem does not name the receiver.
+    pub(in crate::http) fn require_outcome(&self, receiver: &Address) -> Result<(), Box<Problem>> {
+        let Some(known) = &self.0 else {
+            return Ok(());
+        };
+        if self.may(Permission::Outcome, receiver) {
+            known.owner.get_or_init(|| receiver.name().to_owned());
+            return Ok(());
+        }
+        let who = known.client.name.as_str();
+        tracing::warn!(target: "audit", who, %receiver, code = "E-not-allowed", "audit: refused");
+        let detail = format!("{who} needs \"send\" or \"read\" for the receiver of this message");
+        Err(Box::new(not_allowed(detail)))
+    }
+
+    fn may(&self, need: Permission, owner: &Address) -> bool {
+        let wanted = AccessRequest {
+            need,
+            namespace: owner.namespace().as_str(),
+            name: Some(owner.name()),
+        };
+        let known = self.0.as_ref();
+        known.is_none_or(|known| known.client.may(&wanted))
+    }
+}
+
+/// Returns the error response if the client lacks the permission.
+pub(super) fn refusal(client: Option<&Client>, wanted: &AccessRequest<'_>) -> Option<Problem> {
+    match (client, wanted.need) {
+        (_, Permission::Nothing) | (Some(_), Permission::Authenticated) => None,
+        (None, _) => Some(unknown_client()),
+        (Some(client), _) if client.may(wanted) => None,
+        (Some(client), _) => Some(not_allowed(format!("{} needs \"{wanted}\"", client.name))),
+    }
+}
+
+fn unknown_client() -> Problem {
+    let detail = "the request has no valid token";
+    let problem = Problem::new(401, "E-unknown-client", "authentication required", detail);
+    problem.with_hint(
+        "set TROUPE_TOKEN_FILE to a file that contains your token, or send `Authorization: Bearer TOKEN`",
+    )
+}
+
+fn not_allowed(detail: String) -> Problem {
+    let problem = Problem::new(403, "E-not-allowed", "permission denied", detail);
+    problem.with_hint("ask an administrator to add the permission to `may` in `access.toml`")
+}

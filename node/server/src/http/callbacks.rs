@@ -1,0 +1,20 @@
+//! `POST /v1/answers/ADDRESS`: the callback through which an external server replies to a call.
+
+use axum::Json;
+use axum::extract::{Path, State};
+use serde_json::{Value, json};
+
+use super::Context;
+use super::request::Body;
+use crate::gateway::GatewayError;
+
+/// Delivers the body to the waiting call: JSON as a value, anything else as a string.
+pub(super) async fn post(
+    State(context): State<Context>,
+    Path(address): Path<String>,
+    body: Body,
+) -> Result<Json<Value>, GatewayError> {
+    let reply = body.parse_lenient(&context)?;
+    context.gateway()?.accept_callback(&address, reply).await?;
+    Ok(Json(json!({})))
+}

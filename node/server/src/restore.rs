@@ -1,0 +1,180 @@
+//! Restores a backup into a data directory.
+//!
+//! Only an empty directory is written to. A marker file identifies an unfinished restore: nodes refuse to start on it,
+//! and the next restore starts over.
+
+use std::fs::File;
+use std::io::{BufReader, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, bail};
+use cluster::engine::script::ScriptEngine;
+use cluster_raft::backup::format::Reader;
+use cluster_raft::backup::{NewCluster, RestorePorts, Restored, Summary, restore as take_apart};
+use cluster_raft::limits::LogLimits;
+use cluster_raft::ports::disk::FileDisk;
+use cluster_raft::ports::{SystemClock, SystemEntropy};
+use cluster_raft::types::NodeInfo;
+use cluster_store::{DiskSettings, DiskStores};
+
+use crate::composition::{LOCK, SUBDIRECTORIES, lock, subdirectory};
+use crate::config::Config;
+
+/// The marker file of an unfinished restore.
+const MARK: &str = "restoring";
+/// The size of the read buffer.
+const BUFFER_BYTES: usize = 1 << 20;
+
+/// Opens a backup file.
+///
+/// # Errors
+/// If it cannot be opened.
+pub fn open(file: &Path) -> anyhow::Result<File> {
+    let opened = File::open(file);
+    opened.with_context(|| format!("cannot read the backup `{}`", file.display()))
+}
+
+/// Verifies that a backup is complete and undamaged.
+///
+/// # Errors
+/// If it is not. The error gives the position.
+pub fn check(file: &Path, progress: impl FnMut(u64)) -> anyhow::Result<Summary> {
+    let reader = Reader::new(BufReader::with_capacity(BUFFER_BYTES, open(file)?))?;
+    Ok(reader.finish(progress)?)
+}
+
+/// Rejects a data directory with an unfinished restore.
+///
+/// # Errors
+/// `E-restore-unfinished`.
+pub fn check_finished(data: &Path) -> anyhow::Result<()> {
+    if data.join(MARK).exists() {
+        bail!(
+            "E-restore-unfinished: the restore into `{}` did not finish; run it again, or remove the directory",
+            data.display()
+        );
+    }
+    Ok(())
+}
+
+/// Restores a verified backup as the data directory of a new cluster's first node.
+///
+/// # Errors
+/// If the directory is not empty (`E-restore-folder`), in use or not writable, the cluster name is invalid, or the
+/// backup is inconsistent.
+pub async fn restore(
+    file: &Path,
+    data: &Path,
+    cluster: Option<String>,
+    progress: impl FnMut(u64),
+) -> anyhow::Result<Restored> {
+    if let Some(cluster) = &cluster {
+        let cluster = cluster.clone();
+        let settings = Config::default();
+        Config {
+            cluster,
+            ..settings
+        }
+        .check()?;
+    }
+    check_empty(data)?;
+    let _lock = lock(data)?;
+    mark(data)?;
+    let ports = RestorePorts {
+        identity_disk: Arc::new(FileDisk::open(&subdirectory(data, "identity")?)?),
+        log_disk: Arc::new(FileDisk::open(&subdirectory(data, "log")?)?),
+        stores: Arc::new(DiskStores::open(
+            &subdirectory(data, "state")?,
+            DiskSettings::default(),
+        )?),
+        engine: Arc::new(ScriptEngine),
+        entropy: Arc::new(SystemEntropy),
+        clock: Arc::new(SystemClock),
+    };
+    let new = NewCluster {
+        name: cluster,
+        info: NodeInfo {
+            name: Config::default().name,
+            http: String::new(),
+        },
+        log_limits: LogLimits::default(),
+    };
+    let from = BufReader::with_capacity(BUFFER_BYTES, open(file)?);
+    let restored = take_apart(from, new, ports, progress).await?;
+    unmark(data)?;
+    Ok(restored)
+}
+
+/// Rejects a directory that contains anything other than an unfinished restore.
+fn check_empty(data: &Path) -> anyhow::Result<()> {
+    let entries = match std::fs::read_dir(data) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        Err(error) => {
+            return Err(error).with_context(|| format!("cannot read `{}`", data.display()));
+        }
+    };
+    let names: Vec<_> = entries
+        .map(|entry| Ok(entry?.file_name()))
+        .collect::<std::io::Result<_>>()?;
+    let is_ours = names.iter().any(|name| name == MARK);
+    match names.iter().find(|name| *name != LOCK) {
+        Some(_) if is_ours => Ok(()),
+        Some(name) => bail!(
+            "E-restore-folder: `{}` is not empty (it contains `{}`); restore into an empty directory",
+            data.display(),
+            name.to_string_lossy()
+        ),
+        None => Ok(()),
+    }
+}
+
+/// Writes the marker and removes the remains of an earlier restore.
+fn mark(data: &Path) -> anyhow::Result<()> {
+    let path = data.join(MARK);
+    File::create(&path)
+        .and_then(|file| file.sync_all())
+        .and_then(|()| File::open(data)?.sync_all())
+        .with_context(|| format!("cannot write `{}`", path.display()))?;
+    for name in SUBDIRECTORIES {
+        match std::fs::remove_dir_all(data.join(name)) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                return Err(error).with_context(|| format!("cannot remove `{name}`"));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Removes the marker once everything else is on disk.
+fn unmark(data: &Path) -> anyhow::Result<()> {
+    File::open(data)?.sync_all()?;
+    std::fs::remove_file(data.join(MARK))?;
+    Ok(File::open(data)?.sync_all()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_empty_directory_or_an_unfinished_restore_is_written_to() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
+        check_empty(&data).unwrap();
+        drop(lock(&data).unwrap());
+        check_empty(&data).unwrap();
+        std::fs::create_dir(data.join("log")).unwrap();
+        let refused = check_empty(&data).unwrap_err().to_string();
+        assert!(refused.starts_with("E-restore-folder: "), "{refused}");
+        mark(&data).unwrap();
+        assert!(!data.join("log").exists());
+        check_empty(&data).unwrap();
+        let refused = check_finished(&data).unwrap_err().to_string();
+        assert!(refused.starts_with("E-restore-unfinished: "), "{refused}");
+        unmark(&data).unwrap();
+        check_finished(&data).unwrap();
+    }
+}

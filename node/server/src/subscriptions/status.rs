@@ -1,0 +1,162 @@
+//! Tracks the status of this node's subscriptions for `/readyz`, metrics and logs.
+//!
+//! Each change of status is logged once, however often a subscription is retried.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use transport::Address;
+use vm::options::Subscription;
+
+const REFUSED: &str = "the NATS server rejects the subscription; it is retried until the permissions of this \
+                       node's user allow it";
+
+/// The subscriptions that a node serves.
+#[derive(Default)]
+pub struct Subscriptions {
+    served: Mutex<BTreeMap<Address, Arc<SubscriptionStatus>>>,
+    renewed: AtomicU64,
+}
+
+/// The status of one subscription.
+pub(super) struct SubscriptionStatus {
+    worker: Address,
+    source: String,
+    /// The reason, if the subscription is failing.
+    failure: Mutex<Option<String>>,
+    /// Whether the NATS server rejects the subscription. The subscriber itself cannot detect this.
+    is_refused: AtomicBool,
+}
+
+/// A failing subscription.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailingSubscription {
+    /// The worker.
+    pub worker: Address,
+    /// The value of the worker's `subscribe` option.
+    pub source: String,
+    /// The reason for the failure.
+    pub reason: String,
+}
+
+impl Subscriptions {
+    /// Registers a worker's subscription.
+    pub(super) fn register(
+        &self,
+        worker: &Address,
+        subscription: &Subscription,
+    ) -> Arc<SubscriptionStatus> {
+        let source = match subscription {
+            Subscription::Subject(subject) => subject.clone(),
+            Subscription::Stream(stream) => format!("jetstream:{stream}"),
+        };
+        let status = Arc::new(SubscriptionStatus {
+            worker: worker.clone(),
+            source,
+            failure: Mutex::default(),
+            is_refused: AtomicBool::new(false),
+        });
+        lock(&self.served).insert(worker.clone(), Arc::clone(&status));
+        status
+    }
+
+    /// Unregisters a worker's subscription.
+    pub(super) fn unregister(&self, worker: &Address) {
+        lock(&self.served).remove(worker);
+    }
+
+    /// Records whether the NATS server rejects a worker's subscription.
+    pub(super) fn set_refused(&self, worker: &Address, is_refused: bool) {
+        if let Some(status) = lock(&self.served).get(worker) {
+            status.is_refused.store(is_refused, Ordering::Relaxed);
+        }
+    }
+
+    /// Counts a consumer that was lost and is being recreated.
+    pub(super) fn count_renewed(&self) {
+        self.renewed.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the failing subscriptions, ordered by worker.
+    #[must_use]
+    pub fn failing(&self) -> Vec<FailingSubscription> {
+        let served = lock(&self.served);
+        let failing = served.values().filter_map(|one| {
+            Some(FailingSubscription {
+                worker: one.worker.clone(),
+                source: one.source.clone(),
+                reason: match one.is_refused.load(Ordering::Relaxed) {
+                    true => REFUSED.to_owned(),
+                    false => lock(&one.failure).clone()?,
+                },
+            })
+        });
+        failing.collect()
+    }
+
+    /// Returns the number of subscriptions on this node.
+    #[must_use]
+    pub fn served(&self) -> u64 {
+        lock(&self.served).len() as u64
+    }
+
+    /// Returns the number of recreated consumers.
+    #[must_use]
+    pub fn renewed(&self) -> u64 {
+        self.renewed.load(Ordering::Relaxed)
+    }
+}
+
+impl SubscriptionStatus {
+    /// Marks the subscription as healthy.
+    pub(super) fn set_healthy(&self) {
+        if lock(&self.failure).take().is_some() {
+            tracing::info!(worker = %self.worker, source = self.source, "subscription recovered");
+        }
+    }
+
+    /// Marks the subscription as failing.
+    pub(super) fn set_failing(&self, reason: &str) {
+        let mut failure = lock(&self.failure);
+        if failure.as_deref() != Some(reason) {
+            tracing::warn!(worker = %self.worker, source = self.source, reason, "subscription failed");
+            *failure = Some(reason.to_owned());
+        }
+    }
+}
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use transport::Namespace;
+
+    use super::*;
+
+    #[test]
+    fn a_failing_subscription_is_listed_until_it_recovers_or_ends() {
+        let all = Subscriptions::default();
+        let worker = |name: &str| Address::bare(Namespace::default(), name).unwrap();
+        let (orders, prices) = (worker("Orders"), worker("Prices"));
+        let stream = all.register(&orders, &Subscription::Stream("ORDERS".to_owned()));
+        let subject = all.register(&prices, &Subscription::Subject("prices.>".to_owned()));
+        assert!(all.failing().is_empty());
+        stream.set_failing("no stream");
+        subject.set_failing("no bus");
+        let failing = all.failing();
+        assert_eq!(failing.len(), 2);
+        assert_eq!(failing[0].source, "jetstream:ORDERS");
+        assert_eq!(failing[0].reason, "no stream");
+        subject.set_healthy();
+        assert_eq!(all.failing(), failing[..1]);
+        all.set_refused(&prices, true);
+        assert_eq!(all.failing()[1].reason, REFUSED);
+        all.set_refused(&prices, false);
+        all.unregister(&orders);
+        assert!(all.failing().is_empty());
+        assert_eq!(all.served(), 1);
+    }
+}

@@ -1,0 +1,112 @@
+//! Checks at deploy time that run-time functions use no build-stage features.
+//!
+//! Predicates and updaters cannot create commands or use the `…Handle` shorthand, and reactive functions cannot use
+//! time or randomness. Only functions passed to commands and those nested in them are checked. Violations in captured
+//! functions are detected at run time.
+
+use vm::bytecode::Instruction;
+use vm::codes;
+use vm::data::value::Value;
+use vm::data::{Data, FunctionIndex};
+use vm::machine::Machine;
+use vm::source::Span;
+use vm::source::diagnostic::Diagnostic;
+use vm::turn::RUN_STAGE_NAMES;
+
+use super::misuse::captured_ref_hint;
+
+/// Built-ins that reactive functions cannot use, with alternatives.
+const IMPURE: &[(&str, &str)] = &[
+    ("Date.now", "use `get(clock(1000))`"),
+    ("now", "use `get(clock(1000))`"),
+    ("new Date", "use `new Date(get(clock(1000)))`"),
+    (
+        "Math.random",
+        "store a random number in a worker's state and read it from there",
+    ),
+    (
+        "uuid",
+        "store an id in a worker's state and read it from there",
+    ),
+];
+
+/// Fails if a run-time function creates commands or uses the shorthand, or if a reactive function uses time or
+/// randomness.
+pub(super) fn check<'p>(
+    machine: &Machine<'p>,
+    function: &Value<'p>,
+    reactive: bool,
+) -> Result<(), Box<Diagnostic>> {
+    let index = match function {
+        Value::Closure(id) => machine.heap.closure(*id).function(),
+        Value::Frozen(Data::Function(function)) => function.function,
+        _ => return Ok(()),
+    };
+    let mut open = vec![index];
+    while let Some(index) = open.pop() {
+        let function = machine.code.function(index);
+        for (at, instruction) in function.instructions.iter().enumerate() {
+            let error = match instruction {
+                Instruction::Closure(inner) => {
+                    open.push(FunctionIndex(*inner));
+                    None
+                }
+                Instruction::Ambient(name) => command(machine, *name),
+                Instruction::Shorthand(key) => Some(shorthand(machine, *key)),
+                Instruction::CallNative { arguments, native } if reactive => {
+                    impure(machine, *native, *arguments)
+                }
+                _ => None,
+            };
+            if let Some(mut diagnostic) = error {
+                diagnostic.span = function.span_of(at as u32);
+                return Err(Box::new(diagnostic));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns an error if a script API name is available only in the build stage.
+fn command<'p>(machine: &Machine<'p>, name: u32) -> Option<Diagnostic> {
+    let name = machine.code.ambients.get(name as usize);
+    let name = name.map(ToString::to_string).unwrap_or_default();
+    if RUN_STAGE_NAMES.contains(&name.as_str()) {
+        return None;
+    }
+    let message = format!("`{name}` cannot be used in a run-time function");
+    let diagnostic = Diagnostic::error(codes::STAGE, Span::default(), message);
+    Some(
+        diagnostic
+            .with_note("commands and refs are created at deploy time, not by a running worker")
+            .with_hint("branch with `whenState` or `when`, and put the command in a branch"),
+    )
+}
+
+fn shorthand<'p>(machine: &Machine<'p>, key: u32) -> Diagnostic {
+    let name = machine.code.keys.get(key as usize);
+    let name = name.map(ToString::to_string).unwrap_or_default();
+    let short = name.strip_suffix("Handle").unwrap_or(&name);
+    let message = format!("the handle `{name}` cannot be captured by a run-time function");
+    Diagnostic::error(codes::REF_CAPTURED, Span::default(), message)
+        .with_note("its value exists only in a running worker")
+        .with_hint(captured_ref_hint(&name, short))
+}
+
+fn impure<'p>(machine: &Machine<'p>, native: u32, arguments: u16) -> Option<Diagnostic> {
+    let native = machine.code.natives.get(native as usize)?;
+    let (name, hint) = IMPURE.iter().find(|(impure, _)| impure == native)?;
+    // A date constructed from arguments is deterministic.
+    if *name == "new Date" && arguments > 0 {
+        return None;
+    }
+    let resource = if matches!(*name, "Math.random" | "uuid") {
+        "randomness"
+    } else {
+        "time"
+    };
+    let message = format!(
+        "cannot use `{name}` in a reactive function, which has no direct access to {resource}"
+    );
+    Some(Diagnostic::error(codes::IMPURE, Span::default(), message).with_hint(*hint))
+}

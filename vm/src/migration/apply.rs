@@ -1,0 +1,367 @@
+//! Applies a plan to one waiting run.
+//!
+//! The migrated run is validated like a decoded snapshot. The original is never modified, so an error leaves it intact.
+
+use super::commands::state_named;
+use super::{Blocker, Destination, Origin, Plan, Rule, step_ids};
+use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
+use crate::error::ScriptError;
+use crate::program::{Program, WorkerDefinition};
+use crate::turn::control::{End, PendingBlock, Run};
+use crate::turn::functions::RunHost;
+use crate::turn::{Effect, TurnContext, Used};
+use crate::worker::{Branch, Phase, Slot, Undo, Worker};
+
+/// The result of migrating a run.
+#[derive(Clone, Debug)]
+pub struct Migrated {
+    /// The run in the new program.
+    pub worker: Worker,
+    /// The changes to its timers and subscriptions.
+    pub effects: Vec<Effect>,
+    /// The resources used.
+    pub used: Used,
+    /// Whether a state was converted to another version.
+    pub is_converted: bool,
+}
+
+/// Migrates a waiting run. For a rollback, `unconverted` is the run as it was in the target program, if its last step
+/// was the migration away from that program.
+///
+/// # Errors
+///
+/// Returns the reason why the run cannot migrate.
+pub fn migrate(
+    (old, new): (&Program, &Program),
+    plan: &Plan,
+    worker: &Worker,
+    unconverted: Option<&Worker>,
+    context: &TurnContext<'_>,
+) -> Result<Migrated, Blocker> {
+    if plan.from != old.hash() || plan.to != new.hash() || worker.phase != Phase::Waiting {
+        return Err(incompatible("the plan belongs to another program"));
+    }
+    let before = old.definition(worker.definition);
+    let index = new.index_of(&plan.worker);
+    let definition = index.and_then(|index| new.definition(index));
+    let (Some(before), Some(index), Some(definition)) = (before, index, definition) else {
+        return Err(incompatible(
+            "the worker is missing from one of the programs",
+        ));
+    };
+    let migrator = Migrator {
+        plan,
+        old,
+        before,
+        after: definition,
+        shares_undos: crate::semantics::guards_migrations(context.semantics),
+        unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
+    };
+    // Replicas that support only earlier semantics ignore guards, so guards apply only from version 4.
+    let loses_keys =
+        crate::semantics::guards_migrations(context.semantics) && migrator.check_guards(worker)?;
+    let (branches, unsettled) = migrator.branches(worker)?;
+    let is_converted = unsettled.iter().any(|state| state.version.is_some());
+    let mut moved = Worker {
+        definition: index,
+        branches,
+        step_ids: step_ids::compose(&plan.steps, &worker.step_ids, context.semantics),
+        ..worker.clone()
+    };
+    if crate::semantics::guards_migrations(context.semantics)
+        && outlives_deadline(&moved, definition)
+    {
+        return Err(Blocker::Deadline);
+    }
+    if loses_keys {
+        moved.sagas.get_or_insert_default().has_lost_keys = true;
+    }
+    let (effects, used) = initialise((new, definition), &mut moved, &unsettled, context)?;
+    let checked = crate::snapshot::check(&moved, new, context.limits);
+    checked.map_err(|error| Blocker::Incompatible(error.to_string()))?;
+    Ok(Migrated {
+        worker: moved,
+        effects,
+        used,
+        is_converted,
+    })
+}
+
+/// Returns whether a call would wait without a timeout for a request that the host stops sending at a deadline.
+fn outlives_deadline(worker: &Worker, definition: &WorkerDefinition) -> bool {
+    worker.branches.iter().any(|branch| {
+        let instruction = definition
+            .code
+            .instructions
+            .get(branch.instruction as usize);
+        let call = branch.requests.call();
+        matches!(
+            instruction,
+            Some(Instruction::ActorCall { timeout: None, .. })
+        ) && call.is_some_and(|call| call.options.until_ms.is_some())
+    })
+}
+
+fn incompatible(reason: &str) -> Blocker {
+    Blocker::Incompatible(reason.to_owned())
+}
+
+/// Initialises new blocks, converts states, and updates the timers and subscriptions of waits.
+fn initialise(
+    program: (&Program, &WorkerDefinition),
+    worker: &mut Worker,
+    unsettled: &[PendingBlock],
+    context: &TurnContext<'_>,
+) -> Result<(Vec<Effect>, Used), Blocker> {
+    let host = RunHost::new(worker, context);
+    let memory = program.0.pool.take();
+    let (end, (effects, _, used, changes)) = {
+        let mut run = Run::new(program, worker, &host, context, &memory);
+        let settled = run.complete_migration(unsettled);
+        (settled.and_then(|()| run.run()), run.finish())
+    };
+    program.0.pool.give_back(memory);
+    let failed =
+        |error: &ScriptError| Blocker::Failed(format!("{}: {}", error.code, error.message));
+    match end {
+        Ok(End::Waiting) => {}
+        Ok(_) => return Err(incompatible("the run would end during the migration")),
+        Err(error) => return Err(failed(&error)),
+    }
+    changes.store(worker);
+    Ok((effects, used))
+}
+
+/// An instruction and its enclosing blocks.
+type Position<'a> = (u32, &'a [(BlockIndex, Origin)]);
+
+struct Migrator<'a> {
+    plan: &'a Plan,
+    old: &'a Program,
+    before: &'a WorkerDefinition,
+    after: &'a WorkerDefinition,
+    shares_undos: bool,
+    /// The branches that the run had when it left the target program.
+    unconverted: &'a [Branch],
+}
+
+impl Migrator<'_> {
+    /// Checks the guards of the run's waits. Returns whether the migration loses the key of a request.
+    fn check_guards(&self, worker: &Worker) -> Result<bool, Blocker> {
+        let branches = || worker.branches.iter();
+        let has_failed = |attempt: BlockIndex| {
+            let mut open = branches()
+                .flat_map(|branch| block_values(self.before, &branch.frames, &branch.stack));
+            open.any(|(block, slot)| block == attempt && *slot != Slot::Attempt { failures: 0 })
+        };
+        let has_lost_keys = worker.sagas.iter().any(|sagas| sagas.has_lost_keys);
+        let mut loses_keys = false;
+        for guard in &self.plan.guards {
+            if branches().all(|branch| branch.instruction != guard.instruction) {
+                continue;
+            }
+            match &guard.rule {
+                Rule::NeedsFirstTry(attempt, reason) if has_failed(*attempt) => {
+                    return Err(reason.clone());
+                }
+                Rule::NeedsKeys if has_lost_keys => return Err(Blocker::Attempt),
+                Rule::LosesKeys => loses_keys = true,
+                _ => {}
+            }
+        }
+        Ok(loses_keys)
+    }
+
+    /// Returns the migrated branches, and the blocks whose values still have to be computed.
+    fn branches(&self, worker: &Worker) -> Result<(Vec<Branch>, Vec<PendingBlock>), Blocker> {
+        let mut branches: Vec<Branch> = Vec::with_capacity(worker.branches.len());
+        let mut unsettled = Vec::new();
+        for (index, branch) in worker.branches.iter().enumerate() {
+            let (instruction, blocks) = self.destination(branch.instruction)?;
+            let outer = branch
+                .parent
+                .and_then(|parent| branches.get(parent as usize));
+            let outer = outer.map_or(0, |parent| {
+                let around = self
+                    .after
+                    .code
+                    .blocks_around(&self.after.layout, parent.instruction);
+                around.len()
+            });
+            let blocks = blocks.get(outer..).ok_or(Blocker::Branches)?;
+            let kept = block_values(self.before, &branch.frames, &branch.stack);
+            let (frames, stack) = self.values(blocks, &kept, |block, at, version| {
+                unsettled.push(PendingBlock {
+                    branch: index,
+                    at,
+                    block,
+                    version,
+                });
+            })?;
+            let mut requests = branch.requests.clone();
+            requests.renumber_blocks(|old| renamed(blocks, old));
+            branches.push(Branch {
+                instruction,
+                frames: frames.into(),
+                stack,
+                wait: branch.wait.clone(),
+                undos: self.undos(&branch.undos)?,
+                parent: branch.parent,
+                requests,
+                cancelled: branch.cancelled.clone(),
+            });
+        }
+        Ok((branches, unsettled))
+    }
+
+    fn destination(&self, instruction: u32) -> Result<Position<'_>, Blocker> {
+        match self.plan.destination(instruction) {
+            Some(Destination::Position {
+                instruction,
+                blocks,
+            }) => Ok((*instruction, blocks)),
+            Some(Destination::Blocked(reason)) => Err(reason.clone()),
+            None => Err(Blocker::NoMatch),
+        }
+    }
+
+    /// Returns the value that a state had before it was converted.
+    fn unconverted(&self, old: BlockIndex, new: BlockIndex) -> Result<Option<Slot>, Blocker> {
+        let mut branches = self.unconverted.iter();
+        let value = branches.find_map(|branch| {
+            let kept = block_values(self.after, &branch.frames, &branch.stack);
+            let found = kept.into_iter().find(|(block, _)| *block == new);
+            found.map(|(_, slot)| slot.clone())
+        });
+        let missing = || Blocker::LaterVersion(state_named(self.old, self.before, old));
+        value.map(Some).ok_or_else(missing)
+    }
+
+    /// Returns the frames and stack for the new blocks. Calls `unsettled` for each value that still has to be computed.
+    fn values(
+        &self,
+        blocks: &[(BlockIndex, Origin)],
+        block_values: &[(BlockIndex, &Slot)],
+        mut unsettled: impl FnMut(BlockIndex, usize, Option<u32>),
+    ) -> Result<(Vec<BlockIndex>, Vec<Slot>), Blocker> {
+        let (mut frames, mut stack) = (Vec::with_capacity(blocks.len()), Vec::new());
+        for (block, origin) in blocks {
+            frames.push(*block);
+            let definition = self.after.code.blocks.get(block.0 as usize);
+            let kind = definition.map(|definition| &definition.kind);
+            let kind = kind.ok_or_else(|| incompatible("a block is missing from the program"))?;
+            if kind.handle().is_none() {
+                continue;
+            }
+            let value = match origin {
+                Origin::Old(old) => {
+                    let (before, _) = self.before.code.state_version(*old);
+                    if before != self.after.code.state_version(*block).0 {
+                        unsettled(*block, stack.len(), Some(before));
+                    }
+                    let found = block_values.iter().find(|(block, _)| block == old);
+                    found.map(|(_, slot)| (*slot).clone())
+                }
+                Origin::Unconverted(old) => self.unconverted(*old, *block)?,
+                Origin::New => {
+                    unsettled(*block, stack.len(), None);
+                    initial_slot(kind)
+                }
+            };
+            stack.push(value.ok_or_else(|| incompatible("a block has no value"))?);
+        }
+        Ok((frames, stack))
+    }
+
+    fn undos(&self, undos: &[Undo]) -> Result<Vec<Undo>, Blocker> {
+        let mut moved: Vec<Undo> = Vec::with_capacity(undos.len());
+        for (index, undo) in undos.iter().enumerate() {
+            let Some(Destination::Position { blocks, .. }) = self.plan.undo(undo.block) else {
+                return Err(Blocker::Undo);
+            };
+            let saga = blocks
+                .iter()
+                .position(|(_, from)| from.old() == Some(undo.saga));
+            let (Some(saga), Some(((block, _), _))) = (saga, blocks.split_last()) else {
+                return Err(Blocker::Undo);
+            };
+            let between = blocks
+                .get(saga + 1..blocks.len() - 1)
+                .ok_or(Blocker::Undo)?;
+            let values = undo.values(&undos[..index]).ok_or(Blocker::Undo)?;
+            let kept = block_values(self.before, &undo.frames, &values);
+            let mut is_new = false;
+            let (frames, stack) = self.values(between, &kept, |_, _, _| is_new = true)?;
+            if is_new {
+                return Err(Blocker::Undo);
+            }
+            let stale = self.stale(undo, &kept, (between, *block))?;
+            let mut undo = Undo {
+                saga: blocks[saga].0,
+                block: *block,
+                total_bytes: 0,
+                frames,
+                stack,
+                key: undo.key,
+            };
+            if self.shares_undos {
+                undo.share(&mut moved, |position, _| stale[position]);
+            }
+            undo.push_to(&mut moved);
+        }
+        Ok(moved)
+    }
+
+    /// Returns which values of an undo are stale. Fails if the new undo reads one of them.
+    fn stale(
+        &self,
+        undo: &Undo,
+        block_values: &[(BlockIndex, &Slot)],
+        (between, block): (&[(BlockIndex, Origin)], BlockIndex),
+    ) -> Result<Vec<bool>, Blocker> {
+        let code = &self.after.code;
+        let values = between.iter().filter_map(|(new, origin)| {
+            let handle = code.blocks.get(new.0 as usize)?.kind.handle()?;
+            let position = block_values
+                .iter()
+                .position(|(old, _)| Some(*old) == origin.old());
+            Some(
+                match position.is_some_and(|position| undo.is_stale(position)) {
+                    true if code.reads(block, handle) => Err(Blocker::Undo),
+                    is_stale => Ok(is_stale),
+                },
+            )
+        });
+        values.collect()
+    }
+}
+
+/// Pairs each open block that has a value with that value.
+fn block_values<'a>(
+    worker: &WorkerDefinition,
+    frames: &[BlockIndex],
+    stack: &'a [Slot],
+) -> Vec<(BlockIndex, &'a Slot)> {
+    let keeps = |block: &&BlockIndex| {
+        let block = worker.code.blocks.get(block.0 as usize);
+        block.is_some_and(|block| block.kind.handle().is_some())
+    };
+    frames.iter().filter(keeps).copied().zip(stack).collect()
+}
+
+/// Returns the initial value of a block. A state gets a placeholder and is computed later.
+fn initial_slot(kind: &BlockKind) -> Option<Slot> {
+    match kind {
+        BlockKind::State { .. } => Some(Slot::State(crate::data::Data::Undefined)),
+        BlockKind::Attempt { .. } => Some(Slot::Attempt { failures: 0 }),
+        BlockKind::Saga { .. } => Some(Slot::Saga { failure: None }),
+        _ => None,
+    }
+}
+
+/// Returns the new index of an open block.
+fn renamed(blocks: &[(BlockIndex, Origin)], old: BlockIndex) -> Option<BlockIndex> {
+    let mut blocks = blocks.iter();
+    let found = blocks.find(|(_, from)| from.old() == Some(old));
+    found.map(|(block, _)| *block)
+}

@@ -1,0 +1,104 @@
+//! The reasons why a run cannot migrate.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+/// The reason why a run stays on its old program. Plans store it, so variants must only be appended.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Error)]
+pub enum Blocker {
+    /// The wait was removed, or cannot be distinguished from a similar one.
+    #[error("no wait in the new script is an unambiguous match")]
+    NoMatch,
+    /// A step moved from before the wait to after it.
+    #[error("{0} has moved from before this wait to after it, and would run twice")]
+    Repeated(String),
+    /// A step moved from after the wait to before it.
+    #[error("{0} has moved from after this wait to before it, and would be skipped")]
+    Skipped(String),
+    /// An open state or loop has no counterpart.
+    #[error("the new script has no counterpart for {0}")]
+    Lost(String),
+    /// An open state has no certain counterpart among the new states.
+    #[error(
+        "cannot determine which state of the new script corresponds to {0}; name both with `as`, or keep the name \
+         of its handle"
+    )]
+    AmbiguousState(String),
+    /// The initial value of a state has different properties.
+    #[error("the initial value of {0} has different properties in the new script")]
+    Shape(String),
+    /// The wait is now inside a block whose value the run does not have.
+    #[error("the wait is now inside {0} that this run has not entered")]
+    Inside(String),
+    /// The concurrent branches around the wait have changed.
+    #[error("the concurrent branches around this wait have changed")]
+    Branches,
+    /// A recorded undo has no counterpart.
+    #[error("an undo that this run has recorded has no counterpart in the new script")]
+    Undo,
+    /// An attempt has gained `retry`, and the keys of its earlier requests cannot be derived.
+    #[error("the new enclosing `attempt` would repeat earlier requests under new idempotency keys")]
+    Attempt,
+    /// The run is incompatible with the new program.
+    #[error("the run is incompatible with the new program: {0}")]
+    Incompatible(String),
+    /// A function of the new script failed.
+    #[error("{0}")]
+    Failed(String),
+    /// A state was converted for a later version of the script.
+    #[error(
+        "{0} has a later version than this script declares; add a `migrate` function that handles that version"
+    )]
+    LaterVersion(String),
+    /// A step moved into or out of a loop, a branch, an undo or another worker.
+    #[error(
+        "{0} has moved into or out of a loop, a branch, an undo or another worker, and may have run already"
+    )]
+    MovedAcrossBlock(String),
+    /// An old step and a new one elsewhere may be the same step, edited and moved.
+    #[error("{step} at {old} may now be the one at {new}: it could run twice, or be skipped")]
+    Ambiguous {
+        /// A description of the old step.
+        step: String,
+        /// Its line in the old program.
+        old: String,
+        /// The line of the other step in the new program.
+        new: String,
+    },
+    /// A request that may have been sent would be repeated under another idempotency key.
+    #[error("a retry would send {step} at {at} again under a new idempotency key")]
+    NewKey {
+        /// A description of the step.
+        step: String,
+        /// Its line in the old program.
+        at: String,
+    },
+    /// A step that the run has passed has gained an undo at this line.
+    #[error(
+        "the undo at {0} is new, and would not undo the step that this run has already performed"
+    )]
+    UndoNotRecorded(String),
+    /// The call in flight has a timeout, and the new one has none.
+    #[error(
+        "the pending request expires at the old `timeout`, so the new call without one would wait forever"
+    )]
+    Deadline,
+}
+
+impl Blocker {
+    /// Returns the `--accept` value that overrides this reason.
+    #[must_use]
+    pub fn accept_value(&self) -> Option<&'static str> {
+        match self {
+            Blocker::Repeated(_)
+            | Blocker::Skipped(_)
+            | Blocker::MovedAcrossBlock(_)
+            | Blocker::Ambiguous { .. } => Some("order"),
+            Blocker::Attempt | Blocker::NewKey { .. } => Some("keys"),
+            Blocker::UndoNotRecorded(_) => Some("undo"),
+            Blocker::Lost(_) | Blocker::AmbiguousState(_) => Some("lost"),
+            Blocker::Shape(_) | Blocker::LaterVersion(_) => Some("shape"),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Pairs of old and new commands that the user specifies with `--place`, such as `14=22` or `page=account`.
+//!
+//! A pair names lines or states, and overrides the automatic alignment. An ambiguous pair is an error.
+
+use std::str::FromStr;
+
+use super::PlanError;
+use super::commands::{Command, Kind, commands};
+use crate::program::{Program, WorkerDefinition};
+
+type Side<'a> = (&'a Program, &'a WorkerDefinition);
+
+/// An old line or state name, and the new one that corresponds to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ManualPair {
+    old: String,
+    new: String,
+}
+
+impl FromStr for ManualPair {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<ManualPair, String> {
+        let parts = text
+            .split_once('=')
+            .map(|(old, new)| (old.trim(), new.trim()));
+        match parts {
+            Some((old, new)) if !old.is_empty() && !new.is_empty() => Ok(ManualPair {
+                old: old.to_owned(),
+                new: new.to_owned(),
+            }),
+            _ => Err(format!(
+                "invalid pair `{text}`; expected OLD=NEW with line numbers such as 14=22 or state names such as \
+                 page=account"
+            )),
+        }
+    }
+}
+
+impl std::fmt::Display for ManualPair {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{}={}", self.old, self.new)
+    }
+}
+
+impl ManualPair {
+    /// Returns whether the old side of the pair occurs in a worker.
+    #[must_use]
+    pub fn is_in(&self, program: &Program, worker: &str) -> bool {
+        let found = program.worker(worker);
+        found.is_some_and(|worker| {
+            let commands = commands(program, worker);
+            !find((program, worker), &commands, &self.old).is_empty()
+        })
+    }
+
+    /// Pairs the two commands and returns their indices. Returns `None` if the old side does not occur, since the pair
+    /// may be meant for another worker or program.
+    pub(super) fn pair(
+        &self,
+        (old, before): (Side<'_>, &[Command]),
+        (new, after): (Side<'_>, &[Command]),
+        pairs: &mut [Option<usize>],
+    ) -> Result<Option<(usize, usize)>, PlanError> {
+        let (mut rows, mut columns) = (find(old, before, &self.old), find(new, after, &self.new));
+        if rows.is_empty() {
+            return Ok(None);
+        }
+        // A line may also start a `race` or send a message. Prefer the kinds of command that both lines have, then
+        // waits.
+        narrow(&mut rows, |row| {
+            columns
+                .iter()
+                .any(|column| after[*column].kind == before[*row].kind)
+        });
+        narrow(&mut rows, |row| before[*row].kind.waits());
+        let row = one(&rows, &self.old)?;
+        narrow(&mut columns, |column| {
+            after[*column].kind == before[row].kind
+        });
+        let column = one(&columns, &self.new)?;
+        for pair in pairs.iter_mut().filter(|pair| **pair == Some(column)) {
+            *pair = None;
+        }
+        pairs[row] = Some(column);
+        Ok(Some((row, column)))
+    }
+}
+
+/// Keeps the preferred candidates, if there are any.
+fn narrow(candidates: &mut Vec<usize>, is_preferred: impl Fn(&usize) -> bool) {
+    if candidates.iter().any(&is_preferred) {
+        candidates.retain(is_preferred);
+    }
+}
+
+fn one(found: &[usize], what: &str) -> Result<usize, PlanError> {
+    match found {
+        [one] => Ok(*one),
+        [] => Err(PlanError::InvalidPair(format!(
+            "`{what}` matches no wait or state in the new script"
+        ))),
+        more => Err(PlanError::InvalidPair(format!(
+            "`{what}` matches {} waits or states; put them on separate lines, or name them with `as`",
+            more.len()
+        ))),
+    }
+}
+
+/// Returns the commands on a line, or the states with a name.
+fn find((program, worker): Side<'_>, commands: &[Command], what: &str) -> Vec<usize> {
+    let number = what.rsplit(':').next().unwrap_or(what);
+    let is_line = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
+    let is_match = |command: &Command| match is_line {
+        true => {
+            let has_place = matches!(command.kind, Kind::Parallel | Kind::Items | Kind::Attempt);
+            let stands = command.kind.is_step() || has_place;
+            stands && is_at(&program.line_of(worker, command.at), what)
+        }
+        false => command.kind == Kind::State && command.name.as_deref() == Some(what),
+    };
+    let found = commands.iter().enumerate();
+    let found = found.filter(|(_, command)| is_match(command));
+    let mut found: Vec<usize> = found.map(|(at, _)| at).collect();
+    // Other steps match only if the line has no wait.
+    let is_effect = |kind: Kind| kind.is_step() && !kind.waits();
+    narrow(&mut found, |at| !is_effect(commands[*at].kind));
+    found
+}
+
+/// Returns whether a position such as `shop/orders.js:14` matches `14`, `orders.js:14` or the full form.
+fn is_at(line: &str, what: &str) -> bool {
+    let rest = line.strip_suffix(what);
+    rest.is_some_and(|rest| rest.is_empty() || rest.ends_with([':', '/']))
+}

@@ -1,0 +1,110 @@
+//! Lists the calls that a run has made or received and that still await a reply.
+
+use super::{CallId, Slot, Wait, Worker, awaited};
+use crate::commands::instruction::{Instruction, Operand};
+use crate::data::{Address, Data};
+use crate::program::Program;
+use crate::reactive::Source as Read;
+
+impl Worker {
+    /// Returns the workers whose replies it waits for, if their names are constant in the script.
+    pub fn called_workers(&self, program: &Program) -> Vec<String> {
+        let worker = program.definition(self.definition);
+        let calls = self.branches.iter().filter(|branch| {
+            matches!(branch.wait, Wait::Reply { .. }) && branch.requests.call().is_none()
+        });
+        let names = calls.filter_map(|branch| {
+            let code = &worker?.code;
+            let Instruction::ActorCall { target, .. } =
+                code.instructions.get(branch.instruction as usize)?
+            else {
+                return None;
+            };
+            match code.operands.get(target.0 as usize)? {
+                Operand::Value(Data::Address(to)) => Some(to.to_string()),
+                Operand::Keyed { name, .. } => Some(name.clone()),
+                _ => None,
+            }
+        });
+        names.collect()
+    }
+
+    /// Iterates over its calls that have no reply yet, including those for the results of children.
+    pub fn calls(&self) -> impl Iterator<Item = CallId> {
+        let run = self.identity.run;
+        let waits = self
+            .branches
+            .iter()
+            .filter_map(|branch| match &branch.wait {
+                Wait::Reply { call, .. } => Some(call.number),
+                _ => None,
+            });
+        let children = awaited(&self.branches).chain(self.cancelled_children());
+        let children = children.map(|(number, _)| number);
+        let numbers = waits.chain(children);
+        numbers.map(move |number| CallId { run, number })
+    }
+
+    /// Returns whether it has received a call and can still reply to it.
+    pub fn holds(&self, call: CallId) -> bool {
+        let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
+        slots.any(
+            |slot| matches!(slot, Slot::Message { call: Some(held), .. } if held.original() == call),
+        )
+    }
+
+    /// Iterates over the calls that it has received from other workers and not replied to.
+    pub fn unanswered(&self) -> impl Iterator<Item = (CallId, &Address)> {
+        let slots = self.branches.iter().flat_map(|branch| &branch.stack);
+        slots.filter_map(|slot| match slot {
+            Slot::Message {
+                sender: Data::Address(sender),
+                call: Some(call),
+                ..
+            } if !call.is_answered() => Some((*call, &**sender)),
+            _ => None,
+        })
+    }
+
+    /// Returns whether this call awaits the result of a child.
+    pub(crate) fn calls_child(&self, call: CallId) -> bool {
+        let mut awaited = awaited(&self.branches);
+        call.run == self.identity.run && awaited.any(|(number, _)| number == call.number)
+    }
+
+    /// Returns its pending requests to services (also after the run has ended), the pending effects of a reactive
+    /// function, and the children that it waits for.
+    pub fn requests(&self) -> Vec<(CallId, Address)> {
+        let run = self.identity.run;
+        let calls = self.branches.iter();
+        let calls = calls.filter_map(|branch| branch.requests.call());
+        let calls = calls.map(|call| {
+            let number = call.number;
+            (CallId { run, number }, call.service.clone())
+        });
+        let effects = self.effects().into_iter();
+        let pending_effects = effects.filter_map(|(call, source, is_answered)| match source {
+            Read::Effect { service, .. } if !is_answered => Some((call, service)),
+            _ => None,
+        });
+        let children = awaited(&self.branches).chain(self.cancelled_children());
+        let children = children.map(|(number, child)| {
+            let call = CallId { run, number };
+            (call, child.clone())
+        });
+        calls.chain(pending_effects).chain(children).collect()
+    }
+
+    /// For a reactive function, returns its effects and whether each has a reply.
+    pub fn effects(&self) -> Vec<(CallId, Read, bool)> {
+        let run = self.identity.run;
+        let Some(Wait::Sources(knowledge)) = self.branches.first().map(|branch| &branch.wait)
+        else {
+            return Vec::new();
+        };
+        let effects = knowledge.effects().into_iter();
+        effects
+            .map(|(number, source, is_answered)| (CallId { run, number }, source, is_answered))
+            .collect()
+    }
+}
