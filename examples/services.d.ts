@@ -1,4 +1,4 @@
-// What the workers of the examples take, for editors and `tsc`: names that other files serve are declared once.
+// Declares the message types of workers that other example files address by name, for editors and `tsc`.
 
 declare const LedgerService: Troupe.Address<
   | { type: "EXECUTE_TRANSFER"; account: string; to: string; amount: number; transactionId: string; day?: string }

@@ -1,7 +1,7 @@
-// Makes transactions.jsonl: synthetic transactions, drawn from a seeded generator. No real person,
-// account or payment is in it. Shape: amounts are log-normal (median about 45.00, in cents), a few
-// users are far more active than most (Zipf), one in 25 is abroad, the hours follow a working day, and
-// twelve users have a burst of large payments from abroad at night, which is what the monitor must find.
+// Generates transactions.jsonl, a file of synthetic transactions, from a fixed seed. It contains no real data.
+// Amounts are in cents and log-normal, with a median of about 45.00. User activity follows a Zipf distribution,
+// one transaction in 25 has a random country, and the times follow a working day. Twelve users have a burst of large
+// payments from abroad at night, which the fraud monitor must detect.
 //
 //   node examples/data/generate.mjs > examples/data/transactions.jsonl
 
