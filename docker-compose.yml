@@ -1,22 +1,23 @@
-# A cluster on one machine: NATS, three nodes, Jaeger.
+# A cluster on one machine: NATS, three nodes and Jaeger.
 #
-#   docker compose up --build                                 http://localhost:7070 to 7089 are its nodes
-#   docker compose up --build --scale troupe=5                two more nodes, which join by themselves
-#   TROUPE_BINARY=packaged docker compose up --build          compiles nothing: takes the binary of deploy/package
+#   docker compose up --build                                 start it; nodes use ports 7070 to 7089 of localhost
+#   docker compose up --build --scale troupe=5                add two nodes, which join automatically
+#   TROUPE_BINARY=packaged docker compose up --build          use the binary from deploy/package instead of compiling
 #
-# The cluster is closed: the first start makes its rules and keys, in a volume. Its administrator is `admin`:
+# The cluster is secured. The first start creates its access rules and keys in a volume, with the administrator `admin`:
 #
-#   docker compose exec troupe troupe cluster status          in a container, `troupe` has the administrator's token
-#   docker compose exec troupe cat /secrets/admin.token       the token, for `TROUPE_TOKEN_FILE` outside
+#   docker compose exec troupe troupe cluster status          commands in a container use the administrator's token
+#   docker compose exec troupe cat /secrets/admin.token       print the token, for `TROUPE_TOKEN_FILE` on the host
 #
-# Traces are at http://localhost:16686. `stop` and `up` keep the data. `down` ends the cluster: its volumes have no names by
-# which new containers would find them. They stay on the disk until `down --volumes` or `docker volume prune`.
-# TROUPE_PORTS and JAEGER_PORT choose other ports of this machine.
+# Traces are at http://localhost:16686. TROUPE_PORTS and JAEGER_PORT select other host ports.
+#
+# `stop` and `up` preserve the data. `down` discards the cluster, because its data volumes are anonymous and new
+# containers cannot find them. They stay on disk until `down --volumes` or `docker volume prune`.
 
 name: troupe
 
 services:
-  # Makes the secrets of the cluster once, and the users of the bus at each start.
+  # Creates the cluster's secrets on the first start, and the NATS users on every start.
   secrets:
     image: troupe:local
     build: &image
@@ -56,25 +57,25 @@ services:
       TROUPE_CLUSTER: demo
       TROUPE_BUS: nats://nats:4222
       TROUPE_OTLP: http://jaeger:4317
-      # How many nodes found the cluster together; later ones join it.
+      # The number of nodes that bootstrap the cluster. Further nodes join it.
       TROUPE_EXPECT: "3"
       TROUPE_SECRETS: /secrets
       # For commands that you run in the container.
       TROUPE_TOKEN_FILE: /secrets/admin.token
     deploy:
       replicas: 3
-    # Each container gets a volume of its own. `up` hands it on when it makes the container anew; `down` does not.
+    # Each container has its own volume. `up` reuses it when it recreates the container, but not after `down`.
     volumes:
       - /data
       - secrets:/secrets:ro
-    # Each container gets a port of its own out of these; `docker compose ps` shows which.
+    # Each container gets one port from this range; `docker compose ps` shows which.
     ports:
       - "127.0.0.1:${TROUPE_PORTS:-7070-7089}:7070"
     depends_on:
       - nats
       - jaeger
     restart: unless-stopped
-    # A node hands its leads over before it ends.
+    # A node transfers its leaderships before it exits.
     stop_grace_period: 20s
 
 volumes:

@@ -1,7 +1,7 @@
-# The image of a node: `docker build -f deploy/Dockerfile -t troupe .` from the root of the repository.
-# It holds one binary; every setting is a flag of `troupe node` or a TROUPE_… variable.
+# The node image. Build it from the repository root: `docker build -f deploy/Dockerfile -t troupe .`
+# Configure it with the flags of `troupe node` or with TROUPE_* environment variables.
 #
-# BINARY says where the binary comes from: `compiled` here, or `packaged` by deploy/package before, which takes seconds:
+# BINARY selects the source of the binary: `compiled` builds it here; `packaged` copies the output of deploy/package:
 #
 #   deploy/package && docker build -f deploy/Dockerfile --build-arg BINARY=packaged -t troupe .
 
@@ -14,7 +14,7 @@ RUN cargo build --release --locked --package troupe --bin troupe \
  && cp target/release/troupe /troupe
 
 FROM scratch AS packaged
-# The letter in brackets lets builders that make every stage pass this one where nothing is packaged.
+# The glob makes the binary optional, because builders without BuildKit also run unused stages.
 COPY LICENSE-MIT target/packages/troup[e] /
 
 FROM ${BINARY} AS binary
@@ -26,18 +26,18 @@ RUN apt-get update \
  && useradd --system --uid 10001 --no-create-home --shell /usr/sbin/nologin troupe \
  && install -d -o troupe -g troupe -m 700 /data /secrets
 COPY --from=binary /troupe /usr/local/bin/troupe
-# A binary that needs a newer C library than this image has fails here, and not when the node starts.
+# Fail the build, rather than the container, if the binary needs a newer C library.
 RUN troupe --version
 USER troupe
-# The log and the state. A container without its own volume here loses its node when it is removed.
+# The log and the state. Without a persistent volume, removing the container loses the node's data.
 VOLUME /data
 ENV TROUPE_DATA=/data \
     TROUPE_HTTP=0.0.0.0:7070
 EXPOSE 7070
-# Ready means that the node serves; one that replays its log after a crash is alive and not ready.
+# A node is ready when it serves requests. While it replays its log after a crash, it is live but not ready.
 HEALTHCHECK --interval=2s --timeout=2s --start-period=30s --retries=5 \
   CMD ["curl", "--fail", "--silent", "--show-error", "http://127.0.0.1:7070/readyz"]
-# Ends as on Ctrl-C: hands its leads over first.
+# As on Ctrl-C, the node transfers its leaderships before it exits.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["troupe"]
 CMD ["node"]

@@ -1,29 +1,45 @@
 #!/usr/bin/env bash
-# Runs the shipped image and docker-compose.yml for real: builds the image from deploy/Dockerfile, starts NATS,
-# Jaeger and three nodes, checks that strangers are refused, sends acknowledged transactions while a container is killed, scales to five nodes,
-# and reads a trace back from Jaeger.
+# Tests the image and docker-compose.yml: starts NATS, Jaeger and three nodes, checks that unauthenticated requests are
+# rejected, sends transactions while a container is killed, scales to five nodes, and reads a trace from Jaeger.
 #
-#   tests/compose.sh            from ./test --compose
-#   tests/compose.sh --keep     leaves the containers for a look around
+#   tests/compose.sh                  compile Troupe inside the image, which takes as long as a release build
+#   tests/compose.sh --binary FILE    put an existing binary into the image
+#   tests/compose.sh --keep           leave the containers running for inspection
 #
-# It is a project of its own in Docker, on ports of its own, and is removed at the end with its volumes. Exit
-# code: 0 when all of it held, 3 when there can be no Docker here, 1 otherwise.
+# The test uses its own Compose project and ports, and removes its containers and volumes at the end.
+# Exit code: 0 on success, 1 on failure, 2 for invalid usage, 3 if Docker is not available.
 
 set -euo pipefail
-cd "$(dirname "$0")/.."
 
 keep=0
-[ "${1:-}" = --keep ] && keep=1
+binary=
+while [ $# -gt 0 ]; do
+  case $1 in
+    --binary) binary=$(realpath "${2:?--binary requires a file}") && shift ;;
+    --keep) keep=1 ;;
+    --help | -h)
+      sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
+      exit 0
+      ;;
+    *)
+      echo "compose: unknown option $1; see tests/compose.sh --help" >&2
+      exit 2
+      ;;
+  esac
+  shift
+done
+cd "$(dirname "$0")/.."
+
 project=troupe-test
 export TROUPE_PORTS=17070-17089 JAEGER_PORT=17686
 export DOCKER_BUILDKIT=0 COMPOSE_PROGRESS=plain
 messages=300
 work=$(mktemp -d)
 
-say() { printf '%s compose: %s\n' "$(date +%T)" "$*"; }
+log() { printf '%s compose: %s\n' "$(date +%T)" "$*"; }
 
 fail() {
-  say "FAILED: $*"
+  log "FAILED: $*"
   compose ps -a || true
   compose logs --no-color --tail 60 nats troupe || true
   exit 1
@@ -35,49 +51,51 @@ clean_up() {
   local code=$?
   trap - EXIT
   if [ $keep = 1 ]; then
-    say "left running: docker compose --project-name $project ps"
+    log "left running: docker compose --project-name $project ps"
   else
-    compose down --volumes --remove-orphans --timeout 10 >/dev/null 2>&1 || true
+    [ -z "${compose_binary:-}" ] || compose down --volumes --remove-orphans --timeout 1 >/dev/null 2>&1 || true
     [ -z "${started_engine:-}" ] || tests/services/docker.sh --stop || true
   fi
   rm -rf "$work"
   exit "$code"
 }
 
-# Tries a command twice a second until it succeeds.
-await() { # seconds, what for, command
-  local deadline=$((SECONDS + $1)) what=$2
+# Polls a command twice a second until it succeeds.
+await() { # timeout in seconds, description of the condition, command
+  local deadline=$((SECONDS + $1)) condition=$2
   shift 2
   until "$@"; do
-    [ $SECONDS -lt $deadline ] || fail "waited too long for: $what${wrong:+ ($wrong)}"
+    [ $SECONDS -lt $deadline ] || fail "timed out waiting until $condition${mismatch:+ ($mismatch)}"
     sleep 0.5
   done
-  say "$what"
+  log "$condition"
 }
 
-# The ids of the running containers of nodes, one a line.
+# Prints the ids of the running node containers, one per line.
 nodes() {
   docker ps --no-trunc --format '{{.ID}}' --filter "label=com.docker.compose.project=$project" \
     --filter "label=com.docker.compose.service=troupe"
 }
 
-# The address of a container's HTTP port on this machine.
-address() { docker port "$1" 7070/tcp | sed -n 's/^0\.0\.0\.0:/127.0.0.1:/p' | head -n 1; }
+# Prints the host address of a container's HTTP port.
+address() { docker port "$1" 7070/tcp | grep -m 1 '^127\.0\.0\.1:'; }
 
-healthy() { # how many nodes must be healthy
+# Stores the nodes' addresses, which change when a container restarts.
+find_addresses() { mapfile -t addresses < <(for id in $(nodes); do address "$id"; done); }
+
+healthy() { # minimum number of healthy nodes
   local count
   count=$(nodes | xargs -r docker inspect --format '{{.State.Health.Status}}' | grep -cx healthy || true)
   [ "$count" -ge "$1" ]
 }
 
-# Asks a node as the administrator.
-ask() { curl --header "Authorization: Bearer $token" "$@"; }
+admin_curl() { curl --header "Authorization: Bearer $token" "$@"; }
 
-# What a node that serves says of the cluster.
+# Prints the cluster status from the first node that responds.
 cluster_status() {
   local id
   for id in $(nodes); do
-    ask --fail --silent --max-time 5 "http://$(address "$id")/v1/cluster" && return 0
+    admin_curl --fail --silent --max-time 5 "http://$(address "$id")/v1/cluster" && return 0
   done
   return 1
 }
@@ -86,23 +104,38 @@ prepare() {
   local tool
   for tool in curl jq; do
     command -v $tool >/dev/null || {
-      say "not available here: $tool is not installed"
+      log "not available: $tool is not installed"
       exit 3
     }
   done
   docker info >/dev/null 2>&1 || started_engine=1
   tests/services/docker.sh || exit $?
+  [ -n "$binary" ] || tests/services/docker.sh --rust-image || exit $?
   compose_binary=$(tests/services/docker.sh --compose-path)
 }
 
+# Creates a build context with the binary in the place where deploy/package puts it.
+package_binary() { # directory
+  mkdir -p "$1/deploy" "$1/target/packages"
+  cp LICENSE-MIT "$1"
+  strip --strip-debug -o "$1/target/packages/troupe" "$binary" 2>/dev/null || cp "$binary" "$1/target/packages/troupe"
+  # Without BuildKit, Docker also builds unused stages, so remove the one that compiles.
+  sed '/ AS compiled$/,/^$/d' deploy/Dockerfile >"$1/deploy/Dockerfile"
+}
+
 build_image() {
-  local began=$SECONDS
-  say "building the image from deploy/Dockerfile (log: $work/build.log)"
-  docker build --file deploy/Dockerfile --tag troupe:local . >"$work/build.log" 2>&1 || {
+  local started=$SECONDS context=. stage=compiled
+  if [ -n "$binary" ]; then
+    context=$work/context stage=packaged
+    package_binary "$context"
+  fi
+  log "building the image from deploy/Dockerfile (log: $work/build.log)"
+  docker build --file "$context/deploy/Dockerfile" --build-arg BINARY=$stage --tag troupe:local "$context" \
+    >"$work/build.log" 2>&1 || {
     tail -n 40 "$work/build.log"
-    fail "the image does not build"
+    fail "cannot build the image"
   }
-  say "built in $((SECONDS - began)) s: $(docker image inspect --format '{{.Size}}' troupe:local) bytes"
+  log "built in $((SECONDS - started)) s: $(docker image inspect --format '{{.Size}}' troupe:local) bytes"
 }
 
 start() {
@@ -112,67 +145,68 @@ start() {
   token=$(compose exec -T troupe cat /secrets/admin.token)
   local status
   status=$(curl --silent --output /dev/null --write-out '%{http_code}' "http://$(address "$(nodes | head -n 1)")/v1/cluster")
-  [ "$status" = 401 ] || fail "a stranger got $status instead of 401"
+  [ "$status" = 401 ] || fail "an unauthenticated request returned $status; expected 401"
 }
 
 deploy_examples() {
   docker run --rm --network "${project}_default" --volume "$PWD/examples:/examples:ro" \
     --volume "${project}_secrets:/secrets:ro" --env TROUPE_TOKEN_FILE=/secrets/admin.token troupe:local \
     deploy --url http://troupe:7070 /examples/fraud/monitor.js /examples/fraud/alerts.js ||
-    fail "the examples do not deploy"
+    fail "cannot deploy the examples"
 }
 
-# Sends one line of the data file, to a node that answers, with its id as idempotency key, until it is
-# acknowledged: what a client does that must not lose anything.
-send() { # JSON of the message
-  local id key deadline=$((SECONDS + 30)) code
-  key=$(jq -r .id <<<"$1")
+# Sends a transaction to the nodes in random order until one acknowledges it. Its id is the idempotency key.
+send() { # id, JSON message, optional traceparent
+  local key=$1 node deadline=$((SECONDS + 30)) code
   while [ $SECONDS -lt $deadline ]; do
-    for id in $(nodes | shuf); do
-      code=$(ask --silent --output "$work/answer" --write-out '%{http_code}' --max-time 5 \
+    for node in $(shuf --echo "${addresses[@]}"); do
+      code=$(admin_curl --silent --output "$work/response" --write-out '%{http_code}' --max-time 5 \
         --header 'Content-Type: application/json' --header "Idempotency-Key: $key" \
-        ${2:+--header "traceparent: $2"} --data-binary "$1" \
-        "http://$(address "$id")/v1/workers/FraudMonitor/messages" || true)
+        ${3:+--header "traceparent: $3"} --data-binary "$2" \
+        "http://$node/v1/workers/FraudMonitor/messages" || true)
       [[ $code == 2?? ]] && return 0
-      [[ $code == 4?? && $code != 429 ]] && fail "message $key was refused with $code: $(cat "$work/answer")"
+      [[ $code == 4?? && $code != 429 ]] && fail "message $key was rejected with $code: $(cat "$work/response")"
     done
     sleep 0.2
   done
-  fail "message $key was not acknowledged within 30 s (last answer: $code)"
+  fail "message $key was not acknowledged within 30 s (last status: $code)"
 }
 
 send_while_a_node_dies() {
-  local sent=0 line victim
+  local sent=0 key line victim
+  find_addresses
   head -n "$messages" examples/data/transactions.jsonl >"$work/messages"
-  while IFS= read -r line; do
+  while read -r key line; do
     if [ $sent = $((messages / 3)) ]; then
       victim=$(nodes | head -n 1)
       docker kill "$victim" >/dev/null
-      say "killed container ${victim:0:12}"
+      log "killed container ${victim:0:12}"
     fi
-    send "$line"
+    send "$key" "$line"
     sent=$((sent + 1))
-  done <"$work/messages"
-  say "$sent messages acknowledged"
+  done < <(jq -r '"\(.id) \(tojson)"' "$work/messages")
+  [ $sent = "$messages" ] || fail "sent only $sent of $messages messages"
+  log "$sent messages acknowledged"
   docker start "$victim" >/dev/null
   await 90 "the killed node is ready again" healthy 3
 }
 
-# Compares, for each user, how many transactions the worker has seen with how many were acknowledged.
-all_seen() {
-  local count user seen node
-  node=$(address "$(nodes | head -n 1)")
-  while read -r count user; do
-    seen=$(ask --fail --silent --max-time 5 "http://$node/v1/workers/FraudMonitor/instances/$user" |
-      jq '.state[0].seen') || return 1
-    [ "$seen" = "$count" ] || {
-      wrong="$user: $count acknowledged, $seen seen"
-      return 1
-    }
-  done < <(jq -r .userId "$work/messages" | sort | uniq -c)
+# Succeeds if each user's instance has processed exactly as many transactions as were acknowledged.
+all_processed() {
+  local count user seen urls
+  jq -r .userId "$work/messages" | sort | uniq -c >"$work/acknowledged"
+  mapfile -t urls < <(sed "s|^ *[0-9]* |http://$(address "$(nodes | head -n 1)")/v1/workers/FraudMonitor/instances/|" \
+    "$work/acknowledged")
+  admin_curl --fail --fail-early --silent --max-time 5 "${urls[@]}" | jq '.state[0].seen // 0' >"$work/seen" || return 1
+  while read -r count user seen; do
+    mismatch="$user: $count acknowledged, $seen processed"
+    [ "$seen" -le "$count" ] || fail "a transaction was processed twice ($mismatch)"
+    [ "$seen" = "$count" ] || return 1
+  done < <(paste "$work/acknowledged" "$work/seen")
+  mismatch=
 }
 
-# Whether five nodes are known and each of them has a replica of some shard.
+# Succeeds if the cluster has five nodes and each holds at least one shard replica.
 five_share_the_shards() {
   cluster_status | jq --exit-status '
     ([.nodes[].id] | unique) as $nodes
@@ -186,8 +220,8 @@ scale_to_five() {
   await 180 "five nodes share the shards" five_share_the_shards
 }
 
-# Whether Jaeger has spans of this trace from a node, the turn of the worker among them.
-trace_is_there() { # trace id
+# Succeeds if Jaeger has the trace, including the span of the worker's turn.
+trace_exists() { # trace id
   curl --fail --silent --max-time 5 "http://127.0.0.1:$JAEGER_PORT/api/traces/$1" >"$work/trace" &&
     jq --exit-status '.data[0] | ([.spans[].operationName] | index("turn")) != null
       and ([.processes[].serviceName] | unique) == ["troupe"]' "$work/trace" >/dev/null
@@ -195,23 +229,24 @@ trace_is_there() { # trace id
 
 read_a_trace() {
   local trace
+  find_addresses
   trace=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
-  send "$(jq -c '.id = "traced"' <(head -n 1 "$work/messages"))" "00-$trace-00f067aa0ba902b7-01"
-  await 60 "the trace $trace is in Jaeger" trace_is_there "$trace"
+  send traced "$(jq -c '.id = "traced"' <(head -n 1 "$work/messages"))" "00-$trace-00f067aa0ba902b7-01"
+  await 60 "the trace $trace is in Jaeger" trace_exists "$trace"
   jq -r '.data[0] | .processes as $p | .spans | sort_by(.startTime)[]
     | "  \(.operationName) \(.duration) µs on \($p[.processID].tags[]? | select(.key == "service.instance.id").value)"' \
     "$work/trace"
 }
 
-prepare
 trap clean_up EXIT
 trap 'exit 130' INT TERM
+prepare
 build_image
 start
 deploy_examples
 send_while_a_node_dies
-await 30 "every acknowledged transaction was seen once" all_seen
+await 30 "every acknowledged transaction was processed once" all_processed
 scale_to_five
-await 30 "every acknowledged transaction is still seen once" all_seen
+await 30 "every acknowledged transaction is still counted once" all_processed
 read_a_trace
-say "passed"
+log "passed"

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Packages a binary with deploy/package and uses what came of it as people do, away from the repository: unpacks the
-# archive and the Debian package, reads manual and completions, lets systemd check the unit, and runs the demo.
+# Packages a binary with deploy/package and tests the result outside the repository: unpacks the archive and the Debian
+# package, checks the man pages, the completions and the systemd unit, and runs the demo.
 #
 #   tests/package.sh [BINARY]       default: target/debug/troupe
 #
-# Exit code: 0 when all of it held, 1 otherwise.
+# Exit code: 0 on success, 1 otherwise.
 
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -18,58 +18,58 @@ esac
 binary=$(realpath "${1:-${CARGO_TARGET_DIR:-target}/debug/troupe}")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-began=$SECONDS
+started=$SECONDS
 
-ok() { printf '%3d s  ok: %s\n' $((SECONDS - began)) "$*"; }
+ok() { printf '%3d s  ok: %s\n' $((SECONDS - started)) "$*"; }
 
 fail() {
   printf 'package: FAILED: %s\n' "$*" >&2
   exit 1
 }
 
-# Whether a command succeeds and has nothing to complain about.
-silent() { # what it is, command
-  local what=$1 said
+# Fails unless the command succeeds without writing to standard error.
+silent() { # description, command
+  local description=$1 errors
   shift
-  said=$("$@" 2>&1 >/dev/null) && [ -z "$said" ] || fail "$what: $said"
+  errors=$("$@" 2>&1 >/dev/null) && [ -z "$errors" ] || fail "$description: $errors"
 }
 
-check_manual() { # folder with the pages, binary
+check_manual() { # directory with the pages, binary
   local page command pages=0
   for page in "$1"/*.1.gz; do
     silent "$page" groff -K utf8 -man -Tutf8 -ww <(gzip -dc "$page")
     pages=$((pages + 1))
   done
-  # A page for each command that `troupe --help` lists.
+  # Every command in `troupe --help` must have a page.
   while read -r command; do
-    [ -f "$1/troupe-$command.1.gz" ] || fail "there is no page for troupe $command"
+    [ -f "$1/troupe-$command.1.gz" ] || fail "troupe $command has no man page"
   done < <("$2" --help | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p' | grep -vx help)
-  gzip -dc "$1/troupe-node.1.gz" | grep -q -- '\\-\\-config' || fail "the page of troupe node lacks its options"
-  [ $pages -gt 30 ] || fail "there are only $pages pages"
-  ok "$pages pages of the manual"
+  gzip -dc "$1/troupe-node.1.gz" | grep -q -- '\\-\\-config' || fail "the man page of troupe node lacks its options"
+  [ $pages -gt 30 ] || fail "found only $pages man pages"
+  ok "$pages man pages"
 }
 
-check_completions() { # folder `share`, folder of zsh in it
+check_completions() { # `share` directory, its subdirectory for zsh
   silent "completions for bash" bash -n "$1/bash-completion/completions/troupe"
   local words
   # shellcheck disable=SC2016 # The other shell expands them.
   words=$(bash -c 'source "$1" && COMP_WORDS=(troupe clu) COMP_CWORD=1 && _troupe troupe clu troupe && echo "${COMPREPLY[@]}"' \
     bash "$1/bash-completion/completions/troupe")
   [ "$words" = cluster ] || fail "bash completes \`troupe clu\` to: $words"
-  [ -s "$1/$2/_troupe" ] && [ -s "$1/fish/vendor_completions.d/troupe.fish" ] || fail "zsh or fish has no completions"
+  [ -s "$1/$2/_troupe" ] && [ -s "$1/fish/vendor_completions.d/troupe.fish" ] || fail "the zsh or fish completions are missing"
   ok "completions"
 }
 
-# Lets systemd read the unit where the package puts it, beside the units that it names.
+# Verifies the unit with systemd, with the system's own units on the search path.
 check_unit() { # root with usr, unit
   if ! command -v systemd-analyze >/dev/null; then
     echo "not tested: the unit, because systemd is not installed"
     return
   fi
-  local said
-  said=$(SYSTEMD_UNIT_PATH="$(dirname "$2"):" systemd-analyze verify --man=no --recursive-errors=no "$2" 2>&1 |
+  local errors
+  errors=$(SYSTEMD_UNIT_PATH="$(dirname "$2"):" systemd-analyze verify --man=no --recursive-errors=no "$2" 2>&1 |
     grep -v 'Command .*troupe is not executable' || true)
-  [ -z "$said" ] || fail "systemd says of the unit: $said"
+  [ -z "$errors" ] || fail "systemd rejects the unit: $errors"
   ok "the unit"
 }
 
@@ -95,22 +95,22 @@ check_debian_package() {
   cmp "$root/usr/bin/troupe" "$archive/bin/troupe"
   (cd "$root" && md5sum --check --quiet "$work/control/md5sums")
   for script in postinst prerm postrm; do silent "$script" sh -n "$work/control/$script"; done
-  [ "$(cat "$work/control/conffiles")" = /etc/troupe/troupe.toml ] || fail "the settings are no conffile"
+  [ "$(cat "$work/control/conffiles")" = /etc/troupe/troupe.toml ] || fail "the settings file is not a conffile"
   printed=$(cd "$work" && "$root/usr/bin/troupe" node --config "$root/etc/troupe/troupe.toml" --print-config)
   [[ $printed == *'data = "/var/lib/troupe"'* ]] || fail "the node does not read its settings: $printed"
   ok "the Debian package: $(dpkg-deb -f "$package" Package Version Architecture Depends | tr '\n' ' ')"
 }
 
-# The place in the source of the binary's own `main`, as a debugger finds it: by the build id.
+# Resolves the source location of `main` through the build id, as a debugger does.
 check_debug_information() {
   tar -xzf "$work"/out/troupe-*-debug.tar.gz -C "$work"
-  local id address place
+  local id address location
   id=$(readelf --notes "$archive/bin/troupe" | sed -n 's/^ *Build ID: //p')
   address=$(nm --demangle "$archive/bin/troupe" | sed -n 's/^\([0-9a-f]*\) [tT] troupe::main\(::h[0-9a-f]*\)\{0,1\}$/\1/p')
-  [ -n "$address" ] || fail "the binary does not name its functions"
-  place=$(addr2line -e "$work/lib/debug/.build-id/${id:0:2}/${id:2}.debug" "$address")
-  [[ $place == *src/main.rs:* ]] || fail "the debug information says of troupe::main: $place"
-  ok "debug information: troupe::main is at ${place##*/}"
+  [ -n "$address" ] || fail "the binary has no function symbols"
+  location=$(addr2line -e "$work/lib/debug/.build-id/${id:0:2}/${id:2}.debug" "$address")
+  [[ $location == *src/main.rs:* ]] || fail "the debug information locates troupe::main at $location"
+  ok "debug information: troupe::main is at ${location##*/}"
 }
 
 deploy/package --quick --binary "$binary" --to "$work/out"
@@ -118,5 +118,5 @@ ok "packaged"
 check_archive
 check_debian_package
 check_debug_information
-(cd "$work" && env -i PATH=/usr/bin:/bin "$archive/bin/troupe" demo --seconds 2) || fail "the demo did not hold"
+(cd "$work" && env -i PATH=/usr/bin:/bin "$archive/bin/troupe" demo --seconds 2) || fail "the demo failed"
 ok "the demo"

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Measures everything that docs/performance.md has figures of, and prints its tables in Markdown.
+# Measures the figures in docs/performance.md and prints them as Markdown tables.
 #
-#   tests/bench/all.sh                    every section: about a quarter of an hour on two quiet cores
-#   tests/bench/all.sh SECTION…           only these
-#   TROUPE_BENCH_PEER=DIR tests/bench/all.sh   also side by side with the peer whose harness is in DIR
+#   tests/bench/all.sh                         run the default sections: about 15 minutes on two idle cores
+#   tests/bench/all.sh SECTION…                run only these sections
+#   TROUPE_BENCH_PEER=DIR tests/bench/all.sh   also compare with Restate, using the harness in DIR
 #
-# Sections: one-node three-nodes secured start idle failover overload curves million machine peer (the last two are not part of
-# "every section": `machine` is `cargo bench -p troupe-compiler`, `peer` needs TROUPE_BENCH_PEER, as root). Tables go to
-# standard output, what is going on to standard error. SECONDS_EACH (3), ROUNDS (3), KILLS (20).
+# Default sections: one-node three-nodes secured start idle failover overload curves million.
+# Other sections: `machine` benchmarks the VM (`cargo bench -p troupe-compiler`); `peer` requires TROUPE_BENCH_PEER and root.
+# Tables go to standard output, progress to standard error.
+# Variables: SECONDS_EACH (3), ROUNDS (3), KILLS (20), TROUPE (the binary; default: a new release build).
 
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -37,8 +38,9 @@ export TROUPE
 TROUPE_TEST_NATS_SERVER=$(tests/services/nats.sh | tail -n 1)
 export TROUPE_TEST_NATS_SERVER
 
-# Runs one bench and prints its command and its tables.
+# Runs one benchmark and prints its command and its tables.
 bench() { # arguments of troupe bench
+  # shellcheck disable=SC2016 # The backticks are Markdown.
   printf '\n`troupe bench %s`\n\n' "$*"
   "$TROUPE" bench "$@" --output markdown
 }
@@ -59,17 +61,17 @@ three_nodes() {
   bench adds ring workflow workflow-across --nodes 3 --direct "${load[@]}"
 }
 
-# What rights, tokens and HTTPS cost: the same adds on an open node, and on a closed one over HTTPS.
+# Measures the cost of authorization and HTTPS: the same adds on an unsecured node and on a secured one.
 secured() {
-  printf '\n### Rights and HTTPS\n'
-  local folder
-  folder=$(mktemp -d)
-  trap 'rm -rf "$folder"' RETURN
-  "$TROUPE" secrets new "$folder/secrets" --admin bench >"$folder/token"
+  printf '\n### Authorization and HTTPS\n'
+  local directory
+  directory=$(mktemp -d)
+  trap 'rm -rf "$directory"' RETURN
+  "$TROUPE" secrets new "$directory/secrets" --admin bench >"$directory/token"
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=bench \
-    -addext basicConstraints=critical,CA:FALSE -addext subjectAltName=IP:127.0.0.1 -keyout "$folder/secrets/tls.key" -out "$folder/secrets/tls.crt" 2>/dev/null
-  bench adds "${load[@]}" --save "$folder/open"
-  TROUPE_TOKEN_FILE=$folder/token bench adds "${load[@]}" --secrets "$folder/secrets" --compare "$folder/open"
+    -addext basicConstraints=critical,CA:FALSE -addext subjectAltName=IP:127.0.0.1 -keyout "$directory/secrets/tls.key" -out "$directory/secrets/tls.crt" 2>/dev/null
+  bench adds "${load[@]}" --save "$directory/open"
+  TROUPE_TOKEN_FILE=$directory/token bench adds "${load[@]}" --secrets "$directory/secrets" --compare "$directory/open"
 }
 
 start() {
@@ -97,7 +99,7 @@ overload() {
 }
 
 curves() {
-  printf '\n### As work grows\n'
+  printf '\n### Scaling\n'
   bench workers messages --seconds 2 --rounds 1
   bench shards --seconds 2 --rounds 1
 }
@@ -109,14 +111,14 @@ million() {
 }
 
 machine() {
-  printf '\n### The machine\n\n```\n'
+  printf '\n### The VM\n\n```\n'
   cargo bench -p troupe-compiler -- turns lambdas state memory
   printf '```\n'
 }
 
 peer() {
   printf '\n### Side by side\n'
-  "$here/side_by_side.sh" "${TROUPE_BENCH_PEER:?names no folder of a harness}"
+  "$here/side_by_side.sh" "${TROUPE_BENCH_PEER:?must name the directory of the Restate harness}"
 }
 
 for section in "${sections[@]}"; do

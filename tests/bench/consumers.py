@@ -1,4 +1,6 @@
-"""Prints the memory of a node while a thousand clients that read nothing follow streams, and workers emit: `python3 tests/bench/consumers.py http://127.0.0.1:7070 PID`."""
+"""Prints a node's memory use while workers write to outboxes that 1,000 stalled clients subscribe to.
+
+Usage: `python3 tests/bench/consumers.py http://127.0.0.1:7070 PID`."""
 import http.client, json, socket, sys, urllib.parse
 CONSUMERS, EMITTERS, MESSAGES, TEXT = 1000, 100, 20_000, "x" * 1000
 host, pid = urllib.parse.urlparse(sys.argv[1]).netloc, sys.argv[2]
@@ -19,16 +21,16 @@ memory("before")
 address, consumers = host.split(":"), []
 for number in range(CONSUMERS):
     s = socket.create_connection((address[0], int(address[1])))
-    # What the kernel keeps for a client that does not read counts for the client, not for the node.
+    # A small receive buffer keeps the kernel from absorbing the backlog on the client's side.
     s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
     s.sendall(f"GET /v1/workers/Emitter/instances/e{number % EMITTERS}/outbox HTTP/1.1\r\nhost: {host}\r\naccept: text/event-stream\r\n\r\n".encode())
-    assert s.recv(12) == b"HTTP/1.1 200", "a stream begins"
+    assert s.recv(12) == b"HTTP/1.1 200", "the stream did not open"
     consumers.append(s)
 memory(f"{CONSUMERS} streams, nothing emitted")
 for number in range(MESSAGES):
     call("POST", f"/v1/workers/Emitter/instances/e{number % EMITTERS}/messages", {"text": TEXT})
     if (number + 1) % (MESSAGES // 4) == 0:
-        memory(f"{number + 1} messages of {len(TEXT)} bytes, nobody reads")
+        memory(f"{number + 1} messages of {len(TEXT)} bytes, unread")
 for s in consumers:
     s.close()
 memory("all streams closed")

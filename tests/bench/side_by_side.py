@@ -1,17 +1,17 @@
-"""Prints the table of side_by_side.sh: the medians of both, and ratios. `side_by_side.py NODES THEIRS.jsonl OURS.json…`"""
+"""Prints the medians and ratios for side_by_side.sh: `side_by_side.py NODES RESTATE.jsonl TROUPE.json…`"""
 import collections, json, statistics, sys
 
 NAMES = {"add": "durable add", "flow": "workflow of 5 durable steps", "ring": "hop in a ring"}
 
 
 def read_theirs(path):
-    """Their lines as (work, clients) -> list of our fields."""
+    """Yields ((workload, clients), figures) for each Restate measurement."""
     for line in open(path):
         one = json.loads(line)
         if one.get("mode") not in NAMES:
             continue
         clients = one.get("conc", one.get("tokens"))
-        # What runs the users' code is a process of its own there, and a part of the node here.
+        # Restate runs user code in a separate process, so the CPU time of that process counts too.
         yield (NAMES[one["mode"]], clients), {
             "rate": one["ops_s"],
             "p50": one.get("p50_ms"),
@@ -55,7 +55,7 @@ def times(ours, theirs):
 
 
 nodes, theirs, ours = sys.argv[1], medians(read_theirs(sys.argv[2])), medians(read_ours(sys.argv[3:]))
-print("| work | nodes | clients | Restate a second | Troupe | × rate | Restate p50 ms | Troupe | Restate p99 ms | Troupe | Restate CPU us | Troupe | × CPU | other cores |")
+print("| work | nodes | clients | Restate ops/s | Troupe | × rate | Restate p50 ms | Troupe | Restate p99 ms | Troupe | Restate CPU us | Troupe | × CPU | other cores |")
 print("|" + " --- |" * 14)
 for key in sorted(ours.keys() & theirs.keys(), key=lambda key: (list(NAMES.values()).index(key[0]), key[1])):
     a, b = theirs[key], ours[key]

@@ -1,16 +1,14 @@
-# The images that deploy/Dockerfile and docker-compose.yml name: pulled, or, where no image registry can be
-# reached, made here under the same names from Debian's packages, the Rust toolchain of this machine and the
-# servers that the scripts beside it get. So the shipped files run unchanged. Sourced by docker.sh.
-# shellcheck shell=bash
+# Pulls the images that deploy/Dockerfile and docker-compose.yml use. If no image registry is reachable, builds
+# substitutes with the same names from Debian packages, the local Rust toolchain and the cached servers, so that those
+# files run unchanged. Sourced by docker.sh.
+# shellcheck shell=bash disable=SC2154 # lib.sh defines the variables.
 
-image_names="debian:bookworm-slim rust:1.95-bookworm nats:2.15 jaegertracing/jaeger:2.13.0"
-
-get_images() {
+get_images() { # images
   local image
-  for image in $image_names; do
+  for image in "$@"; do
     docker image inspect "$image" >/dev/null 2>&1 && continue
     if timeout 600 docker pull --quiet "$image" >/dev/null 2>&1; then
-      say "pulled $image"
+      log "pulled $image"
       continue
     fi
     case $image in
@@ -19,53 +17,52 @@ get_images() {
       nats:*) make_static "$image" "$("$services_dir/nats.sh" --print-path)" nats-server ;;
       jaegertracing/*) make_static "$image" "$("$services_dir/jaeger.sh" --print-path)" jaeger ;;
     esac
-    say "no image registry answers: made a stand-in for $image"
+    log "cannot pull $image; built a substitute"
   done
 }
 
-# The mirror and release that this machine itself uses.
+# Prints the Debian mirror that this machine uses.
 debian_mirror() {
   local uri
   uri=$(sed -n 's/^URIs: *\([^ ]*\).*/\1/p' /etc/apt/sources.list.d/debian.sources 2>/dev/null | head -n 1)
   [ -n "$uri" ] || uri=$(sed -n 's/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\) .*/\2/p' /etc/apt/sources.list 2>/dev/null | head -n 1)
-  [ -n "$uri" ] || unavailable "no Debian mirror is configured to make stand-in images from"
+  [ -n "$uri" ] || unavailable "cannot build substitute images: no Debian mirror is configured"
   printf '%s\n' "$uri"
 }
 
-# An empty folder to build an image in.
-image_folder() { mktemp -d "$cache_dir/.image.XXXXXX"; }
+build_context() { mktemp -d "$cache_dir/.image.XXXXXX"; }
 
-build_image() { # image, folder
+build_image() { # image, directory
   run_logged "building $1" env DOCKER_BUILDKIT=0 docker build --tag "$1" "$2" ||
-    unavailable "the stand-in for $1 does not build (see $cache_dir/$service.log)"
+    unavailable "cannot build the substitute for $1 (see $cache_dir/$service.log)"
   rm -rf "$2"
 }
 
 make_debian() { # image
-  local folder
+  local directory
   have debootstrap || run_logged "installing debootstrap" \
     apt-get install -y --no-install-recommends debootstrap ||
-    unavailable "no image registry can be reached, nor debootstrap to make stand-ins"
-  folder=$(image_folder)
-  run_logged "making a Debian root for $1" debootstrap --variant=minbase \
-    --include=ca-certificates,curl bookworm "$folder/tree" "$(debian_mirror)" ||
+    unavailable "cannot pull $1, and cannot install debootstrap to build a substitute"
+  directory=$(build_context)
+  run_logged "creating a Debian root file system for $1" debootstrap --variant=minbase \
+    --include=ca-certificates,curl bookworm "$directory/tree" "$(debian_mirror)" ||
     unavailable "debootstrap failed (see $cache_dir/$service.log)"
   if [ -f /etc/ssl/certs/ca-certificates.crt ]; then
-    # What this machine trusts, since the container reaches the same hosts.
-    cp /etc/ssl/certs/ca-certificates.crt "$folder/tree/etc/ssl/certs/ca-certificates.crt"
+    # Containers connect to the same hosts as this machine, so they need the same CA certificates.
+    cp /etc/ssl/certs/ca-certificates.crt "$directory/tree/etc/ssl/certs/ca-certificates.crt"
   fi
-  rm -rf "$folder"/tree/var/cache/apt/* "$folder"/tree/var/lib/apt/lists/* "$folder"/tree/usr/share/doc/*
-  tar -C "$folder/tree" -c . | docker import - "$1" >/dev/null
-  rm -rf "$folder"
+  rm -rf "$directory"/tree/var/cache/apt/* "$directory"/tree/var/lib/apt/lists/* "$directory"/tree/usr/share/doc/*
+  tar -C "$directory/tree" -c . | docker import - "$1" >/dev/null
+  rm -rf "$directory"
 }
 
 make_rust() { # image
-  local folder
-  folder=$(image_folder)
-  say "copying the Rust toolchain of this machine"
+  local directory
+  directory=$(build_context)
+  log "copying the local Rust toolchain"
   tar -C "$(rustc --print sysroot)" -c --exclude=./share --exclude=./lib/rustlib/src . |
     docker import - troupe-rust-toolchain:local >/dev/null
-  cat >"$folder/Dockerfile" <<'DOCKERFILE'
+  cat >"$directory/Dockerfile" <<'DOCKERFILE'
 FROM debian:bookworm-slim
 RUN apt-get update \
  && apt-get install -y --no-install-recommends gcc libc6-dev \
@@ -74,17 +71,17 @@ COPY --from=troupe-rust-toolchain:local / /usr/local/rust
 ENV PATH=/usr/local/rust/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
     CARGO_HOME=/usr/local/cargo
 DOCKERFILE
-  cp /etc/ssl/certs/ca-certificates.crt "$folder/ca-certificates.crt"
-  # Installing packages makes the list of certificates anew: put this machine's back.
-  echo 'COPY ca-certificates.crt /etc/ssl/certs/ca-certificates.crt' >>"$folder/Dockerfile"
-  build_image "$1" "$folder"
+  cp /etc/ssl/certs/ca-certificates.crt "$directory/ca-certificates.crt"
+  # Installing packages regenerates the CA bundle, so restore this machine's.
+  echo 'COPY ca-certificates.crt /etc/ssl/certs/ca-certificates.crt' >>"$directory/Dockerfile"
+  build_image "$1" "$directory"
 }
 
 make_static() { # image, path of a static binary, its name in the image
-  local folder
-  folder=$(image_folder)
-  cp "$2" "$folder/$3"
+  local directory
+  directory=$(build_context)
+  cp "$2" "$directory/$3"
   printf 'FROM scratch\nCOPY %s /%s\nENV JAEGER_LISTEN_HOST=0.0.0.0\nENTRYPOINT ["/%s"]\n' "$3" "$3" "$3" \
-    >"$folder/Dockerfile"
-  build_image "$1" "$folder"
+    >"$directory/Dockerfile"
+  build_image "$1" "$directory"
 }

@@ -1,30 +1,39 @@
 #!/usr/bin/env bash
-# Gets jaeger, the trace store whose query API tests read.
+# Installs Jaeger, from whose query API the tests read traces.
 #
 #   tests/services/jaeger.sh [--print-path]
 #
-# Takes, in this order: the binary that TROUPE_TEST_JAEGER names, the one in the cache folder, one on the
-# PATH, a build from the Go module in tests/services/jaeger: Jaeger's query service over its storage in memory (about a
-# minute on two cores, then seconds).
-# Starts nothing: tests start their own on free ports.
+# Uses the first of: TROUPE_TEST_JAEGER, the cached binary, one on the PATH, or a build of the Go module in
+# tests/services/jaeger (Jaeger's query service with in-memory storage; about a minute on two cores). Tests start their
+# own server on free ports.
 
 . "$(dirname "$0")/lib.sh"
 read_options "$@"
 
 cached="$cache_dir/bin/jaeger"
 
-# Whether a binary runs and is version 2, the one that takes its configuration as a collector does.
-is_fit() { [[ $("$1" --help 2>&1) == *-config* ]]; }
+# Succeeds if the binary is Jaeger 2, which reads an OpenTelemetry Collector configuration.
+is_supported() { [[ $("$1" --help 2>&1) == *-config* ]]; }
 
-given=${TROUPE_TEST_JAEGER:-}
-if [ -n "$given" ]; then
-  is_fit "$given" || unavailable "TROUPE_TEST_JAEGER=$given is no jaeger 2"
-  usable "$given"
+# Builds the Go module into the cache. The rename keeps other processes from seeing a partial binary.
+build() {
+  local output=$cache_dir/bin/.jaeger.$$
+  have go || unavailable "building Jaeger requires Go, which is not installed"
+  run_logged "building jaeger from its Go module" env CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS=-mod=readonly \
+    nice -n 10 go build -C "$services_dir/jaeger" -buildvcs=false -trimpath -ldflags='-s -w' -o "$output" . ||
+    unavailable "cannot build the Go module: $(tail -n 1 "$cache_dir/$service.log")"
+  mv -f "$output" "$cached"
+}
+
+configured=${TROUPE_TEST_JAEGER:-}
+if [ -n "$configured" ]; then
+  is_supported "$configured" || unavailable "TROUPE_TEST_JAEGER=$configured is not Jaeger 2"
+  usable "$configured"
 fi
 take_lock
-if [ -x "$cached" ] && is_fit "$cached"; then usable "$cached"; fi
+if [ -x "$cached" ] && is_supported "$cached"; then usable "$cached"; fi
 found=$(command -v jaeger || true)
-if [ -n "$found" ] && is_fit "$found"; then usable "$found"; fi
-go_build_tool "$services_dir/jaeger" jaeger "jaeger" .
-is_fit "$cached" || unavailable "what was built does not run"
+if [ -n "$found" ] && is_supported "$found"; then usable "$found"; fi
+build
+is_supported "$cached" || unavailable "the built binary does not run"
 usable "$cached"

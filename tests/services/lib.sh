@@ -1,7 +1,7 @@
-# Shared by the scripts beside it, which get the real services that tests need. Sourced, never run.
-# Each script is idempotent and safe under parallel callers. It says what it does on standard error and
-# prints the path of its binary as the last line of standard output. Exit code: 0 when that is usable,
-# 3 with one line of reason when it cannot be had on this machine, 1 when something broke.
+# Shared functions of the scripts in this directory, which install the services and tools that tests need.
+# Each script is idempotent and safe to run concurrently. It logs to standard error and prints the path of its binary
+# as the last line of standard output. Exit code: 0 if the binary is usable, 3 (with a one-line reason) if it is not
+# available on this machine, 1 on other errors.
 # shellcheck shell=bash
 
 set -euo pipefail
@@ -12,7 +12,7 @@ service=${0##*/}
 service=${service%.sh}
 quiet=0
 
-# Reads the options that every script has.
+# Parses the options that all scripts accept.
 read_options() { # the script's arguments
   local option
   for option in "$@"; do
@@ -30,58 +30,67 @@ read_options() { # the script's arguments
   done
 }
 
-say() { [ "$quiet" = 1 ] || printf '%s: %s\n' "$service" "$*" >&2; }
+log() { [ "$quiet" = 1 ] || printf '%s: %s\n' "$service" "$*" >&2; }
 
-# Ends the script: what it is for cannot be had here.
+# Exits with the reason why the service is not available.
 unavailable() {
-  printf '%s: not available here: %s\n' "$service" "$*" >&2
+  printf '%s: not available: %s\n' "$service" "$*" >&2
   exit 3
 }
 
-# Ends the script: usable.
-usable() { # path of the binary
-  say "uses $1"
+# Prints the path of the binary and exits.
+usable() { # path
+  log "using $1"
   printf '%s\n' "$1"
   exit 0
 }
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# Takes the lock of this service until the script ends; a second caller waits and then finds it done.
+# Locks the service until the script exits, so that concurrent callers install it only once.
 take_lock() {
   mkdir -p "$cache_dir/bin"
   have flock || return 0
   exec 9>"$cache_dir/$service.lock"
   flock -w 1200 9 || {
-    echo "$service: another caller has held $cache_dir/$service.lock for 20 minutes" >&2
+    echo "$service: timed out after 20 minutes waiting for $cache_dir/$service.lock" >&2
     exit 1
   }
 }
 
-# Runs a slow command with its output in a log file; shows the end of the log when it fails.
-run_logged() { # what it does, command and arguments
-  local what=$1 log="$cache_dir/$service.log" began=$SECONDS
+# Runs a slow command with its output in a log file, and shows the end of the log if it fails.
+run_logged() { # description, command and arguments
+  local description=$1 file="$cache_dir/$service.log" started=$SECONDS
   shift
-  say "$what (log: $log)"
-  if ! "$@" >"$log" 2>&1; then
-    say "failed after $((SECONDS - began)) s: $what"
-    [ "$quiet" = 1 ] || tail -n 20 "$log" >&2
+  log "$description (log: $file)"
+  if ! "$@" >"$file" 2>&1; then
+    log "failed after $((SECONDS - started)) s: $description"
+    [ "$quiet" = 1 ] || tail -n 20 "$file" >&2
     return 1
   fi
-  say "done in $((SECONDS - began)) s"
+  log "done in $((SECONDS - started)) s"
 }
 
-# Builds the tool that the module in a folder names, into the cache. The sums of every module are committed.
-go_build_tool() { # folder, name of the binary, what a failure means to the user, package (default: the tool it names)
-  local folder=$1 binary=$2 what=$3 package=${4:-tool} made
-  have go || unavailable "Go is not installed, and $what is built from its module"
-  made=$(mktemp "$cache_dir/bin/.$binary.XXXXXX")
-  if ! (cd "$folder" && run_logged "building $what from its Go module, minutes on the first run" \
-    env CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS=-mod=readonly \
-    nice -n 10 go build -buildvcs=false -trimpath -ldflags='-s -w' -o "$made" "$package"); then
-    rm -f "$made"
-    unavailable "its Go module does not build: $(tail -n 1 "$cache_dir/$service.log")"
-  fi
-  chmod 755 "$made"
-  mv -f "$made" "$cache_dir/bin/$binary"
+# Installs npm packages under a prefix, unless exactly these versions are already there.
+npm_install() { # prefix, NAME@VERSION...
+  local prefix=$1 package stale=0
+  shift
+  for package in "$@"; do
+    grep -qsF "\"version\": \"${package##*@}\"" "$prefix/node_modules/${package%@*}/package.json" || stale=1
+  done
+  [ $stale = 1 ] || return 0
+  have npm || return 1
+  mkdir -p "$prefix"
+  # One call for all packages: npm removes those that a call does not list.
+  run_logged "installing $* with npm" npm install --prefix "$prefix" --no-save --no-audit --no-fund --ignore-scripts "$@"
+}
+
+# Installs a conda-forge package into $cache_dir/NAME-VERSION, unless it is already there.
+conda_install() { # name, version
+  local prefix=$cache_dir/$1-$2
+  [ ! -x "$prefix/bin/$1" ] || return 0
+  have micromamba || return 1
+  rm -rf "$prefix"
+  run_logged "installing $1 $2 from conda-forge" \
+    micromamba create --yes --root-prefix "$cache_dir/conda" --prefix "$prefix" --override-channels --channel conda-forge "$1=$2"
 }

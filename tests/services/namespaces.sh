@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# Says whether this machine lets a test make network namespaces: nothing and exit code 0, or why not and exit code 3.
-# Tests that cut the network between processes need them (node/namespaces). What this makes, it removes.
+# Checks that this machine allows network namespaces, which the partition tests need (node/namespaces).
+# Exits with 0 if it does; otherwise prints the reason and exits with 3. Removes everything that it creates.
 
 set -u
 
-space=tnprobe$$
-trap 'ip link del "$space" 2>/dev/null; ip netns del "$space" 2>/dev/null' EXIT
+name=tnprobe$$
+trap 'ip link del "$name" 2>/dev/null; ip netns del "$name" 2>/dev/null' EXIT
 
 if ! command -v ip >/dev/null 2>&1; then
-  echo "there is no \`ip\`; Debian's package is iproute2"
-elif ! said=$(ip netns add "$space" 2>&1); then
-  echo "network namespaces need root on Linux: $said"
-elif ! said=$(ip link add "$space" type veth peer name eth0 netns "$space" 2>&1); then
-  echo "the kernel makes no links between namespaces: $said"
-elif ! said=$(ip -n "$space" link add bridge type bridge 2>&1); then
-  echo "the kernel makes no bridges: $said"
+  echo "\`ip\` is not installed; on Debian, install iproute2"
+elif ! error=$(ip netns add "$name" 2>&1); then
+  echo "network namespaces need root on Linux: $error"
+elif ! error=$(ip link add "$name" type veth peer name eth0 netns "$name" 2>&1); then
+  echo "cannot create a veth link between namespaces: $error"
+elif ! error=$(ip -n "$name" link add bridge type bridge 2>&1); then
+  echo "cannot create a bridge: $error"
 else
   exit 0
 fi

@@ -1,44 +1,35 @@
 #!/usr/bin/env bash
-# Gets tsc, the compiler of TypeScript, with which the types of the language are tested.
+# Installs tsc, which tests the type declarations, and the OpenAPI client generator, which tests the HTTP API.
 #
 #   tests/services/typescript.sh [--print-path]
 #
-# Takes, in this order: the program that TROUPE_TEST_TSC names, the one in the cache folder, the pinned version
-# from npm, one on the PATH that is new enough. All need Node.js.
+# Installs the pinned packages from npm into tests/.cache/typescript/node_modules. Prints the first usable tsc among
+# TROUPE_TEST_TSC, the installed one, and one on the PATH. Requires Node.js.
 
 . "$(dirname "$0")/lib.sh"
 read_options "$@"
 
-package=typescript@5.9.3
+packages=(typescript@5.9.3 openapi-typescript@7.13.0 openapi-fetch@0.17.0)
 cached="$cache_dir/bin/tsc"
 
-# Whether a program runs and is 5.5 or newer, which finds type guards by itself.
-is_fit() {
+# Succeeds if the program is tsc 5.5 or newer, which infers type predicates.
+is_supported() {
   local version
   version=$("$1" --version 2>/dev/null) || return 1
   [[ $version =~ ([0-9]+)\.([0-9]+)\. ]] || return 1
   ((BASH_REMATCH[1] > 5 || (BASH_REMATCH[1] == 5 && BASH_REMATCH[2] >= 5)))
 }
 
-from_npm() {
-  local folder="$cache_dir/typescript"
-  have npm || return 1
-  mkdir -p "$folder" "$cache_dir/bin"
-  run_logged "installing $package with npm" \
-    npm install --prefix "$folder" --no-save --no-audit --no-fund --ignore-scripts "$package" || return 1
-  ln -sf ../typescript/node_modules/typescript/bin/tsc "$cached"
-  is_fit "$cached"
-}
-
-given=${TROUPE_TEST_TSC:-}
-if [ -n "$given" ]; then
-  is_fit "$given" || unavailable "TROUPE_TEST_TSC=$given is no tsc 5.5 or newer"
-  usable "$given"
-fi
 have node || unavailable "Node.js is not installed"
 take_lock
-if is_fit "$cached"; then usable "$cached"; fi
-if from_npm; then usable "$cached"; fi
-found=$(command -v tsc || true)
-if [ -n "$found" ] && is_fit "$found"; then usable "$found"; fi
-unavailable "npm could not install $package"
+if npm_install "$cache_dir/typescript" "${packages[@]}"; then
+  ln -sf ../typescript/node_modules/typescript/bin/tsc "$cached"
+fi
+if [ -n "${TROUPE_TEST_TSC:-}" ]; then
+  is_supported "$TROUPE_TEST_TSC" || unavailable "TROUPE_TEST_TSC=$TROUPE_TEST_TSC is not tsc 5.5 or newer"
+  usable "$TROUPE_TEST_TSC"
+fi
+for candidate in "$cached" "$(command -v tsc || true)"; do
+  if is_supported "$candidate"; then usable "$candidate"; fi
+done
+unavailable "npm could not install ${packages[*]}"

@@ -1,7 +1,7 @@
-// Jaeger's storage in memory and its query service, with OTLP in front: what tests read traces back from. The
-// all-in-one program of Jaeger brings every other storage along, and takes four times as long to build.
+// A minimal Jaeger for tests: an OTLP receiver, in-memory storage and the query service. Jaeger's all-in-one binary
+// includes every storage backend and takes four times as long to build.
 //
-// It takes the configuration file of Jaeger 2 and reads the addresses in it; without one it uses Jaeger's own ports.
+// It reads its listen addresses from a Jaeger 2 configuration file, and defaults to Jaeger's standard ports.
 package main
 
 import (
@@ -36,7 +36,7 @@ type endpoint struct {
 	Endpoint string `yaml:"endpoint"`
 }
 
-// The part of Jaeger's configuration that says where it listens.
+// The listen addresses in Jaeger's configuration.
 type configuration struct {
 	Extensions struct {
 		Query struct {
@@ -85,13 +85,13 @@ func read(file string) configuration {
 	return config
 }
 
-// receiver puts spans that arrive into the store.
+// receiver writes incoming spans to the store.
 type receiver struct {
 	ptraceotlp.UnimplementedGRPCServer
 	store *memory.Store
 }
 
-// Export takes what OTLP's clients send.
+// Export accepts spans from OTLP clients.
 func (r *receiver) Export(ctx context.Context, request ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
 	return ptraceotlp.NewExportResponse(), r.write(ctx, request.Traces())
 }
@@ -114,7 +114,7 @@ func (r *receiver) write(ctx context.Context, traces ptrace.Traces) error {
 	return nil
 }
 
-// ServeHTTP takes OTLP over HTTP, in either encoding.
+// ServeHTTP accepts OTLP over HTTP, in either encoding.
 func (r *receiver) ServeHTTP(answer http.ResponseWriter, request *http.Request) {
 	body, err := io.ReadAll(request.Body)
 	exported := ptraceotlp.NewExportRequest()
@@ -165,7 +165,7 @@ func serveQueries(config configuration, store *memory.Store) {
 	must(server.Start())
 }
 
-// must ends the program with the reason: a test shows it.
+// must exits on an error and prints it, so that it appears in the test's output.
 func must(err error) {
 	if err != nil {
 		log.Fatal(err)

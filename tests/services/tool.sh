@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Installs a pinned linter or documentation tool into the cache.
+#
+#   tests/services/tool.sh ruff|mypy            from PyPI
+#   tests/services/tool.sh oxlint               from npm
+#   tests/services/tool.sh shellcheck|mdbook    from conda-forge if micromamba is installed, otherwise from the PATH
+#   tests/services/tool.sh mdbook --compile     as a last resort, with `cargo install`, which takes minutes
+
+. "$(dirname "$0")/lib.sh"
+
+tool=${1:-}
+case $tool in
+  ruff) version=0.17.8 ;;
+  mypy) version=2.5.0 ;;
+  oxlint) version=1.99.0 ;;
+  shellcheck) version=0.11.0 ;;
+  mdbook) version=0.5.2 ;;
+  *) read_options "${tool:---help}" && exit 2 ;;
+esac
+service=$tool
+prefix=$cache_dir/$tool-$version
+binary=$prefix/bin/$tool
+
+# Installs into a temporary directory first, so that an interrupted run leaves no partial installation.
+pip_install() {
+  rm -rf "$prefix.partial"
+  run_logged "installing $tool $version with pip" python3 -m pip install --target "$prefix.partial" "$tool==$version" &&
+    mv "$prefix.partial" "$prefix"
+}
+
+take_lock
+case $tool in
+  ruff | mypy) [ -x "$binary" ] || pip_install || unavailable "pip could not install $tool $version" ;;
+  oxlint)
+    npm_install "$prefix" "$tool@$version" || unavailable "npm could not install $tool $version"
+    binary=$prefix/node_modules/.bin/$tool
+    ;;
+  shellcheck | mdbook)
+    if conda_install "$tool" "$version"; then usable "$binary"; fi
+    if have "$tool"; then usable "$(command -v "$tool")"; fi
+    [ "$tool ${2:-}" = "mdbook --compile" ] || unavailable "install $tool, or micromamba to get it from conda-forge"
+    run_logged "compiling $tool $version" env -u CARGO_TARGET_DIR cargo install --locked --root "$prefix" "$tool@$version" ||
+      unavailable "cargo could not install $tool $version"
+    ;;
+esac
+usable "$binary"
