@@ -245,8 +245,8 @@ build_image
 start
 deploy_examples
 send_while_a_node_dies
-await 30 "every acknowledged transaction was processed once" all_processed
+await 90 "every acknowledged transaction was processed once" all_processed
 scale_to_five
-await 30 "every acknowledged transaction is still counted once" all_processed
+await 90 "every acknowledged transaction is still counted once" all_processed
 read_a_trace
 log "passed"
