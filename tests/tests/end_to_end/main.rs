@@ -44,6 +44,7 @@ mod strangers;
 mod subscriptions;
 mod testing;
 mod tracing;
+mod tutorial;
 
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 

@@ -13,7 +13,7 @@ pub(crate) const CIRCLES: &[(&str, &str)] = &[
     ("node/server/src", "door http subscriptions"),
     ("node/bench/src", "measure servers work"),
     ("node/src/demo", "report traffic"),
-    ("node/server/src/door", "calls repeats"),
+    ("node/server/src/gateway", "calls repeats"),
     ("node/src/testing", "bundle modules"),
     ("node/src/testing", "engine runner"),
     ("node/src/testing", "refusals workers"),
