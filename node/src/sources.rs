@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail};
 use compiler::{Compiled, FileError, Files, Rejected};
-use server::gateway::Scripts;
+use server::deployment::Scripts;
 use vm::BuildLimits;
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.

@@ -45,6 +45,8 @@ predicates! {
         compacts_bodies,
         /// The fingerprint of an idempotent request ignores the order of properties.
         sorts_request_properties,
+        /// JetStream messages are deduplicated by their time as well as their number, because a recreated stream reuses numbers.
+        deduplicates_streams_by_time,
     }
     3 => {
         /// A shard counts and lists its instances by status.

@@ -2,10 +2,9 @@
 //!
 //! `dev`, `demo`, `node`, `bench` and the tests all start this node; only the `Config` and the bus differ.
 
-use std::fs::{DirBuilder, File, TryLockError};
+use std::fs::File;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -29,9 +28,11 @@ use transport::{Bus, ClusterName, NoSpans, NodeId, SpanSink};
 use transport_memory::MemoryNetwork;
 
 use crate::access::{Access, AllowList};
+use crate::administration::balance_quotas;
 use crate::config::{Config, EMBEDDED};
-use crate::gateway::{Gateway, GatewayLimits, balance_quotas, serve_bus, serve_queries};
-use crate::http::{Context, Encryption, Hosts, RequestLatencies, Server};
+use crate::data_directory::{lock, subdirectory};
+use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
+use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server};
 use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::restore;
 use crate::subscriptions::serve_subscriptions;
@@ -44,15 +45,11 @@ const LEAVE_DEADLINE: Duration = Duration::from_secs(8);
 pub const BUS_BYTES_MIN: usize = 1 << 20;
 /// The number of threads that apply entries. Each group is pinned to one.
 const APPLY_THREADS: usize = 2;
-/// The lock file in the data directory.
-pub(crate) const LOCK: &str = "lock";
-/// The subdirectories of the data directory that a restore replaces.
-pub(crate) const SUBDIRECTORIES: [&str; 4] = ["identity", "log", "received", "state"];
 
 /// A running node.
 pub struct Node {
-    /// The node's gateway.
-    pub gateway: Arc<Gateway>,
+    /// The components that carry out requests.
+    pub components: Components,
     /// The address of the HTTP server.
     pub http: SocketAddr,
     groups: Groups,
@@ -93,7 +90,8 @@ impl Node {
         let context = Context {
             cluster: config.cluster.clone(),
             startup: startup.clone(),
-            gateway: Arc::clone(&served),
+            components: Arc::clone(&served),
+            subscriptions: Arc::default(),
             leaving: left,
             spans: counts,
             request_latencies: RequestLatencies::default(),
@@ -108,6 +106,7 @@ impl Node {
         let allowed = AllowList::new(&config.http_allow)?;
         let egress = Arc::new(EgressPolicy::new(allowed, context.access.clone()));
         let problems = context.problem_source(&config.data.join("state"));
+        let statuses = Arc::clone(&context.subscriptions);
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
@@ -132,12 +131,13 @@ impl Node {
         let gateway = Arc::new(Gateway::new(groups.clone(), bus, spans, limits, of_turns));
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
-        let subscriptions = serve_subscriptions(&gateway, &egress);
+        let subscriptions = serve_subscriptions(&gateway, &egress, statuses);
+        let components = Components::new(&gateway);
         // Cannot fail, because this is the only `set`.
-        let _ = served.set(Arc::clone(&gateway));
+        let _ = served.set(components.clone());
         Ok(Node {
-            quotas: balance_quotas(&gateway),
-            gateway,
+            quotas: balance_quotas(&components.administration),
+            components,
             http,
             groups,
             server,
@@ -216,40 +216,6 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     }
     tracing::warn!(%http, "this node is unsecured: every client that can reach it has full access");
     Ok(None)
-}
-
-pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
-    make_private(data)
-        .with_context(|| format!("cannot create the data directory `{}`", data.display()))?;
-    let path = data.join(LOCK);
-    let file = File::create(&path).with_context(|| format!("cannot write `{}`", path.display()))?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => bail!(
-            "the data directory `{}` is in use by another node; give each node its own --data",
-            data.display()
-        ),
-        Err(TryLockError::Error(error)) => {
-            Err(error).with_context(|| format!("cannot lock `{}`", path.display()))
-        }
-    }
-}
-
-/// Creates the directory if it is missing. It holds all messages and state, so only its owner gets access.
-fn make_private(data: &Path) -> std::io::Result<()> {
-    let mut builder = DirBuilder::new();
-    builder.recursive(true);
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(data)
-}
-
-/// Returns a subdirectory of the data directory, creating it if it is missing.
-pub(crate) fn subdirectory(data: &Path, name: &str) -> anyhow::Result<PathBuf> {
-    let path = data.join(name);
-    std::fs::create_dir_all(&path)
-        .with_context(|| format!("cannot create `{}`", path.display()))?;
-    Ok(path)
 }
 
 fn ports(

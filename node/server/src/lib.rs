@@ -4,12 +4,16 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;
+pub mod administration;
 pub mod certificates;
 pub mod composition;
 pub mod config;
+mod data_directory;
+pub mod deployment;
 pub mod gateway;
 pub mod http;
 mod https_client;
+pub mod inspection;
 pub mod outgoing;
 pub mod restore;
 pub mod schedules;

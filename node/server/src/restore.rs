@@ -18,8 +18,8 @@ use cluster_raft::ports::{SystemClock, SystemEntropy};
 use cluster_raft::types::NodeInfo;
 use cluster_store::{DiskSettings, DiskStores};
 
-use crate::composition::{LOCK, SUBDIRECTORIES, lock, subdirectory};
 use crate::config::Config;
+use crate::data_directory::{LOCK, SUBDIRECTORIES, lock, subdirectory};
 
 /// The marker file of an unfinished restore.
 const MARK: &str = "restoring";

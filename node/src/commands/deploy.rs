@@ -10,7 +10,7 @@ use api::{
     DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, OutdatedInstancesView,
     ProgramView, SourceFile,
 };
-use server::gateway::Scripts;
+use server::deployment::Scripts;
 
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;

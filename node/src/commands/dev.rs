@@ -12,7 +12,8 @@ use api::MigratedView;
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 use server::composition::Node;
 use server::config::Config;
-use server::gateway::{Deployed, GatewayError, MigrationOptions, Scripts};
+use server::deployment::{Deployed, MigrationOptions, Scripts};
+use server::gateway::GatewayError;
 use server::http::views;
 use server::schedules;
 use server::telemetry::{self, LogFormat};
@@ -52,7 +53,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         ));
         let (changed, mut changes) = mpsc::unbounded_channel();
         let mut watched = ScriptWatcher::new(changed)?;
-        let reports = super::live_logs::follow(&node.gateway);
+        let reports = super::live_logs::follow(&node.components.gateway);
         let mut before = deploy(&node, &arguments.files, &mut watched, None).await;
         // Created once, so that a signal during a deploy is not missed.
         let mut signal = std::pin::pin!(super::signal());
@@ -126,7 +127,7 @@ async fn deploy(
 
 async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
     let namespace = Namespace::default();
-    match node.gateway.deploy(&namespace, scripts).await {
+    match node.components.deployment.deploy(&namespace, scripts).await {
         Ok(deployed) => {
             let deployed = deployed.programs;
             let migrated = match is_redeploy {
@@ -140,7 +141,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
             }
             let workers = deployed.iter().flat_map(|each| each.program.workers());
             let names: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
-            let served = node.gateway.names(&namespace);
+            let served = node.components.gateway.names(&namespace);
             let served: Vec<&str> = served.iter().map(|(name, _)| name.as_str()).collect();
             if let Some(left) = left(&served, &names) {
                 output::line(&left);
@@ -178,8 +179,8 @@ fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
 
 /// Returns the names that scripts send to but that no worker or bus service has.
 async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
-    let named = node.gateway.unserved(namespace, deployed);
-    let mut services = node.gateway.listening(namespace, named).await;
+    let named = node.components.deployment.unserved(namespace, deployed);
+    let mut services = node.components.gateway.listening(namespace, named).await;
     services.retain(|service| service.served == Some(false));
     services.into_iter().map(|service| service.name).collect()
 }
@@ -188,7 +189,8 @@ async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> 
 async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<MigratedView> {
     let options = MigrationOptions::default();
     let migrated = node
-        .gateway
+        .components
+        .deployment
         .migrate(namespace, deployed, &options, false)
         .await;
     match migrated {

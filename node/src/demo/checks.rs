@@ -152,7 +152,7 @@ impl<'a> Checks<'a> {
         loop {
             let mut replicas: BTreeMap<u32, Vec<(u64, String)>> = BTreeMap::new();
             for node in self.cluster.live() {
-                let groups = node.gateway.groups();
+                let groups = node.components.gateway.groups();
                 for shard in groups.status().await.shards {
                     if let Some(hash) = shard.state_hash.filter(|_| groups.holds(shard.shard)) {
                         let state = (shard.applied, hash.to_string());
@@ -186,8 +186,11 @@ impl<'a> Checks<'a> {
         let (mut turns, mut differing) = (0_u64, Vec::new());
         for user in users.into_iter().take(REPLAYED_INSTANCES / 2) {
             for name in ["FraudMonitor", "LedgerService"] {
-                let address = node.gateway.address("default", name, Some(user))?;
-                let replayed = node.gateway.verify(&address).await?.replayed;
+                let address = node
+                    .components
+                    .gateway
+                    .address("default", name, Some(user))?;
+                let replayed = node.components.inspection.verify(&address).await?.replayed;
                 turns += replayed.turns;
                 if let Some(step) = replayed.first_difference {
                     differing.push(format!("{name}/{user} at step {step}"));

@@ -87,7 +87,7 @@ impl Cluster {
     pub(super) fn shard_count(&self) -> usize {
         self.live()
             .next()
-            .map_or(0, |node| node.gateway.shards().len())
+            .map_or(0, |node| node.components.gateway.shards().len())
     }
 
     /// Returns the running nodes.

@@ -21,6 +21,8 @@ const PORT_TAKEN: &str = "Address already in use";
 pub struct Node {
     /// Its name, `node-1` and so on.
     pub name: String,
+    /// Environment variables for the next start.
+    pub variables: Vec<(String, String)>,
     arguments: Vec<String>,
     folder: PathBuf,
     host: Host,
@@ -41,6 +43,7 @@ impl Node {
         std::fs::create_dir_all(folder).unwrap();
         Self {
             name: name.to_owned(),
+            variables: Vec::new(),
             arguments: arguments.to_vec(),
             folder: folder.to_path_buf(),
             host,
@@ -66,7 +69,7 @@ impl Node {
             "--http",
             &format!("{}:{}", self.host.address(), self.port),
         ]);
-        command.env("NO_COLOR", "1");
+        command.env("NO_COLOR", "1").envs(self.variables.clone());
         if !self.host.address().is_loopback() {
             command.arg("--open");
         }

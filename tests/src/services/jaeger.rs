@@ -123,8 +123,18 @@ impl Jaeger {
             .map(|(key, value)| ((*key).to_owned(), (*value).into()))
             .collect();
         let tags = serde_json::Value::Object(tags).to_string();
-        let (service, tags) = (encode(service), encode(&tags));
-        let path = format!("/api/traces?service={service}&tags={tags}&lookback=1h&limit=200");
+        self.search(service, &format!("tags={}", encode(&tags)))
+    }
+
+    /// Returns recent traces in which `service` has a span with this name.
+    #[must_use]
+    pub fn find_named(&self, service: &str, name: &str) -> Vec<Trace> {
+        self.search(service, &format!("operation={}", encode(name)))
+    }
+
+    fn search(&self, service: &str, filter: &str) -> Vec<Trace> {
+        let service = encode(service);
+        let path = format!("/api/traces?service={service}&{filter}&lookback=1h&limit=200");
         let answer = until("an answer to a search for traces", PATIENCE, || {
             self.get(&path).ok()
         });

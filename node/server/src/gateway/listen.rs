@@ -116,7 +116,7 @@ mod tests {
 
     use super::*;
 
-    fn instance() -> Address {
+    pub(crate) fn instance() -> Address {
         Address::instance(Namespace::default(), "A", "a").unwrap()
     }
 

@@ -5,43 +5,27 @@
 
 mod admission;
 mod arrivals;
-mod backup;
 mod bus;
 mod callbacks;
-mod consistent_cut;
-mod dead_letters;
-mod debug;
-mod deploy;
-mod details;
 mod error;
-mod expression;
-mod forks;
-mod history_point;
 mod idempotency;
-mod isolation;
 mod listen;
 mod listing;
-mod members;
-mod migration_preview;
 mod names;
 mod normalization;
+pub(crate) mod outcomes;
 mod parse;
-mod past_states;
 mod program_cache;
 pub mod queries;
 mod reactive;
 mod reads;
-mod recordings;
-mod recovery;
-mod replaying;
+pub(crate) mod replaying;
 mod replies;
 mod reply_status;
+mod requests;
 mod restart;
 mod route;
-mod schedules;
-mod select;
 mod services;
-mod stories;
 mod upgrade;
 mod waits;
 mod writes;
@@ -53,45 +37,27 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use cluster::SystemState;
 use cluster::command::{GatewayHeader, GatewaySequence, Idempotency};
 use cluster_raft::Groups;
-use tokio::sync::Semaphore;
 use transport::{
     Address, Bus, GatewayOrigin, HybridTime, MessageId, Namespace, NodeId, ShardId, SpanSink,
     Stamp, TraceContext,
 };
 
-use crate::subscriptions::Subscriptions;
-
 pub use admission::GatewayLimits;
 pub use bus::serve_bus;
-pub use consistent_cut::{CutSelection, InstanceAtCut};
-pub use dead_letters::{DeadLetterAction, DeadLetterId};
-pub use debug::{SearchMode, SearchResult};
-pub use deploy::{
-    Deploy, Deployed, Migration, MigrationOptions, OutdatedInstances, Replaced, Scripts,
-    program_with,
-};
-pub use details::InstanceDetails;
 pub use error::GatewayError;
-pub use expression::StateExpression;
-pub use forks::ForkChanges;
-pub use history_point::HistoryPoint;
-pub use isolation::{WorkerAction, balance_quotas};
 pub use listen::Listener;
 pub(crate) use listen::Wakeup;
 pub use listing::InstanceFilter;
-pub use migration_preview::{MigrationPreview, MigrationTarget, PreviewPage};
-pub use past_states::{PastStates, PastStep, StepRange, Verified};
+pub use outcomes::MessageInfo;
 pub use queries::DecodedInstance;
+pub use queries::expression::StateExpression;
+pub use queries::migration_preview::{MigrationPreview, MigrationTarget, PreviewPage};
+pub use queries::select::{Row, Select, Selected};
 pub use queries::wire::Consistency;
 pub use reads::serve_queries;
-pub use recordings::RecordingOptions;
-pub use recovery::Recovery;
 pub use replies::Replied;
 pub use reply_status::ReplyStatus;
-pub use schedules::{ScheduleStatus, ScheduledRuns};
-pub use select::{Row, Select, Selected};
-pub use stories::{MessageInfo, Story};
-pub use writes::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait};
+pub use requests::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait};
 
 /// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);
@@ -107,14 +73,10 @@ pub struct Gateway {
     limits: vm::Limits,
     message_bytes_max: usize,
     admission: admission::Admission,
-    /// Allows one replay at a time, so that replays do not starve live turns.
-    replay_permits: Semaphore,
-    programs: program_cache::ProgramCache<vm::Program>,
-    expressions: expression::ExpressionCache,
+    pub(crate) programs: program_cache::ProgramCache<vm::Program>,
+    expressions: queries::expression::ExpressionCache,
     sequence: AtomicU64,
     clock: AtomicU64,
-    subscription_rejections: AtomicU64,
-    subscriptions: Subscriptions,
 }
 
 impl Gateway {
@@ -134,31 +96,17 @@ impl Gateway {
             limits: of_turns,
             message_bytes_max: limits.message_bytes_max,
             admission: admission::Admission::new(limits),
-            replay_permits: Semaphore::new(1),
             programs: program_cache::ProgramCache::default(),
-            expressions: expression::ExpressionCache::default(),
+            expressions: queries::expression::ExpressionCache::default(),
             sequence: AtomicU64::new(1),
             clock: AtomicU64::new(0),
-            subscription_rejections: AtomicU64::new(0),
-            subscriptions: Subscriptions::default(),
         }
     }
 
-    /// Counts a subscription message that was dropped because no worker can accept it.
-    pub(crate) fn count_subscription_rejection(&self) {
-        self.subscription_rejections.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Returns the number of rejected subscription messages.
+    /// Returns the ids of all shards.
     #[must_use]
-    pub fn subscription_rejections(&self) -> u64 {
-        self.subscription_rejections.load(Ordering::Relaxed)
-    }
-
-    /// Returns the status of the worker subscriptions on this node.
-    #[must_use]
-    pub fn subscriptions(&self) -> &Subscriptions {
-        &self.subscriptions
+    pub fn shards(&self) -> Vec<ShardId> {
+        (0..self.system().shard_count).map(ShardId).collect()
     }
 
     /// Returns the node's raft groups.
@@ -223,7 +171,7 @@ impl Gateway {
     }
 
     /// Assigns a request its sequence number, id, time and trace context.
-    fn header(
+    pub(crate) fn header(
         &self,
         trace: Option<&TraceContext>,
         idempotency: Option<Idempotency>,

@@ -6,8 +6,8 @@ use cluster::message::Body;
 use cluster::query::InstanceView;
 use transport::Address;
 
+use super::Admitted;
 use super::queries::Computed;
-use super::writes::Admitted;
 use super::{Consistency, Delivery, Gateway, GatewayError};
 
 impl Gateway {

@@ -111,7 +111,10 @@ fn run_low_priority<T: Send>(compute: impl FnOnce() -> T + Send) -> T {
     tokio::task::block_in_place(|| {
         std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
-                if let Err(error) = rustix::process::nice(LONG_QUERY_NICE) {
+                // Other systems would apply the priority to the whole process.
+                if cfg!(target_os = "linux")
+                    && let Err(error) = rustix::process::nice(LONG_QUERY_NICE)
+                {
                     tracing::debug!(%error, "cannot lower the priority of a query thread");
                 }
                 compute()

@@ -5,10 +5,10 @@ use cluster::engine::script::ScriptEngine;
 use cluster::record::{HistoryRecord, TurnInput};
 
 /// The engine for replays, the same one that shards use.
-pub(super) static ENGINE: ScriptEngine = ScriptEngine;
+pub(crate) static ENGINE: ScriptEngine = ScriptEngine;
 
 /// Returns the program that a start, restart or migration step switches to.
-pub(super) fn program_of(record: &HistoryRecord) -> Option<ProgramId> {
+pub(crate) fn program_of(record: &HistoryRecord) -> Option<ProgramId> {
     match &record.input {
         TurnInput::Start { program, .. }
         | TurnInput::Restart { program, .. }

@@ -13,8 +13,7 @@ use super::listen::{Listener, Wakeup};
 use super::queries::Reply;
 use super::reply_status::ReplyStatus;
 use super::waits::WAIT_MAX;
-use super::{Admitted, Gateway, GatewayError};
-use crate::http::views;
+use super::{Admitted, Gateway, GatewayError, outcomes};
 
 /// The result of waiting for a reply.
 #[derive(Debug)]
@@ -32,7 +31,7 @@ impl Replied {
     /// `NoReply`, with the message's outcome.
     pub fn value(self, admitted: &Admitted) -> Result<JsonText, GatewayError> {
         let outcome = match self {
-            Replied::Value(body) => return views::value(&body),
+            Replied::Value(body) => return outcomes::value(&body),
             Replied::Never(outcome) => outcome,
         };
         let error = outcome.error;
@@ -111,7 +110,7 @@ fn ended(status: InstanceStatus, error: Option<&Failure>) -> Outcome {
     Outcome {
         status: shown_status(status.as_str(), error).to_owned(),
         result: None,
-        error: error.map(views::failure),
+        error: error.map(outcomes::failure),
         dead_letter: None,
     }
 }

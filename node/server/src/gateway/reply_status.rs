@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, RunId};
 use vm::CallId;
 
-use super::Gateway;
-use crate::http::views;
+use super::{Gateway, outcomes};
 
 /// The status of the reply to a message.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -45,7 +44,7 @@ pub(super) fn reply_status(
         MessageFate::Routed { instance } => return Ok(ReplyStatus::Routed(instance.clone())),
         MessageFate::Applied { run, step, outcome } => (*run, *step, outcome.clone()),
         fate => {
-            return Ok(match views::outcome_of(fate) {
+            return Ok(match outcomes::outcome_of(fate) {
                 Some(_) => ReplyStatus::Refused(Box::new(record)),
                 None => ReplyStatus::Pending,
             });

@@ -8,16 +8,13 @@ use transport::Address;
 use super::idempotency::{PropertyOrder, idempotency};
 use super::{Delivery, Gateway, GatewayError};
 
-/// The first semantics version in which all nodes support restarts.
-const SINCE: u32 = 2;
-
 impl Gateway {
     /// Restarts an instance and waits for the commit. Retries with the same idempotency key restart it once.
     ///
     /// # Errors
     /// If the instance does not exist or has completed, or a node runs an earlier release.
     pub async fn restart(&self, target: &Address, delivery: &Delivery) -> Result<(), GatewayError> {
-        if self.system().semantics < SINCE {
+        if !self.supports(vm::semantics::continues_in_next_run) {
             let why = "restarting an instance requires all nodes to run this release; see `troupe cluster semantics`";
             return Err(GatewayError::Refused(Rejection::new(codes::SEMANTICS, why)));
         }

@@ -57,7 +57,7 @@ impl Backoff {
 
 impl Gateway {
     /// Proposes one command to a shard, wherever its leader is.
-    pub(super) async fn propose(
+    pub(crate) async fn propose(
         &self,
         shard: ShardId,
         command: Command,
@@ -71,7 +71,7 @@ impl Gateway {
     }
 
     /// Proposes one command to the system group, wherever its leader is.
-    pub(super) async fn propose_system(
+    pub(crate) async fn propose_system(
         &self,
         command: SystemCommand,
     ) -> Result<SystemOutcome, GatewayError> {

@@ -15,7 +15,7 @@ const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Gateway {
     /// Returns whether the active semantics version, and therefore every member, supports `feature`.
-    pub(super) fn supports(&self, feature: fn(u32) -> bool) -> bool {
+    pub(crate) fn supports(&self, feature: fn(u32) -> bool) -> bool {
         feature(self.system().semantics)
     }
 
@@ -24,7 +24,7 @@ impl Gateway {
     ///
     /// # Errors
     /// `E-semantics` if nodes of an earlier release are still serving after the timeout.
-    pub(super) async fn await_upgrade(&self) -> Result<(), GatewayError> {
+    pub(crate) async fn await_upgrade(&self) -> Result<(), GatewayError> {
         let mut states = self.groups.system();
         let upgraded = states.wait_for(|state| state.semantics >= vm::semantics::LATEST);
         let result = tokio::time::timeout(UPGRADE_TIMEOUT, upgraded).await;
@@ -35,7 +35,7 @@ impl Gateway {
     }
 
     /// Returns the error for a request that nodes of an earlier release cannot process.
-    pub(super) fn upgrade_in_progress(&self) -> GatewayError {
+    pub(crate) fn upgrade_in_progress(&self) -> GatewayError {
         GatewayError::Refused(Rejection::new(
             codes::SEMANTICS,
             "nodes of an earlier release are still serving and cannot process this request; send it to one of \

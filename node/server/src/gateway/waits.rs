@@ -16,8 +16,7 @@ use transport::{Address, MessageId, RunId, ShardId};
 
 use super::listen::{Listener, Wakeup};
 use super::queries::{DeadLetters, DefersMailbox, Instance, Message};
-use super::{Admitted, Consistency, Gateway, GatewayError, MessageInfo, Wait};
-use crate::http::views;
+use super::{Admitted, Consistency, Gateway, GatewayError, MessageInfo, Wait, outcomes};
 
 /// How long a request may wait for more than its commit.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -149,7 +148,7 @@ impl Gateway {
         let run = match (wait, &fate) {
             (Wait::Outcome, MessageFate::Applied { run, .. }) => Some(*run),
             (Wait::Outcome, MessageFate::Started { .. }) => None,
-            (_, MessageFate::Waiting) => return Ok(Some(views::kept())),
+            (_, MessageFate::Waiting) => return Ok(Some(outcomes::kept())),
             _ => return self.outcome_of(&fate, follow.shard).await,
         };
         let ends = follow.ends.filter(|_| follow.at == instance);
@@ -166,7 +165,7 @@ impl Gateway {
         fate: &MessageFate,
         shard: ShardId,
     ) -> Result<Option<Outcome>, GatewayError> {
-        let Some(mut outcome) = views::outcome_of(fate) else {
+        let Some(mut outcome) = outcomes::outcome_of(fate) else {
             return Ok(None);
         };
         if let MessageFate::DeadLetter { number, .. } = fate {
@@ -176,7 +175,7 @@ impl Gateway {
                 .query_shard(shard, letters, Consistency::Linearisable)
                 .await?;
             if let Some((_, letter)) = page.into_iter().find(|(found, _)| found == number) {
-                outcome.error = Some(views::failure(&letter.cause));
+                outcome.error = Some(outcomes::failure(&letter.cause));
             }
             outcome.dead_letter = Some(format!("{}/{number}", shard.0));
         }
@@ -216,7 +215,7 @@ impl Gateway {
                     event = None;
                     continue;
                 }
-                Some((fate, to)) if views::outcome_of(&fate).is_some() => {
+                Some((fate, to)) if outcomes::outcome_of(&fate).is_some() => {
                     return Ok(Some((fate, to)));
                 }
                 Some((fate @ MessageFate::Waiting, to))
@@ -322,8 +321,8 @@ fn settled(turn: &TurnEvent) -> Settled {
 fn outcome(ended: &RunEnded) -> Result<Outcome, GatewayError> {
     Ok(Outcome {
         status: shown_status(ended.status.as_str(), ended.error.as_ref()).to_owned(),
-        result: ended.result.as_ref().map(views::value).transpose()?,
-        error: ended.error.as_ref().map(views::failure),
+        result: ended.result.as_ref().map(outcomes::value).transpose()?,
+        error: ended.error.as_ref().map(outcomes::failure),
         dead_letter: None,
     })
 }
@@ -340,8 +339,8 @@ fn end(view: &InstanceView, same_run: bool) -> Result<Outcome, GatewayError> {
     }
     Ok(Outcome {
         status: shown_status(view.status.as_str(), view.error.as_ref()).to_owned(),
-        result: view.result.as_ref().map(views::value).transpose()?,
-        error: view.error.as_ref().map(views::failure),
+        result: view.result.as_ref().map(outcomes::value).transpose()?,
+        error: view.error.as_ref().map(outcomes::failure),
         dead_letter: None,
     })
 }

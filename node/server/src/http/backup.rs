@@ -30,10 +30,9 @@ pub(super) async fn make(
     State(context): State<Context>,
     Parameters(resume): Parameters<ResumeParameters>,
 ) -> Result<Response, GatewayError> {
-    let gateway = context.gateway()?;
     let backup = match (resume.cut, resume.from) {
-        (None, None) => gateway.backup().await?,
-        (Some(cut), Some(from)) => gateway.resume_backup(cut, from)?,
+        (None, None) => context.administration()?.backup().await?,
+        (Some(cut), Some(from)) => context.administration()?.resume_backup(cut, from)?,
         _ => {
             let reason = "pass both `cut` and `from` to resume a backup, or neither to start one";
             return Err(GatewayError::BadRequest(reason.to_owned()));
@@ -58,7 +57,7 @@ pub(super) async fn release(
     State(context): State<Context>,
     Parameters(parameters): Parameters<ReleaseParameters>,
 ) -> Result<Json<api::ReleasedBackup>, GatewayError> {
-    context.gateway()?.release_backup(parameters.cut)?;
+    context.administration()?.release_backup(parameters.cut)?;
     Ok(Json(api::ReleasedBackup {
         released: parameters.cut,
     }))

@@ -61,7 +61,7 @@ async fn resolve(
     let delivery = delivery(headers, WaitName::Commit)?;
     let call = (&caller, path.get("call"));
     context
-        .gateway()?
+        .inspection()?
         .resolve_call(call, order, &delivery)
         .await?;
     show(context, &caller, Consistency::Linearisable).await

@@ -25,7 +25,10 @@ pub(super) async fn drain(
     Path(node): Path<String>,
 ) -> Result<Json<ClusterView>, GatewayError> {
     let gateway = context.gateway()?;
-    gateway.set_draining(gateway.member(&node)?, true).await?;
+    context
+        .administration()?
+        .set_draining(context.administration()?.member(&node)?, true)
+        .await?;
     Ok(Json(view(gateway).await?))
 }
 
@@ -35,7 +38,10 @@ pub(super) async fn undrain(
     Path(node): Path<String>,
 ) -> Result<Json<ClusterView>, GatewayError> {
     let gateway = context.gateway()?;
-    gateway.set_draining(gateway.member(&node)?, false).await?;
+    context
+        .administration()?
+        .set_draining(context.administration()?.member(&node)?, false)
+        .await?;
     Ok(Json(view(gateway).await?))
 }
 
@@ -45,7 +51,10 @@ pub(super) async fn remove(
     Path(node): Path<String>,
 ) -> Result<Json<ClusterView>, GatewayError> {
     let gateway = context.gateway()?;
-    gateway.remove_member(gateway.member(&node)?).await?;
+    context
+        .administration()?
+        .remove_member(context.administration()?.member(&node)?)
+        .await?;
     Ok(Json(view(gateway).await?))
 }
 
@@ -58,8 +67,9 @@ pub(super) async fn transfer(
     let gateway = context.gateway()?;
     let request: TransferRequest = body.json()?;
     let shard = self::shard(&shard)?;
-    gateway
-        .transfer(shard, gateway.member(&request.to)?)
+    context
+        .administration()?
+        .transfer(shard, context.administration()?.member(&request.to)?)
         .await?;
     Ok(Json(view(gateway).await?))
 }
@@ -74,11 +84,11 @@ pub(super) async fn rebalance(
         true => RebalanceRequest::default(),
         false => body.json()?,
     };
-    let placements = gateway.rebalance_plan();
+    let placements = context.administration()?.rebalance_plan();
     let changes = placements.iter().map(|(shard, one)| placement(*shard, one));
     let changes = changes.collect();
     if !request.dry_run {
-        gateway.rebalance(placements).await?;
+        context.administration()?.rebalance(placements).await?;
     }
     Ok(Json(RebalanceView {
         changes,
@@ -93,7 +103,10 @@ pub(super) async fn raise_semantics(
 ) -> Result<Json<ClusterView>, GatewayError> {
     let gateway = context.gateway()?;
     let request: SemanticsRequest = body.json()?;
-    gateway.raise_semantics(request.to).await?;
+    context
+        .administration()?
+        .raise_semantics(request.to)
+        .await?;
     Ok(Json(view(gateway).await?))
 }
 

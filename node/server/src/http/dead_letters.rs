@@ -10,10 +10,11 @@ use cluster::record::DeadLetter;
 use serde::Deserialize;
 use transport::{Namespace, ShardId};
 
+use super::Context;
 use super::request::{Body, Parameters, PathParameters, WaitName, delivery};
-use super::{Context, views};
+use crate::administration::{DeadLetterAction, DeadLetterId};
 use crate::gateway::queries::DeadLetters;
-use crate::gateway::{Consistency, DeadLetterAction, DeadLetterId, GatewayError};
+use crate::gateway::{Consistency, GatewayError, outcomes};
 
 /// The maximum page size.
 const PAGE_MAX: usize = 1000;
@@ -61,7 +62,7 @@ pub(super) async fn list(
     let namespace = Namespace::new(path.namespace())?;
     let begin = (after, parameters.from);
     let found = context
-        .gateway()?
+        .administration()?
         .dead_letters(&namespace, &filter, begin, limit);
     let found = found.await?;
     let last = found.last().filter(|_| found.len() == limit);
@@ -102,7 +103,7 @@ async fn settle(
     let filter: DeadLetterFilter = body.json()?;
     let namespace = Namespace::new(path.namespace())?;
     let settled = context
-        .gateway()?
+        .administration()?
         .settle_dead_letters(&namespace, &filter, action);
     let letters = settled.await?;
     Ok(Json(DeadLettersResult { letters }))
@@ -128,8 +129,8 @@ fn view(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterVi
         id: message.stamp.id.to_string(),
         from: message.from.as_ref().map(ToString::to_string),
         to: message.to.to_string(),
-        message: views::value(&message.body)?,
-        cause: views::failure(&letter.cause),
+        message: outcomes::value(&message.body)?,
+        cause: outcomes::failure(&letter.cause),
         at_ms: letter.time_ms,
     })
 }

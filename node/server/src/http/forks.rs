@@ -13,7 +13,8 @@ use super::Context;
 use super::authorization::Caller;
 use super::instances::instance_address;
 use super::request::{Body, PathParameters};
-use crate::gateway::{ForkChanges, GatewayError};
+use crate::gateway::GatewayError;
+use crate::inspection::ForkChanges;
 
 /// `POST …/fork`
 pub(super) async fn make(
@@ -51,7 +52,10 @@ pub(super) async fn make(
         replaced: replaced.collect::<Result<_, GatewayError>>()?,
     };
     let may_read = |owner: &Address| caller.may_read(owner);
-    let (step, forked) = gateway.fork(&address, when, changes, &may_read).await?;
+    let (step, forked) = context
+        .inspection()?
+        .fork(&address, when, changes, &may_read)
+        .await?;
     Ok(Json(view(step, &forked)))
 }
 

@@ -50,7 +50,7 @@ pub(super) fn readiness(context: &Context) -> Readiness {
             .or_else(|| cut_off(gateway))
             .or_else(|| gateway.groups().shortage())
             .or_else(|| without_quorum(gateway, &leaderless));
-        failing = of_subscriptions(gateway);
+        failing = of_subscriptions(context);
     }
     let reason = match (leaving, serves, obstacle) {
         (true, ..) => Some("the node is leaving".to_owned()),
@@ -119,8 +119,8 @@ fn without_quorum(gateway: &Gateway, leaderless: &[ShardId]) -> Option<String> {
 }
 
 /// Returns the failing subscriptions on this node.
-fn of_subscriptions(gateway: &Gateway) -> Vec<FailingSubscription> {
-    let failing = gateway.subscriptions().failing().into_iter();
+fn of_subscriptions(context: &Context) -> Vec<FailingSubscription> {
+    let failing = context.subscriptions.failing().into_iter();
     let shown = failing.map(|one| FailingSubscription {
         worker: one.worker.to_string(),
         subscribe: one.source,

@@ -9,10 +9,10 @@ use axum::extract::State;
 use serde::Deserialize;
 use vm::{Data, Program};
 
+use super::Context;
 use super::instances::{ConsistencyName, instance_address};
 use super::request::{Parameters, PathParameters, message};
-use super::{Context, views};
-use crate::gateway::GatewayError;
+use crate::gateway::{GatewayError, outcomes};
 
 /// `?args=[…]&consistency=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -47,7 +47,7 @@ pub(super) async fn run(
     let Some(shown) = gateway.instance(&address, consistency).await? else {
         return Err(gateway.unknown_instance(&address).await);
     };
-    let state = shown.state.first().map(views::data).transpose()?;
+    let state = shown.state.first().map(outcomes::data).transpose()?;
     let program = gateway.program(shown.view.program, &address).await?;
     let limits = gateway.limits().clone();
     let query = path.get("query").to_owned();

@@ -62,7 +62,7 @@ pub(super) async fn show(
         return Err(gateway.unknown_instance(address).await);
     };
     let node = leader_name(context, shard);
-    let details = gateway.instance_details(&shown.view).await?;
+    let details = context.inspection()?.instance_details(&shown.view).await?;
     let mut view = views::instance(&shown, details, shard, node)?;
     view.deadlock = gateway.deadlock(&shown.view).await;
     Ok(Json(view))

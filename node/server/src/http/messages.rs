@@ -116,7 +116,11 @@ pub(super) async fn respond(
     let receipt = &admitted.receipt;
     let mut trace = admitted.stamp.trace.trace_id;
     if admitted.is_duplicate()
-        && let Some(known) = gateway.message(receipt.message).await.unwrap_or_default()
+        && let Some(known) = context
+            .inspection()?
+            .message(receipt.message)
+            .await
+            .unwrap_or_default()
     {
         trace = known.record.stamp.trace.trace_id;
         let found = gateway.outcome_of(&known.record.fate, known.shard).await;

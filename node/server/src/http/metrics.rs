@@ -23,6 +23,7 @@ use prometheus_client::registry::Registry;
 use super::Context;
 use super::health::readiness;
 use crate::gateway::Gateway;
+use crate::subscriptions::Subscriptions;
 pub use latencies::RequestLatencies;
 
 /// `GET /metrics`
@@ -70,7 +71,7 @@ impl Collector for Scrape {
         history_metrics(out, groups)?;
         payload_metrics(out, groups)?;
         request_metrics(out, gateway)?;
-        subscription_metrics(out, gateway)?;
+        subscription_metrics(out, &context.subscriptions)?;
         latencies::encode(out, groups.latencies())?;
         workers::encode(out, groups)
     }
@@ -137,10 +138,9 @@ fn log_metrics(out: &mut Encoder<'_>, log: LogStatistics, is_full: bool) -> fmt:
     }
 }
 
-fn subscription_metrics(out: &mut Encoder<'_>, gateway: &Gateway) -> fmt::Result {
-    let subscriptions = gateway.subscriptions();
+fn subscription_metrics(out: &mut Encoder<'_>, subscriptions: &Subscriptions) -> fmt::Result {
     metrics! { out;
-        counter troupe_subscription_refused_total = gateway.subscription_rejections(),
+        counter troupe_subscription_refused_total = subscriptions.rejected(),
             "Subscription messages dropped because no worker can accept them";
         gauge troupe_subscriptions = subscriptions.served(),
             "Worker subscriptions served by this node";

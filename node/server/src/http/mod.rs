@@ -44,12 +44,46 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 
 use crate::access::Access;
+use crate::administration::Administration;
+use crate::deployment::Deployment;
 use crate::gateway::{Gateway, GatewayError};
+use crate::inspection::Inspection;
+use crate::subscriptions::Subscriptions;
 use crate::telemetry::SinkCounts;
 pub use metrics::RequestLatencies;
 pub use origin::Hosts;
 pub use server::Server;
 pub use tls::Encryption;
+
+/// The components that carry out requests.
+#[derive(Clone)]
+pub struct Components {
+    /// Sends messages and reads shards.
+    pub gateway: Arc<Gateway>,
+    /// Deploys and migrates.
+    pub deployment: Arc<Deployment>,
+    /// Inspects instances and their history.
+    pub inspection: Arc<Inspection>,
+    /// Carries out the requests of operators.
+    pub administration: Arc<Administration>,
+}
+
+impl Components {
+    /// Creates the other components on top of a gateway.
+    #[must_use]
+    pub fn new(gateway: &Arc<Gateway>) -> Components {
+        let administration = Arc::new(Administration::new(Arc::clone(gateway)));
+        Components {
+            gateway: Arc::clone(gateway),
+            deployment: Arc::new(Deployment::new(
+                Arc::clone(gateway),
+                Arc::clone(&administration),
+            )),
+            inspection: Arc::new(Inspection::new(Arc::clone(gateway))),
+            administration,
+        }
+    }
+}
 
 /// The state shared by all handlers.
 #[derive(Clone)]
@@ -58,8 +92,10 @@ pub struct Context {
     pub cluster: String,
     /// The node's startup progress.
     pub startup: Startup,
-    /// The gateway, set once the node has joined its cluster.
-    pub gateway: Arc<OnceLock<Arc<Gateway>>>,
+    /// Set once the node has joined its cluster.
+    pub components: Arc<OnceLock<Components>>,
+    /// The status of the worker subscriptions on this node.
+    pub subscriptions: Arc<Subscriptions>,
     /// True once the node is shutting down, which makes it unready.
     pub leaving: watch::Receiver<bool>,
     /// The span export counters, if tracing is enabled.
@@ -83,17 +119,30 @@ impl Context {
         Arc::new(Semaphore::new(request::LARGE_BODIES))
     }
 
-    /// Returns the gateway.
-    ///
-    /// # Errors
-    /// If the node has not joined its cluster yet.
-    pub fn gateway(&self) -> Result<&Arc<Gateway>, GatewayError> {
-        self.gateway
+    /// Fails if the node has not joined its cluster yet.
+    fn components(&self) -> Result<&Components, GatewayError> {
+        self.components
             .get()
             .ok_or_else(|| match self.startup.waiting_for() {
                 waits if waits.is_empty() => GatewayError::NotReady,
                 waits => GatewayError::Starting(waits),
             })
+    }
+
+    fn gateway(&self) -> Result<&Arc<Gateway>, GatewayError> {
+        Ok(&self.components()?.gateway)
+    }
+
+    fn deployment(&self) -> Result<&Arc<Deployment>, GatewayError> {
+        Ok(&self.components()?.deployment)
+    }
+
+    fn inspection(&self) -> Result<&Arc<Inspection>, GatewayError> {
+        Ok(&self.components()?.inspection)
+    }
+
+    fn administration(&self) -> Result<&Arc<Administration>, GatewayError> {
+        Ok(&self.components()?.administration)
     }
 }
 

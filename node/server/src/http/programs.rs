@@ -12,9 +12,8 @@ use transport::{Address, Namespace};
 use super::Context;
 use super::request::{Body, PathParameters};
 use super::views;
-use crate::gateway::{
-    Deployed, Gateway, GatewayError, MigrationOptions, OutdatedInstances, Replaced, Scripts,
-};
+use crate::deployment::{Deployed, MigrationOptions, OutdatedInstances, Replaced, Scripts};
+use crate::gateway::{Gateway, GatewayError};
 
 /// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
 pub(super) async fn deploy(
@@ -28,21 +27,27 @@ pub(super) async fn deploy(
     let scripts = scripts(request)?;
     let gateway = context.gateway()?;
     if let Some(migrate) = migrate.as_ref().filter(|migrate| migrate.dry_run) {
-        return dry_run(gateway, &namespace, &scripts, migrate).await;
+        return dry_run(&context, &namespace, &scripts, migrate).await;
     }
-    let deployed = gateway.deploy(&namespace, &scripts).await?;
+    let deployed = context.deployment()?.deploy(&namespace, &scripts).await?;
     let migrated = match &migrate {
         Some(migrate) => {
-            let wishes = migration_options(migrate)?;
-            let moves = gateway.migrate(&namespace, &deployed.programs, &wishes, false);
+            let options = migration_options(migrate)?;
+            let moves =
+                context
+                    .deployment()?
+                    .migrate(&namespace, &deployed.programs, &options, false);
             moves.await?
         }
         None => Vec::new(),
     };
-    let older = gateway
+    let older = context
+        .deployment()?
         .outdated_instances(&namespace, &deployed.replaced)
         .await;
-    let named = gateway.unserved(&namespace, &deployed.programs);
+    let named = context
+        .deployment()?
+        .unserved(&namespace, &deployed.programs);
     let services = gateway.listening(&namespace, named).await;
     let unknown = services
         .iter()
@@ -60,14 +65,16 @@ pub(super) async fn deploy(
 
 /// Compiles the scripts and previews the migration without deploying.
 async fn dry_run(
-    gateway: &Gateway,
+    context: &Context,
     namespace: &Namespace,
     scripts: &Scripts,
     migrate: &MigrateRequest,
 ) -> Result<Json<DeployResponse>, GatewayError> {
     let programs = Deployed::compiled(scripts)?;
-    let wishes = migration_options(migrate)?;
-    let moves = gateway.migrate(namespace, &programs, &wishes, true);
+    let options = migration_options(migrate)?;
+    let moves = context
+        .deployment()?
+        .migrate(namespace, &programs, &options, true);
     let migrated = moves.await?;
     Ok(Json(DeployResponse {
         programs: programs.iter().map(program).collect(),
@@ -102,8 +109,10 @@ pub(super) async fn rollback(
     };
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    let wishes = migration_options(&request)?;
-    let done = gateway.rollback(&name, &wishes, request.dry_run);
+    let options = migration_options(&request)?;
+    let done = context
+        .deployment()?
+        .rollback(&name, &options, request.dry_run);
     let (program, migrations) = done.await?;
     let missing = || GatewayError::NotFound(format!("the program has no worker {name}"));
     let worker = program.worker(name.name()).ok_or_else(missing)?;
@@ -153,7 +162,7 @@ pub(super) async fn undeploy(
     let shown = show(State(context.clone()), path.clone()).await?;
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    gateway.undeploy(&name).await?;
+    context.deployment()?.undeploy(&name).await?;
     Ok(shown)
 }
 

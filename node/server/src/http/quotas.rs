@@ -14,7 +14,7 @@ type QuotaResult = Result<Json<QuotaView>, GatewayError>;
 /// `GET /v1/quota`
 pub(super) async fn show(State(context): State<Context>, path: PathParameters) -> QuotaResult {
     let namespace = Namespace::new(path.namespace())?;
-    Ok(Json(context.gateway()?.quota(&namespace).await?))
+    Ok(Json(context.administration()?.quota(&namespace).await?))
 }
 
 /// `POST /v1/quota`: replaces all limits.
@@ -32,7 +32,10 @@ pub(super) async fn clear(State(context): State<Context>, path: PathParameters) 
 }
 
 async fn replace(context: &Context, path: &PathParameters, limits: QuotaLimits) -> QuotaResult {
-    let (gateway, namespace) = (context.gateway()?, Namespace::new(path.namespace())?);
-    gateway.set_quota(&namespace, limits).await?;
-    Ok(Json(gateway.quota(&namespace).await?))
+    let namespace = Namespace::new(path.namespace())?;
+    context
+        .administration()?
+        .set_quota(&namespace, limits)
+        .await?;
+    Ok(Json(context.administration()?.quota(&namespace).await?))
 }

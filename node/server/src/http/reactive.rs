@@ -22,7 +22,7 @@ use vm::Data;
 use super::outbox::Reader;
 use super::request::{Parameters, PathParameters, WaitName, delivery, message};
 use super::{Context, sse, views};
-use crate::gateway::{Delivery, GatewayError, Listener, Wakeup};
+use crate::gateway::{Delivery, GatewayError, Listener, Wakeup, outcomes};
 
 /// The default time to wait for the first result.
 const WAIT_DEFAULT_MS: u64 = 10_000;
@@ -135,7 +135,7 @@ impl Function {
             .reactive_result(&self.source)
             .await?;
         Ok(match found {
-            Some((instance, current)) => (views::data(&current)?, instance.emitted),
+            Some((instance, current)) => (outcomes::data(&current)?, instance.emitted),
             None => (Data::Null, 0),
         })
     }
@@ -201,7 +201,7 @@ impl sse::Source for Results {
     async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
         let page = self.reader.read(from, EVENTS_MAX).await?;
         let events = page.items.iter().filter_map(|item| {
-            let current = views::data(&item.record.body).ok()?;
+            let current = outcomes::data(&item.record.body).ok()?;
             let id = format!("{}-{}", self.reader.incarnation.0, item.number);
             let event = ReactiveEvent {
                 id: id.clone(),

@@ -9,7 +9,8 @@ use cluster_raft::status::ReplicaStatus;
 use super::Context;
 use super::cluster::{shard, view};
 use super::request::Body;
-use crate::gateway::{GatewayError, Recovery};
+use crate::administration::Recovery;
+use crate::gateway::GatewayError;
 
 /// `POST /v1/cluster/shards/{shard}/recover`
 pub(super) async fn recover_shard(
@@ -17,12 +18,14 @@ pub(super) async fn recover_shard(
     Path(number): Path<String>,
     body: Body,
 ) -> Result<Json<RecoveryView>, GatewayError> {
-    let gateway = context.gateway()?;
     let request: RecoverRequest = body.json()?;
-    let from = gateway.member(&request.from)?;
-    let recovery = gateway.recovery(shard(&number)?, from).await?;
+    let from = context.administration()?.member(&request.from)?;
+    let recovery = context
+        .administration()?
+        .recovery(shard(&number)?, from)
+        .await?;
     if request.confirmed {
-        gateway.recover(&recovery).await?;
+        context.administration()?.recover(&recovery).await?;
     }
     Ok(Json(recovery_view(&recovery, request.confirmed)))
 }
@@ -34,8 +37,11 @@ pub(super) async fn recover_system(
 ) -> Result<Json<ClusterView>, GatewayError> {
     let gateway = context.gateway()?;
     let request: RecoverRequest = body.json()?;
-    let from = gateway.member(&request.from)?;
-    gateway.recover_system(from, !request.confirmed).await?;
+    let from = context.administration()?.member(&request.from)?;
+    context
+        .administration()?
+        .recover_system(from, !request.confirmed)
+        .await?;
     Ok(Json(view(gateway).await?))
 }
 

@@ -15,9 +15,8 @@ use super::authorization::Caller;
 use super::instances::instance_address;
 use super::request::{Body, Parameters, PathParameters};
 use super::{Context, programs, views};
-use crate::gateway::{
-    self, CutSelection, GatewayError, HistoryPoint, RecordingOptions, StateExpression, StepRange,
-};
+use crate::gateway::{GatewayError, StateExpression, outcomes};
+use crate::inspection::{CutSelection, HistoryPoint, RecordingOptions, StepRange};
 
 /// The maximum page size.
 const PAGE_MAX: usize = 1000;
@@ -60,7 +59,7 @@ pub(super) async fn show_with(
     body: Body,
 ) -> Result<Json<PastPage>, GatewayError> {
     let scripts = programs::scripts(body.json()?)?;
-    let program = gateway::program_with(&scripts, path.get("name"))?;
+    let program = crate::deployment::program_with(&scripts, path.get("name"))?;
     page(&context, &path, &parameters, Some(program)).await
 }
 
@@ -85,7 +84,10 @@ pub(super) async fn moment(
         return Err(GatewayError::BadRequest(detail.to_owned()));
     }
     let may_read = |owner: &Address| caller.may_read(owner);
-    let states = context.gateway()?.states_at(selection, &may_read).await?;
+    let states = context
+        .inspection()?
+        .states_at(selection, &may_read)
+        .await?;
     let states = states.into_iter().map(|(address, last)| {
         Ok(InstanceAtView {
             instance: address.to_string(),
@@ -120,7 +122,7 @@ pub(super) async fn verify(
     path: PathParameters,
 ) -> Result<Json<VerificationView>, GatewayError> {
     let address = instance_address(&context, &path).await?;
-    let verified = context.gateway()?.verify(&address).await?;
+    let verified = context.inspection()?.verify(&address).await?;
     Ok(Json(VerificationView {
         turns: verified.replayed.turns,
         from: verified.from,
@@ -180,7 +182,7 @@ async fn recorded(
         return Err(GatewayError::BadRequest(detail.to_owned()));
     }
     let may_read = |owner: &Address| caller.may_read(owner);
-    let recording = context.gateway()?.recording(options, &may_read).await?;
+    let recording = context.inspection()?.recording(options, &may_read).await?;
     let text = sandbox::recording::write(&recording);
     Ok(([(header::CONTENT_TYPE, "application/json")], text).into_response())
 }
@@ -192,7 +194,6 @@ async fn page(
     with: Option<bytes::Bytes>,
 ) -> Result<Json<PastPage>, GatewayError> {
     let address = instance_address(context, path).await?;
-    let gateway = context.gateway()?;
     let expression = parameters
         .show
         .as_deref()
@@ -203,7 +204,7 @@ async fn page(
             Some(text) => text.parse().map_err(GatewayError::BadRequest)?,
             None => other,
         };
-        gateway.step_at(&address, moment).await
+        context.inspection()?.step_at(&address, moment).await
     };
     let (from, to) = match &parameters.at {
         Some(_) => {
@@ -222,7 +223,7 @@ async fn page(
         limit,
         with,
     };
-    let past = gateway.past_states(&address, range).await?;
+    let past = context.inspection()?.past_states(&address, range).await?;
     let steps = past
         .steps
         .iter()
@@ -235,7 +236,7 @@ async fn page(
 }
 
 fn step_view(
-    step: &gateway::PastStep,
+    step: &crate::inspection::PastStep,
     expression: Option<&StateExpression>,
 ) -> Result<PastStep, GatewayError> {
     let event = views::event(step.number, &step.record)?;
@@ -248,7 +249,7 @@ fn step_view(
         None => (None, None),
     };
     let states = step.states.iter().filter(|_| expression.is_none());
-    let states = states.map(|states| states.iter().map(|state| views::value(&state.value)));
+    let states = states.map(|states| states.iter().map(|state| outcomes::value(&state.value)));
     let state = states.map(Iterator::collect::<Result<Vec<_>, _>>).next();
     Ok(PastStep {
         event,

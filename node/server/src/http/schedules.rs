@@ -8,7 +8,8 @@ use vm::schedule::tick_name;
 
 use super::request::{Body, PathParameters};
 use super::{Context, views};
-use crate::gateway::{self, GatewayError, ScheduleStatus};
+use crate::administration::ScheduleStatus;
+use crate::gateway::GatewayError;
 
 /// `GET /v1/schedules`
 pub(super) async fn list(
@@ -16,7 +17,7 @@ pub(super) async fn list(
     path: PathParameters,
 ) -> Result<Json<SchedulePage>, GatewayError> {
     let namespace = Namespace::new(path.namespace())?;
-    let schedules = context.gateway()?.schedules(&namespace).await?;
+    let schedules = context.administration()?.schedules(&namespace).await?;
     Ok(Json(SchedulePage {
         schedules: schedules.iter().map(view).collect(),
     }))
@@ -45,8 +46,13 @@ async fn pause_or_resume(
 ) -> Result<Json<ScheduleView>, GatewayError> {
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    gateway.pause_schedule(&name, paused).await?;
-    Ok(Json(view(&gateway.schedule(&name).await?)))
+    context
+        .administration()?
+        .pause_schedule(&name, paused)
+        .await?;
+    Ok(Json(view(
+        &context.administration()?.schedule(&name).await?,
+    )))
 }
 
 /// `POST /v1/schedules/{name}/trigger`: starts a run now.
@@ -56,7 +62,9 @@ pub(super) async fn trigger(
 ) -> Result<Json<ScheduledRuns>, GatewayError> {
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    Ok(runs(&gateway.trigger_schedule(&name).await?))
+    Ok(runs(
+        &context.administration()?.trigger_schedule(&name).await?,
+    ))
 }
 
 /// `POST /v1/schedules/{name}/backfill`: starts runs for past scheduled times.
@@ -69,10 +77,15 @@ pub(super) async fn backfill(
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
     let times = (request.from_ms, request.to_ms);
-    Ok(runs(&gateway.backfill_schedule(&name, times).await?))
+    Ok(runs(
+        &context
+            .administration()?
+            .backfill_schedule(&name, times)
+            .await?,
+    ))
 }
 
-fn runs(started: &gateway::ScheduledRuns) -> Json<ScheduledRuns> {
+fn runs(started: &crate::administration::ScheduledRuns) -> Json<ScheduledRuns> {
     Json(ScheduledRuns {
         runs: started.runs.iter().map(Address::to_string).collect(),
         earlier: started.earlier,

@@ -11,7 +11,8 @@ use super::instances::instance_address;
 use super::request::{Parameters, PathParameters};
 use super::views::line;
 use super::{Context, views};
-use crate::gateway::{GatewayError, HistoryPoint, SearchMode, SearchResult, StateExpression};
+use crate::gateway::{GatewayError, StateExpression};
+use crate::inspection::{HistoryPoint, SearchMode, SearchResult};
 
 /// The maximum total size of the intermediate states in a turn trace.
 const TRACE_BYTES_MAX: usize = 1 << 20;
@@ -22,11 +23,13 @@ pub(super) async fn show(
     path: PathParameters,
 ) -> Result<Json<StepView>, GatewayError> {
     let address = instance_address(&context, &path).await?;
-    let gateway = context.gateway()?;
     let when: HistoryPoint = path.get("when").parse().map_err(GatewayError::BadRequest)?;
-    let step = gateway.step_at(&address, when).await?;
-    let last = gateway.step_at(&address, HistoryPoint::Back(0)).await?;
-    let (record, trace) = gateway.trace_step(&address, step).await?;
+    let step = context.inspection()?.step_at(&address, when).await?;
+    let last = context
+        .inspection()?
+        .step_at(&address, HistoryPoint::Back(0))
+        .await?;
+    let (record, trace) = context.inspection()?.trace_step(&address, step).await?;
     Ok(Json(StepView {
         instance: address.to_string(),
         event: views::event(step, &record)?,
@@ -57,17 +60,18 @@ pub(super) async fn search(
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Json<StepSearchView>, GatewayError> {
     let address = instance_address(&context, &path).await?;
-    let gateway = context.gateway()?;
     let expression = StateExpression::new(&parameters.show)?;
     let step = async |text: &Option<String>, other: HistoryPoint| {
         let moment = text.as_deref().map_or(Ok(other), str::parse);
-        gateway
+        context
+            .inspection()?
             .step_at(&address, moment.map_err(GatewayError::BadRequest)?)
             .await
     };
     let first = step(&parameters.from, HistoryPoint::Step(1)).await?;
     let last = step(&parameters.to, HistoryPoint::Back(0)).await?;
-    let found = gateway
+    let found = context
+        .inspection()?
         .find(&address, &expression, parameters.find, (first, last))
         .await?;
     let (step, next) = match found {

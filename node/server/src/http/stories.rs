@@ -11,7 +11,8 @@ use super::authorization::Caller;
 use super::instances::leader_name;
 use super::request::{Parameters, PathParameters, WaitName, WaitParameter};
 use super::{Context, problems, views};
-use crate::gateway::{GatewayError, MessageInfo, Replied, Story};
+use crate::gateway::{GatewayError, MessageInfo, Replied, outcomes};
+use crate::inspection::Story;
 
 /// `GET /v1/messages/{id}`: returns the status of a message, optionally after waiting (`?wait=`).
 pub(super) async fn message(
@@ -21,7 +22,7 @@ pub(super) async fn message(
     Parameters(wait): Parameters<WaitParameter>,
 ) -> Result<Response, GatewayError> {
     let id = message_id(&path)?;
-    let known = context.gateway()?.message(id).await?;
+    let known = context.inspection()?.message(id).await?;
     let known = known.filter(|known| is_in(&path, known));
     // Ids are not secret: histories show the ids of other workers' messages as causes.
     if let Some(known) = &known
@@ -45,7 +46,7 @@ async fn outcome(
     {
         let to = known.record.to.clone();
         match gateway.reply_to(id, to, None).await? {
-            Some(Replied::Value(body)) => reply = Some(views::value(&body)?),
+            Some(Replied::Value(body)) => reply = Some(outcomes::value(&body)?),
             // The outcome explains why there is no reply.
             Some(Replied::Never(outcome)) => return Ok(Json(without_reply(id, outcome))),
             None => {}
@@ -55,7 +56,10 @@ async fn outcome(
         // The reply was already awaited above.
         Some(known) if wait.wait == WaitName::Reply => (Some(known), None),
         Some(known) => match gateway.wait_for(wait.wait.into(), &known).await? {
-            Some(outcome) => (gateway.message(id).await?.or(Some(known)), Some(outcome)),
+            Some(outcome) => (
+                context.inspection()?.message(id).await?.or(Some(known)),
+                Some(outcome),
+            ),
             None => (Some(known), None),
         },
         None => (None, None),
@@ -95,7 +99,7 @@ pub(super) async fn trace(
     index: PathParameters,
 ) -> Result<Json<StoryView>, GatewayError> {
     let id = message_id(&index)?;
-    let story = context.gateway()?.story(id).await?;
+    let story = context.inspection()?.story(id).await?;
     let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&index, known));
     let story = story.filter(is_here).ok_or_else(|| {
         GatewayError::NotFound(format!(

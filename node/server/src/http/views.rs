@@ -1,35 +1,21 @@
 //! Converts stored records to the types of the HTTP API.
 
 use api::{
-    Accept, ChangedStates, ErrorView, HistoryEvent, InstanceSummary, InstanceView, JsonText,
-    LineView, MigratedView, OutboxMessage, Outcome, ReactiveView, SourceView, StackFrame,
-    StoryMessage, UnresolvedView, WaitView,
+    Accept, ChangedStates, HistoryEvent, InstanceSummary, InstanceView, JsonText, LineView,
+    MigratedView, OutboxMessage, ReactiveView, SourceView, StoryMessage, UnresolvedView, WaitView,
 };
-use cluster::message::Body;
 use cluster::query::InstanceView as Instance;
-use cluster::record::{
-    Failure, HistoryRecord, MessageFate, OutputRecord, TurnInput, TurnOutcome, shown_status,
-};
+use cluster::record::{HistoryRecord, MessageFate, OutputRecord, TurnInput, shown_status};
 use sandbox::recording::SourceLine;
 use transport::{Incarnation, ShardId};
 use vm::Data;
 use vm::migration::{AcceptedRisks, Blocker};
 use vm::text::Text;
 
-use crate::gateway::{DecodedInstance, GatewayError, InstanceDetails, MessageInfo, Migration};
-
-/// Converts a stored value to JSON.
-pub fn value(body: &Body) -> Result<JsonText, GatewayError> {
-    data(body).map(|data| JsonText::of(data.to_json()))
-}
-
-/// Decodes a stored value.
-pub(super) fn data(body: &Body) -> Result<Data, GatewayError> {
-    body.data().map_err(|error| GatewayError::Unavailable {
-        detail: format!("cannot decode a stored value: {error}"),
-        unknown: false,
-    })
-}
+use crate::deployment::Migration;
+use crate::gateway::outcomes::{data, failure, turn_outcome, value};
+use crate::gateway::{DecodedInstance, GatewayError, MessageInfo};
+use crate::inspection::InstanceDetails;
 
 /// Returns the key of an instance address.
 fn key(address: &transport::Address) -> String {
@@ -200,23 +186,6 @@ pub fn accepted(checks: &[Accept]) -> AcceptedRisks {
     }
 }
 
-/// Converts a script error.
-pub fn failure(failure: &Failure) -> ErrorView {
-    let frame = |line: &cluster::record::StackLine| StackFrame {
-        function: line.function.clone(),
-        file: line.file.clone(),
-        line: line.line,
-        column: line.column,
-    };
-    let value = failure.value.as_deref();
-    ErrorView {
-        code: failure.code.clone(),
-        message: failure.message.clone(),
-        value: value.and_then(|json| JsonText::parse(json).ok()),
-        stack: failure.stack.iter().map(frame).collect(),
-    }
-}
-
 /// Converts a history step.
 pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayError> {
     let (input, from, message) = match &record.input {
@@ -272,20 +241,6 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayE
     })
 }
 
-/// Returns the public name of a turn's outcome, and its error.
-pub fn turn_outcome(outcome: &TurnOutcome) -> (&'static str, Option<&Failure>) {
-    match outcome {
-        TurnOutcome::Waiting => ("taken", None),
-        TurnOutcome::Dropped => ("dropped", None),
-        TurnOutcome::Late => ("late", None),
-        TurnOutcome::Completed => ("completed", None),
-        TurnOutcome::Failed(failure) if failure.code == vm::CANCELLED => ("cancelled", None),
-        TurnOutcome::Failed(failure) => ("failed", Some(failure)),
-        TurnOutcome::Trapped(failure) => ("undone", Some(failure)),
-        TurnOutcome::Killed => ("killed", None),
-    }
-}
-
 /// Converts an outbox message.
 pub fn output(
     number: u64,
@@ -335,61 +290,4 @@ fn fate(fate: &MessageFate) -> (Option<u64>, &'static str) {
         MessageFate::Unsubscribed => (None, "unsubscribed"),
         MessageFate::Repeated => (None, "repeated"),
     }
-}
-
-/// Returns the outcome of a message that the instance left in its mailbox for a later wait.
-pub fn kept() -> Outcome {
-    Outcome {
-        status: "kept".to_owned(),
-        result: None,
-        error: None,
-        dead_letter: None,
-    }
-}
-
-/// Converts a message's fate to an outcome; `None` while the message is pending.
-pub fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
-    let plain = |status: &str| Outcome {
-        status: status.to_owned(),
-        result: None,
-        error: None,
-        dead_letter: None,
-    };
-    Some(match fate {
-        MessageFate::Applied { outcome, .. } => {
-            let (_, error) = turn_outcome(outcome);
-            let status = match outcome {
-                TurnOutcome::Waiting => "waiting",
-                TurnOutcome::Dropped => "dropped",
-                TurnOutcome::Late => "late",
-                TurnOutcome::Completed => "completed",
-                TurnOutcome::Failed(_) | TurnOutcome::Trapped(_) => "failed",
-                TurnOutcome::Killed => "killed",
-            };
-            Outcome {
-                error: error.map(failure),
-                ..plain(status)
-            }
-        }
-        MessageFate::Late => plain("late"),
-        MessageFate::Subscribed => plain("subscribed"),
-        MessageFate::Unsubscribed => plain("unsubscribed"),
-        MessageFate::Repeated => plain("repeated"),
-        MessageFate::Started { .. } => plain("waiting"),
-        MessageFate::Acknowledged { .. } => plain("acknowledged"),
-        MessageFate::Killed { .. } => plain("killed"),
-        MessageFate::DeadLetter { code, .. } => Outcome {
-            error: Some(ErrorView {
-                code: code.clone(),
-                message: "the message became a dead letter".to_owned(),
-                value: None,
-                stack: Vec::new(),
-            }),
-            ..plain("dead-letter")
-        },
-        MessageFate::Waiting
-        | MessageFate::Routed { .. }
-        | MessageFate::Emitted { .. }
-        | MessageFate::Service { .. } => return None,
-    })
 }

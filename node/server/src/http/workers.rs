@@ -9,7 +9,8 @@ use serde::Deserialize;
 
 use super::Context;
 use super::request::{Parameters, PathParameters};
-use crate::gateway::{GatewayError, WorkerAction};
+use crate::administration::WorkerAction;
+use crate::gateway::GatewayError;
 
 type ActionResult = Result<Json<WorkerActionView>, GatewayError>;
 
@@ -45,10 +46,12 @@ pub(super) async fn kill(State(context): State<Context>, path: PathParameters) -
 }
 
 async fn act(context: &Context, path: &PathParameters, action: WorkerAction) -> ActionResult {
-    let gateway = Arc::clone(context.gateway()?);
-    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    let administration = Arc::clone(context.administration()?);
+    let name = context
+        .gateway()?
+        .address(path.namespace(), path.get("name"), None)?;
     // Run in a separate task, so that a client disconnect does not interrupt the operation.
-    let task = tokio::spawn(async move { gateway.act_on_worker(&name, action).await });
+    let task = tokio::spawn(async move { administration.act_on_worker(&name, action).await });
     let finished = task.await.map_err(|error| GatewayError::Unavailable {
         detail: format!("the operation was interrupted: {error}"),
         unknown: true,
@@ -60,6 +63,6 @@ async fn act(context: &Context, path: &PathParameters, action: WorkerAction) -> 
 pub(super) async fn backlog(
     State(context): State<Context>,
 ) -> Result<Json<BacklogPage>, GatewayError> {
-    let backlogs = context.gateway()?.backlogs().await?;
+    let backlogs = context.administration()?.backlogs().await?;
     Ok(Json(BacklogPage { backlogs }))
 }

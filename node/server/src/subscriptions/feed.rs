@@ -35,10 +35,10 @@ pub(super) async fn consume(
             Ok(messages) => {
                 status.set_healthy();
                 let sent = messages.map(|message| {
-                    let (gateway, name) = (&gateway, &name);
+                    let (gateway, name, status) = (&gateway, &name, &status);
                     async move {
                         if let Err(error) = deliver(gateway, name, &message, None).await {
-                            gateway.count_subscription_rejection();
+                            status.count_rejected();
                             tracing::warn!(
                                 worker = %name, subject = %message.subject, %error,
                                 "cannot deliver a subscription message to the worker"

@@ -25,15 +25,19 @@ const RECONCILE_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs the subscriptions of the workers whose home shards this node leads, until the task is aborted.
 #[must_use]
-pub fn serve_subscriptions(gateway: &Arc<Gateway>, egress: &Arc<EgressPolicy>) -> JoinHandle<()> {
+pub fn serve_subscriptions(
+    gateway: &Arc<Gateway>,
+    egress: &Arc<EgressPolicy>,
+    statuses: Arc<Subscriptions>,
+) -> JoinHandle<()> {
     let (gateway, egress) = (Arc::clone(gateway), Arc::clone(egress));
     tokio::spawn(async move {
         let mut system = gateway.groups().system();
         let mut running: BTreeMap<Address, Running> = BTreeMap::new();
         loop {
             let state = Arc::clone(&system.borrow_and_update());
-            reconcile(&gateway, &egress, &state, &mut running);
-            note_refusals(&gateway, &running);
+            reconcile(&gateway, &egress, &statuses, &state, &mut running);
+            note_rejections(&gateway, &statuses, &running);
             // Deploys wake the loop immediately; leadership changes are polled.
             let _ = tokio::time::timeout(RECONCILE_EVERY, system.changed()).await;
         }
@@ -42,7 +46,7 @@ pub fn serve_subscriptions(gateway: &Arc<Gateway>, egress: &Arc<EgressPolicy>) -
 
 /// A running subscription, which stops on drop.
 struct Running {
-    gateway: Arc<Gateway>,
+    statuses: Arc<Subscriptions>,
     name: Address,
     subscription: Subscription,
     /// Whether the namespace's policy allows the subscription.
@@ -53,11 +57,12 @@ struct Running {
 impl Running {
     fn start(
         gateway: &Arc<Gateway>,
+        statuses: &Arc<Subscriptions>,
         name: Address,
         subscription: Subscription,
         is_allowed: bool,
     ) -> Running {
-        let status = gateway.subscriptions().register(&name, &subscription);
+        let status = statuses.register(&name, &subscription);
         let (to, worker) = (Arc::clone(gateway), name.clone());
         let task = match subscription.clone() {
             _ if !is_allowed => tokio::spawn(async move {
@@ -76,7 +81,7 @@ impl Running {
             }
         };
         Running {
-            gateway: Arc::clone(gateway),
+            statuses: Arc::clone(statuses),
             name,
             subscription,
             is_allowed,
@@ -88,7 +93,7 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.task.abort();
-        self.gateway.subscriptions().unregister(&self.name);
+        self.statuses.unregister(&self.name);
     }
 }
 
@@ -96,6 +101,7 @@ impl Drop for Running {
 fn reconcile(
     gateway: &Arc<Gateway>,
     egress: &EgressPolicy,
+    statuses: &Arc<Subscriptions>,
     state: &SystemState,
     running: &mut BTreeMap<Address, Running>,
 ) {
@@ -124,20 +130,24 @@ fn reconcile(
     for (name, subscription) in all {
         if !running.contains_key(&name) && leads(&name) {
             let allowed = is_allowed(&name, &subscription);
-            let started = Running::start(gateway, name.clone(), subscription, allowed);
+            let started = Running::start(gateway, statuses, name.clone(), subscription, allowed);
             running.insert(name, started);
         }
     }
 }
 
-fn note_refusals(gateway: &Gateway, running: &BTreeMap<Address, Running>) {
+fn note_rejections(
+    gateway: &Gateway,
+    statuses: &Subscriptions,
+    running: &BTreeMap<Address, Running>,
+) {
     let refused = gateway.bus().rejected_patterns();
     for (name, served) in running {
         let is_refused = refused.iter().any(|pattern| match &served.subscription {
             Subscription::Subject(subject) => pattern == subject,
             Subscription::Stream(_) => pattern == gateway.groups().subjects().stream(name).as_str(),
         });
-        gateway.subscriptions().set_refused(name, is_refused);
+        statuses.set_refused(name, is_refused);
     }
 }
 

@@ -16,7 +16,13 @@ const REFUSED: &str = "the NATS server rejects the subscription; it is retried u
 #[derive(Default)]
 pub struct Subscriptions {
     served: Mutex<BTreeMap<Address, Arc<SubscriptionStatus>>>,
+    counters: Arc<Counters>,
+}
+
+#[derive(Default)]
+struct Counters {
     renewed: AtomicU64,
+    rejected: AtomicU64,
 }
 
 /// The status of one subscription.
@@ -27,6 +33,7 @@ pub(super) struct SubscriptionStatus {
     failure: Mutex<Option<String>>,
     /// Whether the NATS server rejects the subscription. The subscriber itself cannot detect this.
     is_refused: AtomicBool,
+    counters: Arc<Counters>,
 }
 
 /// A failing subscription.
@@ -56,6 +63,7 @@ impl Subscriptions {
             source,
             failure: Mutex::default(),
             is_refused: AtomicBool::new(false),
+            counters: Arc::clone(&self.counters),
         });
         lock(&self.served).insert(worker.clone(), Arc::clone(&status));
         status
@@ -71,11 +79,6 @@ impl Subscriptions {
         if let Some(status) = lock(&self.served).get(worker) {
             status.is_refused.store(is_refused, Ordering::Relaxed);
         }
-    }
-
-    /// Counts a consumer that was lost and is being recreated.
-    pub(super) fn count_renewed(&self) {
-        self.renewed.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the failing subscriptions, ordered by worker.
@@ -104,11 +107,27 @@ impl Subscriptions {
     /// Returns the number of recreated consumers.
     #[must_use]
     pub fn renewed(&self) -> u64 {
-        self.renewed.load(Ordering::Relaxed)
+        self.counters.renewed.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of messages that were dropped because no worker can accept them.
+    #[must_use]
+    pub fn rejected(&self) -> u64 {
+        self.counters.rejected.load(Ordering::Relaxed)
     }
 }
 
 impl SubscriptionStatus {
+    /// Counts a consumer that was lost and is being recreated.
+    pub(super) fn count_renewed(&self) {
+        self.counters.renewed.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a message that was dropped because no worker can accept it.
+    pub(super) fn count_rejected(&self) {
+        self.counters.rejected.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Marks the subscription as healthy.
     pub(super) fn set_healthy(&self) {
         if lock(&self.failure).take().is_some() {

@@ -2,8 +2,11 @@
 //!
 //! Nodes identify queries and responses by numeric tags, which must never change.
 
+pub(crate) mod expression;
 mod flow;
 mod isolation;
+pub(crate) mod migration_preview;
+pub(crate) mod select;
 pub mod wire;
 
 use bytes::Bytes;
@@ -18,10 +21,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime, MessageId, Namespace, ShardId};
 
-use crate::gateway::Gateway;
-use crate::gateway::migration_preview::{MigrationTarget, PreviewPage};
-use crate::gateway::reply_status::{ReplyStatus, reply_status};
-use crate::gateway::select::{Select, Selected};
+use super::Gateway;
+use super::queries::migration_preview::{MigrationTarget, PreviewPage};
+use super::queries::select::{Select, Selected};
+use super::reply_status::{ReplyStatus, reply_status};
 pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
 
 pub use flow::{Missed, WaitsFor};

@@ -10,6 +10,7 @@ use cluster_store::DiskStores;
 
 use crate::gateway::Gateway;
 use crate::http::Context;
+use crate::subscriptions::Subscriptions;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// Automatic renewal would have replaced a certificate that expires sooner than this.
@@ -24,12 +25,15 @@ impl Context {
 
 fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
     // The gateway owns the groups, which own the source.
-    let gateway = Arc::downgrade(&context.gateway);
+    let components = Arc::downgrade(&context.components);
+    let subscriptions = Arc::clone(&context.subscriptions);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
     Box::new(move || {
-        let gateway = gateway.upgrade();
-        let gateway = gateway.as_ref().and_then(|gateway| gateway.get());
-        let mut problems = gateway.map_or_else(Vec::new, |gateway| of_subscriptions(gateway));
+        let components = components.upgrade();
+        let components = components.as_ref().and_then(|components| components.get());
+        let mut problems = components.map_or_else(Vec::new, |all| {
+            of_subscriptions(&all.gateway, &subscriptions)
+        });
         if access.as_ref().is_some_and(|access| access.is_refused())
             || encryption.as_ref().is_some_and(|one| one.is_refused())
         {
@@ -50,8 +54,8 @@ fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
     })
 }
 
-fn of_subscriptions(gateway: &Gateway) -> Vec<Problem> {
-    let failing = gateway.subscriptions().failing();
+fn of_subscriptions(gateway: &Gateway, subscriptions: &Subscriptions) -> Vec<Problem> {
+    let failing = subscriptions.failing();
     let mut refused = gateway.bus().rejected_patterns();
     refused.retain(|pattern| failing.iter().all(|one| one.source != *pattern));
     let workers = failing.iter().map(|one| {

@@ -9,6 +9,7 @@ use transport::{Address, BusMessage, Headers, Subject};
 
 use super::super::feed::{RETRY_DELAY, deliver};
 use crate::gateway::{Gateway, GatewayError};
+use crate::subscriptions::status::SubscriptionStatus;
 
 /// The fields that identify a redelivered message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,6 +45,7 @@ impl StreamPosition<'_> {
 /// If delivery failed and the stream was asked to redeliver the message.
 pub(super) async fn process(
     gateway: &Gateway,
+    status: &SubscriptionStatus,
     name: &Address,
     (stream, dedup_key): (&str, DedupKey),
     message: &BusMessage,
@@ -66,7 +68,7 @@ pub(super) async fn process(
                 "cannot deliver a stream message to the worker"
             );
             if is_final(&error) {
-                gateway.count_subscription_rejection();
+                status.count_rejected();
                 ("+TERM".to_owned(), Ok(()))
             } else {
                 (

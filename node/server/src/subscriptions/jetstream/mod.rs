@@ -28,8 +28,6 @@ use message::{DedupKey, process};
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// The maximum delay between attempts to create the consumer.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-/// The first semantics version in which all nodes deduplicate by timestamp.
-const BY_TIME_FROM: u32 = 2;
 
 /// Consumes a stream for a worker until the task is aborted.
 pub(super) async fn consume(
@@ -142,16 +140,17 @@ impl Listener<'_> {
             through: through.max(info.acked_through()),
             dedup_key,
         });
+        let status = self.status;
         let (gateway, name, from) = (self.gateway, self.name, (self.stream, dedup_key));
         // A rejected message is redelivered; `watch` reports it if that persists.
-        let processed =
-            messages.map(|message| async move { process(gateway, name, from, &message).await });
+        let processed = messages
+            .map(|message| async move { process(gateway, status, name, from, &message).await });
         tokio::select! {
             () = processed.buffered(IN_FLIGHT).for_each(|_| async {}) => {
                 Err(StreamError::Refused("the bus ended the subscription".to_owned()))
             }
             lost = watch(&consumer, name, &info, progress, self.status) => {
-                self.gateway.subscriptions().count_renewed();
+                self.status.count_renewed();
                 Err(lost)
             }
         }
@@ -160,7 +159,10 @@ impl Listener<'_> {
     /// Chooses the deduplication key. An existing consumer keeps its key; a new one uses timestamps if all nodes
     /// support them.
     async fn dedup_key(&self) -> Result<DedupKey, StreamError> {
-        if self.gateway.system().semantics < BY_TIME_FROM {
+        if !self
+            .gateway
+            .supports(vm::semantics::deduplicates_streams_by_time)
+        {
             return Ok(DedupKey::Number);
         }
         let before = consumer(self.gateway, self.name, self.stream, DedupKey::Number);
@@ -204,7 +206,9 @@ async fn watch(
                 let is_stalled = now.is_some() && now == pending_after;
                 pending_after = now;
                 let resolved = match is_stalled {
-                    true => stalled::resolve(consumer, (name, progress.dedup_key), info).await,
+                    true => {
+                        stalled::resolve(consumer, status, (name, progress.dedup_key), info).await
+                    }
                     false => Ok(()),
                 };
                 match resolved {

@@ -13,6 +13,7 @@ use transport::{Address, BusMessage, Headers, Subject};
 use super::super::feed::IN_FLIGHT;
 use super::consumer::{Consumer, ConsumerInfo, StreamError, call_api};
 use super::message::{DedupKey, process};
+use crate::subscriptions::status::SubscriptionStatus;
 
 #[derive(Deserialize)]
 struct Fetched {
@@ -38,6 +39,7 @@ struct Stored {
 /// If a message cannot be fetched or the worker does not accept it.
 pub(super) async fn resolve(
     consumer: &Consumer<'_>,
+    status: &SubscriptionStatus,
     (name, dedup_key): (&Address, DedupKey),
     mut info: ConsumerInfo,
 ) -> Result<(), StreamError> {
@@ -46,6 +48,7 @@ pub(super) async fn resolve(
         let (sequence, message) = fetch(consumer, through + 1).await?;
         let processed = process(
             consumer.gateway,
+            status,
             name,
             (consumer.stream, dedup_key),
             &message,

@@ -1,0 +1,154 @@
+//! Lists, retries and discards dead letters in bulk, filtered by recipient, error code and time.
+//!
+//! Each instance receives retried messages in their original order. A message that fails again becomes a new dead
+//! letter, which the same request does not retry.
+
+use std::collections::BTreeMap;
+
+use api::DeadLetterFilter;
+use cluster::codes;
+use cluster::record::DeadLetter;
+use futures::future::try_join_all;
+use transport::{Namespace, ShardId};
+
+use super::Administration;
+use crate::gateway::queries::DeadLetters;
+use crate::gateway::{Consistency, Delivery, GatewayError};
+
+/// The number of dead letters read from a shard per query.
+const PAGE: usize = 1_000;
+
+/// A dead letter's shard and its number within the shard.
+pub type DeadLetterId = (ShardId, u64);
+
+/// A bulk action on dead letters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeadLetterAction {
+    /// Resend them.
+    Retry,
+    /// Delete them.
+    Discard,
+}
+
+impl Administration {
+    /// Returns the next dead letters of a namespace, ordered by shard and number. Each shard is read from number
+    /// `from`.
+    ///
+    /// # Errors
+    /// If a shard cannot be read.
+    pub async fn dead_letters(
+        &self,
+        namespace: &Namespace,
+        filter: &DeadLetterFilter,
+        (after, from): (Option<DeadLetterId>, u64),
+        limit: usize,
+    ) -> Result<Vec<(DeadLetterId, DeadLetter)>, GatewayError> {
+        let mut found = Vec::new();
+        for shard in self.gateway.shards() {
+            let mut next = match after {
+                Some((last, _)) if shard < last => continue,
+                Some((last, number)) if shard == last => number + 1,
+                _ => from,
+            };
+            while found.len() < limit {
+                let query = DeadLetters {
+                    from: next,
+                    limit: PAGE,
+                };
+                let page = self
+                    .gateway
+                    .query_shard(shard, query, Consistency::Linearisable)
+                    .await?;
+                // A page also ends at a size limit, so only an empty page proves that nothing follows.
+                let Some((last, _)) = page.last() else { break };
+                next = last + 1;
+                let matching = page
+                    .into_iter()
+                    .filter(|(_, letter)| matches_filter(letter, namespace, filter));
+                found.extend(matching.map(|(number, letter)| ((shard, number), letter)));
+            }
+        }
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    /// Retries or discards all dead letters that match `filter`, and returns their number.
+    ///
+    /// # Errors
+    /// If a shard has no leader in time. Earlier changes are not rolled back.
+    pub async fn settle_dead_letters(
+        &self,
+        namespace: &Namespace,
+        filter: &DeadLetterFilter,
+        action: DeadLetterAction,
+    ) -> Result<u64, GatewayError> {
+        // Collect all ids first: a retry that fails again gets a higher number and would be listed too.
+        let mut names: Vec<DeadLetterId> = Vec::new();
+        loop {
+            let after = names.last().copied();
+            let page = self
+                .dead_letters(namespace, filter, (after, 0), PAGE)
+                .await?;
+            if page.is_empty() {
+                break;
+            }
+            names.extend(page.into_iter().map(|(name, _)| name));
+        }
+        let mut of_shards: BTreeMap<ShardId, Vec<u64>> = BTreeMap::new();
+        for (shard, number) in names {
+            of_shards.entry(shard).or_default().push(number);
+        }
+        let settled = of_shards
+            .into_iter()
+            .map(|(shard, numbers)| self.settle_in(shard, numbers, action));
+        Ok(try_join_all(settled).await?.into_iter().sum())
+    }
+
+    /// Processes the dead letters sequentially, so that each instance receives them in their original order.
+    async fn settle_in(
+        &self,
+        shard: ShardId,
+        numbers: Vec<u64>,
+        action: DeadLetterAction,
+    ) -> Result<u64, GatewayError> {
+        let delivery = Delivery::default();
+        let mut count = 0;
+        for number in numbers {
+            let settled = match action {
+                DeadLetterAction::Retry => {
+                    self.gateway
+                        .retry_dead_letter(shard, number, &delivery)
+                        .await
+                }
+                DeadLetterAction::Discard => {
+                    self.gateway
+                        .discard_dead_letter(shard, number, &delivery)
+                        .await
+                }
+            };
+            match settled {
+                Ok(()) => count += 1,
+                // A concurrent request already handled it.
+                Err(GatewayError::Refused(refusal))
+                    if refusal.code == codes::UNKNOWN_DEAD_LETTER => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(count)
+    }
+}
+
+fn matches_filter(letter: &DeadLetter, namespace: &Namespace, filter: &DeadLetterFilter) -> bool {
+    let to = &letter.message.to;
+    let is_to = |wanted: &String| to.name() == wanted || to.to_string() == *wanted;
+    to.namespace() == namespace
+        && filter.to.as_ref().is_none_or(is_to)
+        && filter
+            .code
+            .as_ref()
+            .is_none_or(|code| *code == letter.cause.code)
+        && filter.since_ms.is_none_or(|since| letter.time_ms >= since)
+        && filter
+            .before_ms
+            .is_none_or(|before| letter.time_ms < before)
+}

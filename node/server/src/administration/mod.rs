@@ -1,0 +1,29 @@
+//! Operator actions beyond a single instance: members, recovery, backups, quotas, schedules and dead letters.
+
+mod backup;
+mod dead_letters;
+mod isolation;
+mod members;
+mod recovery;
+mod schedules;
+
+use std::sync::Arc;
+
+use crate::gateway::Gateway;
+pub use dead_letters::{DeadLetterAction, DeadLetterId};
+pub use isolation::{WorkerAction, balance_quotas};
+pub use recovery::Recovery;
+pub use schedules::{ScheduleStatus, ScheduledRuns};
+
+/// Carries out the requests of operators.
+pub struct Administration {
+    gateway: Arc<Gateway>,
+}
+
+impl Administration {
+    /// Creates the component on top of a node's gateway.
+    #[must_use]
+    pub fn new(gateway: Arc<Gateway>) -> Administration {
+        Administration { gateway }
+    }
+}

@@ -1,0 +1,124 @@
+//! Recovers a shard or the system group from a single replica after a permanent loss of quorum.
+//!
+//! A healthy group that has a quorum is never recovered, and the possible data loss is reported before anything
+//! changes.
+
+use cluster::codes;
+use cluster::outcome::Rejection;
+use cluster::system::SystemCommand;
+use cluster_raft::status::ReplicaStatus;
+use transport::{Incarnation, NodeId, ShardId};
+
+use super::Administration;
+use crate::gateway::GatewayError;
+
+/// The plan for recovering a shard.
+#[derive(Clone, Debug)]
+pub struct Recovery {
+    /// The shard.
+    pub shard: ShardId,
+    /// The current incarnation.
+    pub incarnation: Incarnation,
+    /// The surviving replica.
+    pub from: ReplicaStatus,
+    /// The last known status of the other replicas.
+    pub others: Vec<ReplicaStatus>,
+    /// Whether the shard has stopped because its replicas diverged.
+    pub stopped: bool,
+}
+
+impl Administration {
+    /// Plans the recovery of a shard from the replica on `from`.
+    ///
+    /// # Errors
+    /// `E-has-quorum`, `E-shard-unknown`, or `E-recover-source` if that replica is unusable.
+    pub async fn recovery(&self, shard: ShardId, from: NodeId) -> Result<Recovery, GatewayError> {
+        let system = self.gateway.system();
+        let Some(assignment) = system.shards.get(&shard) else {
+            return Err(refused(
+                codes::SHARD_UNKNOWN,
+                format!("shard {shard} does not exist"),
+            ));
+        };
+        let status = self.gateway.groups().status().await;
+        let stopped = status
+            .shards
+            .iter()
+            .any(|one| one.shard == shard && matches!(one.agreed, Some((_, None))));
+        let mut replicas = self.gateway.groups().replicas(shard);
+        let reachable = replicas.iter().filter(|one| !one.is_silent).count();
+        if !stopped && reachable * 2 > replicas.len() {
+            return Err(refused(
+                codes::HAS_QUORUM,
+                format!(
+                    "{reachable} of {} replicas of shard {shard} are reachable, so it recovers automatically",
+                    replicas.len()
+                ),
+            ));
+        }
+        let at = replicas.iter().position(|one| one.node == from.0);
+        let Some(at) = at.filter(|at| !replicas[*at].is_silent && !replicas[*at].is_fenced) else {
+            return Err(refused(
+                codes::RECOVER_SOURCE,
+                format!(
+                    "cannot recover shard {shard} from node {from}: the node is unreachable or holds no active \
+                     replica"
+                ),
+            ));
+        };
+        Ok(Recovery {
+            shard,
+            incarnation: assignment.incarnation,
+            from: replicas.swap_remove(at),
+            others: replicas,
+            stopped,
+        })
+    }
+
+    /// Executes a recovery plan.
+    ///
+    /// # Errors
+    /// If the shard was recovered in the meantime or the system group has no leader in time.
+    pub async fn recover(&self, recovery: &Recovery) -> Result<(), GatewayError> {
+        self.change(SystemCommand::Recover {
+            shard: recovery.shard,
+            incarnation: recovery.incarnation,
+            from: NodeId(recovery.from.node),
+        })
+        .await
+    }
+
+    /// Makes this node the only voter of the system group. With `dry`, only checks the preconditions.
+    ///
+    /// # Errors
+    /// `E-has-quorum`, or `E-recover-source` if `from` is not this node.
+    pub async fn recover_system(&self, from: NodeId, dry: bool) -> Result<(), GatewayError> {
+        let groups = self.gateway.groups();
+        if from.0 != groups.local() {
+            return Err(refused(
+                codes::RECOVER_SOURCE,
+                format!(
+                    "the system group must be recovered on node {from} itself; send the request there with --url"
+                ),
+            ));
+        }
+        if !groups.system_has_no_quorum() {
+            return Err(refused(
+                codes::HAS_QUORUM,
+                "a majority of the system group's voters is reachable, so it recovers automatically".to_owned(),
+            ));
+        }
+        if dry {
+            return Ok(());
+        }
+        let done = groups.recover_system().await;
+        done.map_err(|error| GatewayError::Unavailable {
+            detail: error.to_string(),
+            unknown: true,
+        })
+    }
+}
+
+fn refused(code: &str, message: String) -> GatewayError {
+    GatewayError::Refused(Rejection::new(code, message))
+}

@@ -1,0 +1,47 @@
+//! The layout and the lock of a node's data directory.
+
+use std::fs::{DirBuilder, File, TryLockError};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+
+/// The lock file in the data directory.
+pub(crate) const LOCK: &str = "lock";
+
+/// The subdirectories of the data directory that a restore replaces.
+pub(crate) const SUBDIRECTORIES: [&str; 4] = ["identity", "log", "received", "state"];
+
+/// Creates the data directory if needed, and locks it until the file is dropped.
+pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
+    make_private(data)
+        .with_context(|| format!("cannot create the data directory `{}`", data.display()))?;
+    let path = data.join(LOCK);
+    let file = File::create(&path).with_context(|| format!("cannot write `{}`", path.display()))?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => bail!(
+            "the data directory `{}` is in use by another node; give each node its own --data",
+            data.display()
+        ),
+        Err(TryLockError::Error(error)) => {
+            Err(error).with_context(|| format!("cannot lock `{}`", path.display()))
+        }
+    }
+}
+
+/// Creates the directory if it is missing. It holds all messages and state, so only its owner gets access.
+fn make_private(data: &Path) -> std::io::Result<()> {
+    let mut builder = DirBuilder::new();
+    builder.recursive(true);
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.create(data)
+}
+
+/// Returns a subdirectory of the data directory, creating it if it is missing.
+pub(crate) fn subdirectory(data: &Path, name: &str) -> anyhow::Result<PathBuf> {
+    let path = data.join(name);
+    std::fs::create_dir_all(&path)
+        .with_context(|| format!("cannot create `{}`", path.display()))?;
+    Ok(path)
+}

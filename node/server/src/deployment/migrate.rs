@@ -1,0 +1,362 @@
+//! Migrates running instances to a new program: builds a plan for each old program, then applies the plans shard by
+//! shard.
+//!
+//! An instance moves only if a plan allows it. Repeating an interrupted migration completes it. `vm::migration` decides
+//! where each run resumes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::codes;
+use cluster::command::{Command, Migrate};
+use cluster::message::ProgramId;
+use cluster::outcome::{Migrated, Outcome};
+use futures::{StreamExt, TryStreamExt, stream};
+use transport::{Address, Namespace, ShardId};
+use vm::Program;
+use vm::migration::{AcceptedRisks, ManualPair, Plan, PlanError, text_of};
+
+use super::{Deployed, Deployment};
+use crate::gateway::queries::PreviewMigration;
+use crate::gateway::queries::migration_preview::{
+    BEGINNING, MigrationPreview, MigrationTarget, PreviewPage,
+};
+use crate::gateway::{Consistency, Delivery, GatewayError};
+use crate::telemetry::{operation, traced};
+
+/// Options for a migration.
+#[derive(Clone, Debug, Default)]
+pub struct MigrationOptions {
+    /// The overridden safety checks.
+    pub accepted: AcceptedRisks,
+    /// Explicit mappings from old waits and states to new ones.
+    pub placed: Vec<ManualPair>,
+    /// Whether to restart instances that cannot be migrated.
+    pub restart: bool,
+}
+
+/// The result of migrating one worker's instances, or of a dry run.
+#[derive(Clone, Debug, Default)]
+pub struct Migration {
+    /// The worker's name.
+    pub name: String,
+    /// The number of migrated instances.
+    pub moved: u64,
+    /// The number of instances restarted in the new program.
+    pub restarted: u64,
+    /// The remaining instances (all of them in a dry run), grouped by the line at which they wait.
+    pub waits: Vec<WaitGroup>,
+}
+
+/// A group of instances that wait at the same line.
+#[derive(Clone, Debug)]
+pub struct WaitGroup {
+    /// The predicted result of migrating them.
+    pub preview: MigrationPreview,
+    /// The text of the line at which they wait.
+    pub text: String,
+    /// A suggested script change, if they cannot be migrated.
+    pub remedy: Option<String>,
+}
+
+/// The number of running instances by program.
+type Counts = BTreeMap<ProgramId, u64>;
+
+/// An old program and the plan for migrating from it.
+struct MigrationPath {
+    old: Arc<Program>,
+    plan: Plan,
+}
+
+type MigrationPaths = BTreeMap<ProgramId, MigrationPath>;
+
+/// The number of shards read or migrated concurrently. More would take CPU from client requests.
+const SHARDS: usize = 2;
+/// The number of concurrent restarts.
+const RESTARTS: usize = 16;
+
+/// The result of scanning the running instances of a worker.
+#[derive(Default)]
+struct ScanResult {
+    programs: Counts,
+    previews: Vec<MigrationPreview>,
+    blocked: Vec<Address>,
+    unstarted: Vec<Address>,
+}
+
+impl ScanResult {
+    fn add(&mut self, other: ScanResult) {
+        for (program, count) in other.programs {
+            *self.programs.entry(program).or_default() += count;
+        }
+        let previews = other.previews.into_iter();
+        previews.for_each(|one| one.add_to(&mut self.previews));
+        self.blocked.extend(other.blocked);
+        self.unstarted.extend(other.unstarted);
+    }
+}
+
+impl Deployment {
+    /// Migrates the running instances of the deployed workers, or predicts the result if `dry_run` is set.
+    ///
+    /// # Errors
+    /// If a shard has no leader in time. Instances that were already migrated stay migrated.
+    pub async fn migrate(
+        &self,
+        namespace: &Namespace,
+        deployed: &[Deployed],
+        options: &MigrationOptions,
+        dry_run: bool,
+    ) -> Result<Vec<Migration>, GatewayError> {
+        let mut migrations = Vec::new();
+        for each in deployed {
+            let workers = each.program.workers();
+            let workers = workers.filter(|worker| !worker.options.reactive);
+            let names = workers.map(|worker| Address::bare(namespace.clone(), &worker.name));
+            let names = names.collect::<Result<Vec<Address>, _>>()?;
+            let found = self.migrate_workers(&names, &each.program, options, dry_run);
+            migrations.extend(found.await?);
+        }
+        Ok(migrations)
+    }
+
+    /// Migrates the workers of one program.
+    pub(super) async fn migrate_workers(
+        &self,
+        names: &[Address],
+        new: &Program,
+        options: &MigrationOptions,
+        dry_run: bool,
+    ) -> Result<Vec<Migration>, GatewayError> {
+        if !dry_run {
+            // A queued start has done nothing yet, so it can always move. Children that spawn children would otherwise
+            // keep the old program alive for ever.
+            self.administration
+                .redirect_starts(names, ProgramId(new.hash().0))
+                .await?;
+        }
+        let mut migrations = Vec::new();
+        for name in names {
+            let span = operation!("migration", troupe.worker = %name, troupe.dry_run = dry_run);
+            let migrating = self.migrate_worker(name, new, options, dry_run);
+            migrations.extend(traced(span, Box::pin(migrating)).await?);
+        }
+        Ok(migrations)
+    }
+
+    async fn migrate_worker(
+        &self,
+        name: &Address,
+        new: &Program,
+        options: &MigrationOptions,
+        dry_run: bool,
+    ) -> Result<Option<Migration>, GatewayError> {
+        let to = ProgramId(new.hash().0);
+        let mut before: Counts = self.scan_migration(name, None).await?.programs;
+        before.remove(&to);
+        let mut olds = Vec::new();
+        for program in before.keys() {
+            let old = self.gateway.program(*program, name).await?;
+            if is_earlier(&old, new) {
+                olds.push((*program, old));
+            }
+        }
+        if olds.is_empty() {
+            return Ok(None);
+        }
+        check_placed(&olds, name.name(), &options.placed)?;
+        let semantics = self.gateway.system().semantics;
+        let paths = olds.into_iter().map(|(program, old)| {
+            let plan = plan(&old, new, name.name(), options)?.for_semantics(semantics);
+            Ok((program, MigrationPath { old, plan }))
+        });
+        let paths: MigrationPaths = paths.collect::<Result<_, GatewayError>>()?;
+        let plans = paths.iter();
+        let plans = plans.map(|(program, path)| (*program, Bytes::from(path.plan.encode())));
+        let plans: Vec<(ProgramId, Bytes)> = plans.collect();
+        if !dry_run {
+            let shards = stream::iter(self.gateway.shards());
+            let scan_migration = shards.map(|shard| self.migrate_in(shard, name, to, &plans));
+            scan_migration
+                .buffer_unordered(SHARDS)
+                .try_collect::<()>()
+                .await?;
+        }
+        let by = MigrationTarget {
+            program: Bytes::from(new.encode()),
+            plans,
+        };
+        let found = self.scan_migration(name, Some(&by)).await?;
+        let count = |counts: &Counts| {
+            let leaves = counts
+                .iter()
+                .filter(|(program, _)| paths.contains_key(program));
+            leaves.map(|(_, count)| count).sum::<u64>()
+        };
+        let (all, remaining) = (count(&before), count(&found.programs));
+        let waits = found.previews.into_iter();
+        let mut migration = Migration {
+            name: name.name().to_owned(),
+            moved: all.saturating_sub(remaining),
+            restarted: 0,
+            waits: waits
+                .map(|preview| with_remedy(preview, &paths, new))
+                .collect(),
+        };
+        if !dry_run && !found.unstarted.is_empty() {
+            migration.moved += self.restart_all(found.unstarted).await?;
+            let begins = |wait: &WaitGroup| wait.preview.to.as_deref() == Ok(BEGINNING);
+            migration.waits.retain(|wait| !begins(wait));
+        }
+        if options.restart && !dry_run {
+            migration.restarted = self.restart_all(found.blocked).await?;
+            migration.waits.retain(|wait| wait.preview.to.is_ok());
+        }
+        Ok(Some(migration))
+    }
+
+    /// Restarts instances concurrently and returns how many were restarted.
+    async fn restart_all(&self, instances: Vec<Address>) -> Result<u64, GatewayError> {
+        let restarts = stream::iter(instances).map(|instance| async move {
+            let delivery = Delivery::default();
+            self.gateway.restart(&instance, &delivery).await
+        });
+        let mut restarted = restarts.buffer_unordered(RESTARTS);
+        let mut count = 0;
+        while let Some(done) = restarted.next().await {
+            match done {
+                Ok(()) => count += 1,
+                // The instance ended in the meantime.
+                Err(GatewayError::Refused(refusal)) if refusal.code == codes::ENDED => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(count)
+    }
+
+    /// Migrates the instances of one shard in batches.
+    async fn migrate_in(
+        &self,
+        shard: ShardId,
+        name: &Address,
+        to: ProgramId,
+        plans: &[(ProgramId, Bytes)],
+    ) -> Result<(), GatewayError> {
+        let mut after = None;
+        loop {
+            let command = Command::Migrate(Migrate {
+                name: name.clone(),
+                to,
+                plans: plans.to_vec(),
+                after,
+            });
+            // The shard's leader sizes and paces slices.
+            let command = match self.gateway.supports(vm::semantics::schedules_fairly) {
+                true => command.sliced(),
+                false => command,
+            };
+            match self.gateway.propose(shard, command).await? {
+                Outcome::Migrated(Migrated { next: None, .. }) => return Ok(()),
+                Outcome::Migrated(Migrated { next, .. }) => after = next,
+                Outcome::Rejected(refusal) => return Err(GatewayError::Refused(refusal)),
+                other => panic!("unexpected outcome of a migration: {other:?}"),
+            }
+        }
+    }
+
+    /// Counts a worker's running instances by program and, if `by` is given, previews their migration.
+    async fn scan_migration(
+        &self,
+        name: &Address,
+        by: Option<&MigrationTarget>,
+    ) -> Result<ScanResult, GatewayError> {
+        let parts = stream::iter(self.gateway.shards())
+            .map(|shard| self.scan_migration_in(shard, name, by));
+        let parts: Vec<ScanResult> = parts.buffered(SHARDS).try_collect().await?;
+        let mut all = ScanResult::default();
+        parts.into_iter().for_each(|part| all.add(part));
+        Ok(all)
+    }
+
+    async fn scan_migration_in(
+        &self,
+        shard: ShardId,
+        name: &Address,
+        by: Option<&MigrationTarget>,
+    ) -> Result<ScanResult, GatewayError> {
+        let mut all = ScanResult::default();
+        let mut after = None;
+        loop {
+            let moving = PreviewMigration {
+                name: name.clone(),
+                after,
+                by: by.cloned(),
+            };
+            let page: PreviewPage = self
+                .gateway
+                .query_shard(shard, moving, Consistency::Linearisable)
+                .await?;
+            all.add(ScanResult {
+                programs: page.programs.into_iter().collect(),
+                previews: page.previews,
+                blocked: page.blocked,
+                unstarted: page.unstarted,
+            });
+            match page.next {
+                Some(last) => after = Some(last),
+                None => return Ok(all),
+            }
+        }
+    }
+}
+
+/// Returns whether `old` is a version of the same script as `new`, that is, whether they export a common worker.
+/// Unrelated scripts may have unexported children with the same name.
+fn is_earlier(old: &Program, new: &Program) -> bool {
+    let mut served = new.workers().filter(|worker| worker.exported);
+    served.any(|worker| old.worker(&worker.name).is_some_and(|old| old.exported))
+}
+
+/// Rejects a mapping whose old side exists in none of the old programs.
+fn check_placed(
+    olds: &[(ProgramId, Arc<Program>)],
+    worker: &str,
+    placed: &[ManualPair],
+) -> Result<(), GatewayError> {
+    // A mapping for one worker is also passed for the script's other workers.
+    let has =
+        |old: &Program, pair: &ManualPair| old.workers().any(|any| pair.is_in(old, &any.name));
+    let is_unknown = |pair: &&ManualPair| !olds.iter().any(|(_, old)| has(old, pair));
+    match placed.iter().find(is_unknown) {
+        None => Ok(()),
+        Some(pair) => Err(GatewayError::BadRequest(format!(
+            "mapping `{pair}` matches no wait or state in the programs of running {worker} instances; use \
+             --dry-run to see where they wait"
+        ))),
+    }
+}
+
+fn plan(
+    old: &Program,
+    new: &Program,
+    name: &str,
+    options: &MigrationOptions,
+) -> Result<Plan, GatewayError> {
+    let plan = Plan::with_pairs(old, new, name, options.accepted, &options.placed);
+    plan.map_err(|error: PlanError| GatewayError::BadRequest(error.to_string()))
+}
+
+/// Adds the source line and a suggested remedy to a preview.
+fn with_remedy(preview: MigrationPreview, paths: &MigrationPaths, new: &Program) -> WaitGroup {
+    let path = paths.get(&preview.program);
+    let remedy = path
+        .zip(preview.to.as_ref().err())
+        .and_then(|(path, why)| path.plan.remedy(&path.old, new, &preview.at, why));
+    let text = path.map_or("", |path| text_of(&path.old, &preview.at));
+    WaitGroup {
+        text: text.to_owned(),
+        remedy,
+        preview,
+    }
+}

@@ -1,0 +1,246 @@
+//! Deploys scripts: compiles them, installs the programs in every shard, then activates their worker names.
+//!
+//! Installing before activating guarantees that a program is present wherever a message refers to it. Every step is
+//! idempotent, so deploying again completes an interrupted deploy.
+
+mod migrate;
+mod replaced;
+mod rollback;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::BuiltIn;
+use cluster::command::{Activate, Command, Install};
+use cluster::message::ProgramId;
+use cluster::outcome::Outcome;
+use cluster::system::{ActivateNames, SystemCommand, SystemOutcome};
+use futures::future::try_join_all;
+use transport::{Address, Namespace};
+use vm::Program;
+
+use crate::administration::Administration;
+use crate::gateway::{Gateway, GatewayError};
+use crate::telemetry::{operation, traced};
+pub use migrate::{Migration, MigrationOptions};
+pub use replaced::{OutdatedInstances, Replaced};
+
+/// Scripts to install, with the files that they import.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Scripts {
+    /// The entry files; each is compiled with its imports into one program.
+    pub entries: Vec<String>,
+    /// The source of every file, by its path relative to a common root.
+    pub files: BTreeMap<String, String>,
+}
+
+/// The result of a deploy.
+pub struct Deploy {
+    /// The programs, in the order of their files.
+    pub programs: Vec<Deployed>,
+    /// The workers that the deploy replaced.
+    pub replaced: Vec<Replaced>,
+}
+
+/// A compiled program with its diagnostics.
+pub struct Deployed {
+    /// The entry file.
+    pub file: String,
+    /// The program.
+    pub program: Program,
+    /// The compiler's warnings.
+    pub lints: Vec<vm::Diagnostic>,
+    /// The program's source files, under their paths in the request.
+    pub sources: vm::Sources,
+}
+
+impl Deployed {
+    /// Compiles scripts without installing them.
+    ///
+    /// # Errors
+    /// If a script does not compile or two files define a worker with the same name.
+    pub fn compiled(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+        let programs = compile(scripts)?;
+        names(&programs).map(|_| programs)
+    }
+}
+
+/// Deploys scripts, and migrates running instances to them.
+pub struct Deployment {
+    gateway: Arc<Gateway>,
+    administration: Arc<Administration>,
+}
+
+impl Deployment {
+    /// Creates the component on top of a node's gateway.
+    #[must_use]
+    pub fn new(gateway: Arc<Gateway>, administration: Arc<Administration>) -> Deployment {
+        Deployment {
+            gateway,
+            administration,
+        }
+    }
+
+    /// Compiles, installs and activates scripts.
+    ///
+    /// # Errors
+    /// If a script does not compile or two files define the same worker, in which case nothing changes, or if a shard
+    /// has no leader in time.
+    pub async fn deploy(
+        &self,
+        namespace: &Namespace,
+        scripts: &Scripts,
+    ) -> Result<Deploy, GatewayError> {
+        let span = operation!("deploy", troupe.namespace = namespace.as_str());
+        traced(span, async {
+            let programs = compile(scripts)?;
+            let names = names(&programs)?;
+            let replaced = self.replaced(namespace, &names, &programs).await;
+            self.gateway.await_upgrade().await?;
+            try_join_all(programs.iter().map(|each| self.install(&each.program))).await?;
+            let workers = names.len();
+            self.activate(namespace, names, Vec::new()).await?;
+            tracing::info!(%namespace, workers, "scripts deployed");
+            Ok(Deploy { programs, replaced })
+        })
+        .await
+    }
+
+    /// Deactivates a worker name. Running instances keep their program. Messages to the name are queued like requests
+    /// to an absent service, until it is redeployed or they expire.
+    ///
+    /// # Errors
+    /// If the worker is not deployed or a shard has no leader in time.
+    pub async fn undeploy(&self, name: &Address) -> Result<ProgramId, GatewayError> {
+        let program = self.gateway.require_worker(name).await?;
+        let removed = vec![name.name().to_owned()];
+        self.activate(name.namespace(), Vec::new(), removed).await?;
+        Ok(program)
+    }
+
+    /// Activates and removes worker names in the system group and in every shard.
+    async fn activate(
+        &self,
+        namespace: &Namespace,
+        names: Vec<(String, ProgramId)>,
+        removed: Vec<String>,
+    ) -> Result<(), GatewayError> {
+        let change = ActivateNames {
+            namespace: namespace.clone(),
+            names: names.clone(),
+            removed: removed.clone(),
+        };
+        let version = self.record(SystemCommand::ActivateNames(change)).await?;
+        let command = Command::Activate(Activate {
+            namespace: namespace.clone(),
+            version,
+            names,
+            removed,
+        });
+        self.propose_everywhere(&command).await
+    }
+
+    /// Returns the names that the programs send to and that are neither workers nor built-in services.
+    #[must_use]
+    pub fn unserved(&self, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
+        let system = self.gateway.system();
+        let used: BTreeSet<&str> = deployed
+            .iter()
+            .flat_map(|each| each.program.names_used())
+            .collect();
+        used.into_iter()
+            .filter(|name| BuiltIn::of(name).is_none())
+            .filter(|name| {
+                !system
+                    .names
+                    .contains_key(&(namespace.clone(), (*name).to_owned()))
+            })
+            .map(str::to_owned)
+            .collect()
+    }
+
+    async fn install(&self, program: &Program) -> Result<(), GatewayError> {
+        let bytes = Bytes::from(program.encode());
+        self.record(SystemCommand::InstallProgram {
+            program: bytes.clone(),
+        })
+        .await?;
+        self.propose_everywhere(&Command::Install(Install { program: bytes }))
+            .await
+    }
+
+    async fn record(&self, command: SystemCommand) -> Result<u64, GatewayError> {
+        match self.gateway.propose_system(command).await? {
+            SystemOutcome::Done { version } => Ok(version),
+            SystemOutcome::Rejected(refusal) => Err(GatewayError::Refused(refusal)),
+        }
+    }
+
+    async fn propose_everywhere(&self, command: &Command) -> Result<(), GatewayError> {
+        let proposed = self
+            .gateway
+            .shards()
+            .into_iter()
+            .map(|shard| self.gateway.propose(shard, command.clone()));
+        for outcome in try_join_all(proposed).await? {
+            if let Outcome::Rejected(refusal) = outcome {
+                return Err(GatewayError::Refused(refusal));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Compiles `scripts` and returns the encoded program that defines `worker`.
+///
+/// # Errors
+/// If a script does not compile or none defines the worker.
+pub fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, GatewayError> {
+    let compiled = compile(scripts)?;
+    let mut programs = compiled.iter().map(|each| &each.program);
+    let found = programs.find(|program| program.worker(worker).is_some());
+    let missing =
+        || GatewayError::BadRequest(format!("none of the scripts defines a worker `{worker}`"));
+    found
+        .map(|program| Bytes::from(program.encode()))
+        .ok_or_else(missing)
+}
+
+fn compile(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+    let (mut deployed, mut errors) = (Vec::new(), Vec::new());
+    for entry in &scripts.entries {
+        match compiler::compile_files(entry, &scripts.files, &vm::BuildLimits::default()) {
+            Ok(compiled) => deployed.push(Deployed {
+                file: entry.clone(),
+                program: compiled.program,
+                lints: compiled.lints,
+                sources: compiled.sources,
+            }),
+            Err(rejected) => errors.extend(rejected.rendered(false)),
+        }
+    }
+    if errors.is_empty() {
+        Ok(deployed)
+    } else {
+        Err(GatewayError::Script(errors))
+    }
+}
+
+fn names(deployed: &[Deployed]) -> Result<Vec<(String, ProgramId)>, GatewayError> {
+    let mut names: Vec<(&str, &Deployed)> = Vec::new();
+    for each in deployed {
+        for worker in each.program.workers().filter(|worker| worker.exported) {
+            if let Some((_, other)) = names.iter().find(|(name, _)| *name == worker.name) {
+                return Err(GatewayError::BadRequest(format!(
+                    "`{}` and `{}` both define a worker `{}`; rename one, or deploy only one of the files",
+                    other.file, each.file, worker.name
+                )));
+            }
+            names.push((&worker.name, each));
+        }
+    }
+    let names = names.into_iter();
+    let named = names.map(|(name, each)| (name.to_owned(), ProgramId(each.program.hash().0)));
+    Ok(named.collect())
+}

@@ -1,0 +1,57 @@
+//! Rolls a worker back to its previous program and migrates its running instances.
+//!
+//! Nothing is recompiled: the stored program is reactivated.
+
+use std::sync::Arc;
+
+use transport::Address;
+use vm::Program;
+
+use super::Deployment;
+use super::migrate::{Migration, MigrationOptions};
+use crate::gateway::queries::ServedBefore;
+use crate::gateway::{Consistency, GatewayError};
+
+impl Deployment {
+    /// Reverts the last deploy of a worker, or previews that if `dry_run` is set. Returns the restored program and the
+    /// migration results.
+    ///
+    /// # Errors
+    /// If no previous program is known or a shard has no leader in time.
+    pub async fn rollback(
+        &self,
+        name: &Address,
+        options: &MigrationOptions,
+        dry_run: bool,
+    ) -> Result<(Arc<Program>, Vec<Migration>), GatewayError> {
+        self.gateway.require_worker(name).await?;
+        let query = ServedBefore { name: name.clone() };
+        let home = self.gateway.shard_of(name)?;
+        let before = self
+            .gateway
+            .query_shard(home, query, Consistency::Linearisable)
+            .await?;
+        let before = before.ok_or_else(|| {
+            let detail = format!(
+                "no previous program of {name} is known; deploy the desired script instead"
+            );
+            GatewayError::BadRequest(detail)
+        })?;
+        let program = self.gateway.program(before, name).await?;
+        if !dry_run {
+            self.gateway.await_upgrade().await?;
+            let names = vec![(name.name().to_owned(), before)];
+            self.activate(name.namespace(), names, Vec::new()).await?;
+        }
+        let children = program.workers().filter(|worker| !worker.exported);
+        let names = children.map(|child| Address::bare(name.namespace().clone(), &child.name));
+        let mut names = names.collect::<Result<Vec<Address>, _>>()?;
+        names.insert(0, name.without_key());
+        let mut options = options.clone();
+        options.accepted.back = true;
+        let migrations = self
+            .migrate_workers(&names, &program, &options, dry_run)
+            .await?;
+        Ok((program, migrations))
+    }
+}

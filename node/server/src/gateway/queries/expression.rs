@@ -1,0 +1,234 @@
+//! Compiles and evaluates expressions over instance state, such as `s => s.balance`.
+//!
+//! An expression runs in the VM with an instruction limit and can have no side effects.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use cluster::query::InstanceView;
+use cluster::record::{HistoryRecord, KeptState, TurnInput, TurnOutcome, shown_status};
+use vm::{BuildLimits, Data, Identity, Limits, Outcome, Program, Source, TurnContext, Worker};
+
+use crate::gateway::GatewayError;
+
+/// The name of the wrapper worker that evaluates the expression.
+const WORKER: &str = "Lens";
+/// The instruction limit per evaluation. One request may evaluate thousands of states.
+const INSTRUCTIONS: u64 = 1_000_000;
+/// The number of cached expressions.
+const CACHED_MAX: usize = 16;
+
+/// A compiled expression.
+pub struct StateExpression(Program);
+
+impl StateExpression {
+    /// Compiles a function `(s, w) => …` of the outermost state and its context.
+    ///
+    /// # Errors
+    /// If the expression does not compile.
+    pub fn new(expression: &str) -> Result<StateExpression, GatewayError> {
+        let script = format!(
+            "export const {WORKER} = act((self, {{ config, complete }}) => complete(readState(config, c => (\n{expression}\n)(c.s, c.w))));"
+        );
+        let source = Source::new("expression", script);
+        match compiler::compile(&source, &BuildLimits::default()) {
+            Ok(compiled) => Ok(StateExpression(compiled.program)),
+            Err(errors) => {
+                let why = errors.first().map(|error| error.message.clone());
+                let why = why.unwrap_or_default();
+                Err(GatewayError::BadRequest(format!(
+                    "invalid expression `{expression}`; expected a function such as `s => s.balance`: {why}"
+                )))
+            }
+        }
+    }
+
+    /// Evaluates the expression on the states after a history step.
+    ///
+    /// # Errors
+    /// The message of the error that the expression threw.
+    pub fn eval_step(
+        &self,
+        states: &[KeptState],
+        step: u64,
+        record: &HistoryRecord,
+    ) -> Result<Data, String> {
+        let config = step_arguments(states, step, record);
+        self.value(config, record.time_ms)
+    }
+
+    /// Evaluates the expression on an instance.
+    ///
+    /// # Errors
+    /// The message of the error that the expression threw.
+    pub fn eval_instance(&self, view: &InstanceView, states: &[Data]) -> Result<Data, String> {
+        self.value(instance_arguments(view, states), view.started_ms)
+    }
+
+    fn value(&self, config: Result<Data, vm::data::TooDeep>, now_ms: u64) -> Result<Data, String> {
+        let config = config.map_err(|error| error.to_string())?;
+        let identity = Identity {
+            address: vm::Address {
+                name: WORKER.to_owned(),
+                key: Some(WORKER.to_owned()),
+            },
+            run: [0; 16],
+        };
+        let worker = Worker::new(&self.0, WORKER, identity);
+        let mut worker = worker.map_err(|error| error.to_string())?;
+        let limits = Limits {
+            turn_instructions: INSTRUCTIONS,
+            ..Limits::default()
+        };
+        let context = TurnContext {
+            now_ms,
+            seed: [0; 16],
+            limits: &limits,
+            input: None,
+            semantics: vm::semantics::LATEST,
+        };
+        let input = vm::Input::Start {
+            config,
+            outbox: None,
+        };
+        match vm::turn(&self.0, &mut worker, input, &context).outcome {
+            Outcome::Completed { result } => Ok(result),
+            Outcome::Failed { error } | Outcome::Trapped { error } => Err(error.message),
+            _ => Err("the expression must not wait".to_owned()),
+        }
+    }
+}
+
+/// A cache of compiled expressions, because compiling takes longer than evaluating.
+#[derive(Default)]
+pub(in crate::gateway) struct ExpressionCache(Mutex<VecDeque<(String, Arc<StateExpression>)>>);
+
+impl ExpressionCache {
+    /// Returns the compiled expression, compiling it on a cache miss.
+    pub(super) fn get(&self, expression: &str) -> Result<Arc<StateExpression>, GatewayError> {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, compiled)) = known.iter().find(|(text, _)| text == expression) {
+            return Ok(Arc::clone(compiled));
+        }
+        let compiled = Arc::new(StateExpression::new(expression)?);
+        known.push_front((expression.to_owned(), Arc::clone(&compiled)));
+        known.truncate(CACHED_MAX);
+        Ok(compiled)
+    }
+}
+
+/// Builds the expression's arguments for an instance.
+fn instance_arguments(view: &InstanceView, states: &[Data]) -> Result<Data, vm::data::TooDeep> {
+    let context = Data::object_from([
+        ("states", Data::array(states.to_vec())?),
+        ("key", Data::text(view.address.key().unwrap_or_default())),
+        (
+            "status",
+            Data::text(shown_status(
+                view.display_status().as_str(),
+                view.error.as_ref(),
+            )),
+        ),
+        ("step", Data::Number(view.step as f64)),
+        ("failures", Data::Number(f64::from(view.failures))),
+        ("waiting", Data::Number(view.mailbox as f64)),
+        ("started", Data::Number(view.started_ms as f64)),
+    ])?;
+    let outermost = states.first().cloned().unwrap_or_default();
+    Data::object_from([("s", outermost), ("w", context)])
+}
+
+/// Builds the expression's arguments for a history step.
+fn step_arguments(
+    states: &[KeptState],
+    step: u64,
+    record: &HistoryRecord,
+) -> Result<Data, vm::data::TooDeep> {
+    let value = |state: &KeptState| state.value.data().unwrap_or_default();
+    let all = Data::array(states.iter().map(value).collect())?;
+    let (input, from) = match &record.input {
+        TurnInput::Message { body, from, .. }
+        | TurnInput::Reply { body, from, .. }
+        | TurnInput::Progress { body, from, .. }
+        | TurnInput::SourceUpdate { body, from, .. } => {
+            (body.data().unwrap_or_default(), from.as_ref())
+        }
+        _ => (Data::Undefined, None),
+    };
+    let from = from.map(|from| Data::text(from.to_string()));
+    let failed = matches!(
+        record.outcome,
+        TurnOutcome::Failed(_) | TurnOutcome::Trapped(_)
+    );
+    let context = Data::object_from([
+        ("states", all),
+        ("step", Data::Number(step as f64)),
+        ("time", Data::Number(record.time_ms as f64)),
+        ("input", input),
+        ("from", from.unwrap_or_default()),
+        ("failed", Data::Boolean(failed)),
+    ])?;
+    let outermost = states.first().map(value).unwrap_or_default();
+    Data::object_from([("s", outermost), ("w", context)])
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::message::Body;
+    use transport::{HybridTime, MessageId, RunId, Stamp};
+
+    use super::*;
+
+    fn record() -> HistoryRecord {
+        HistoryRecord {
+            run: RunId([0; 16]),
+            stamp: Stamp::root(MessageId([0; 16]), HybridTime::new(17, 0), None),
+            input: TurnInput::Message {
+                from: None,
+                body: state("7").value,
+                call: None,
+            },
+            time_ms: 17,
+            seed: [0; 16],
+            outcome: TurnOutcome::Waiting,
+            effects: 0,
+            effects_hash: [0; 16],
+            console: Vec::new(),
+        }
+    }
+
+    fn state(json: &str) -> KeptState {
+        let value = Data::from_json(json, &Limits::default()).unwrap();
+        KeptState {
+            name: None,
+            value: Body::from_data(value),
+        }
+    }
+
+    #[test]
+    fn an_expression_receives_the_state_and_step() {
+        let states = [state(r#"{ "balance": 80 }"#), state("[1, 2]")];
+        let eval = |expression: &str| {
+            let compiled = StateExpression::new(expression).unwrap();
+            compiled
+                .eval_step(&states, 3, &record())
+                .map(|data| data.to_json())
+        };
+        assert_eq!(eval("s => s.balance / 2").unwrap(), "40");
+        assert_eq!(
+            eval("(s, w) => [w.states.length, w.step, w.time, w.input, w.failed]").unwrap(),
+            "[2,3,17,7,false]"
+        );
+        assert!(eval("s => s.owner.name").unwrap_err().contains("undefined"));
+        assert!(
+            eval("s => { while (true) {} }").is_err(),
+            "the instruction limit applies"
+        );
+    }
+
+    #[test]
+    fn invalid_expressions_are_rejected() {
+        let refused = StateExpression::new("s => {").err().unwrap();
+        assert_eq!(refused.code(), "E-bad-request");
+    }
+}

@@ -1,0 +1,138 @@
+//! Collects the details of an instance that require its program: state names, labels, undo status and what it waits
+//! for.
+
+mod open_calls;
+
+use std::collections::BTreeSet;
+
+use cluster::engine::script;
+use cluster::query::InstanceView;
+use cluster::record::{InstanceStatus, LabelsRecord};
+use sandbox::recording::SourceLine;
+use vm::{Program, Unresolved, Worker, WorkerDefinition};
+
+use super::Inspection;
+use crate::gateway::queries::{LabelsOf, NextTimer};
+use crate::gateway::{Consistency, GatewayError};
+
+/// The details of an instance beyond its stored record.
+#[derive(Clone, Debug, Default)]
+pub struct InstanceDetails {
+    /// Whether the run is undoing saga steps.
+    pub undoes: bool,
+    /// The side effects that the run left unresolved.
+    pub unresolved: Vec<Unresolved>,
+    /// The `as` names of the open states, outermost first.
+    pub state_names: Vec<Option<String>>,
+    /// The searchable labels.
+    pub labels: LabelsRecord,
+    /// The line at which the run waits.
+    pub waits_at: Option<SourceLine>,
+    /// When the backoff ends or the next timer fires, in Unix milliseconds.
+    pub waits_until_ms: Option<u64>,
+    /// The services, workers and children from which the run awaits a reply; `limit` if it awaits a concurrency slot.
+    pub waits_for: Vec<String>,
+    /// The open service calls.
+    pub calls: Vec<api::CallView>,
+}
+
+impl Inspection {
+    /// Returns the details of an instance.
+    ///
+    /// Most details are empty if the program cannot be read: the worker's home shard may have lost its quorum while the
+    /// instance keeps running.
+    ///
+    /// # Errors
+    /// If the instance's shard cannot be read.
+    pub async fn instance_details(
+        &self,
+        view: &InstanceView,
+    ) -> Result<InstanceDetails, GatewayError> {
+        let Ok(program) = self.gateway.program(view.program, &view.address).await else {
+            return Ok(InstanceDetails {
+                waits_until_ms: view.backoff_until_ms,
+                ..InstanceDetails::default()
+            });
+        };
+        let snapshot = view.snapshot.as_ref();
+        let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
+        let states = run.as_ref().map(|run| run.kept_states(&program));
+        let has_labels = program
+            .worker(&view.worker)
+            .is_some_and(WorkerDefinition::has_labels);
+        let waiting = run
+            .as_ref()
+            .filter(|_| view.status == InstanceStatus::Running);
+        let awaits_slot = waiting.is_some_and(|run| run.waits_for_slot(&program));
+        let started = waiting.filter(|_| !awaits_slot);
+        let line = started.and_then(|run| run.waits_at(&program));
+        let waits_at = line.map(|(source, position)| SourceLine::of(source, position));
+        let callees = waiting.map(Worker::requests).unwrap_or_default();
+        // Most instances have no timer. Skip the query for them, since the shard may be remote.
+        let has_timer = waiting.is_some_and(|run| run.timers().next().is_some());
+        Ok(InstanceDetails {
+            unresolved: run
+                .iter()
+                .flat_map(|run| unresolved(run, &program, view.status))
+                .collect(),
+            undoes: waiting.is_some_and(Worker::undoes),
+            state_names: states
+                .into_iter()
+                .flatten()
+                .map(|state| state.name)
+                .collect(),
+            labels: match has_labels {
+                true => self.labels(view).await?,
+                false => LabelsRecord::default(),
+            },
+            calls: match started {
+                Some(run) => self.open_calls(view, run).await,
+                None => Vec::new(),
+            },
+            waits_at,
+            waits_until_ms: match view.backoff_until_ms {
+                None if has_timer => self.next_timer(view).await?,
+                rests_until_ms => rests_until_ms,
+            },
+            waits_for: match awaits_slot {
+                true => vec!["limit".to_owned()],
+                // Many branches may wait for one service.
+                false => {
+                    let workers = waiting.map(|run| run.called_workers(&program));
+                    let callees = callees.into_iter().map(|(_, callee)| callee.to_string());
+                    let callees = callees.chain(workers.unwrap_or_default());
+                    callees.collect::<BTreeSet<String>>().into_iter().collect()
+                }
+            },
+        })
+    }
+
+    /// Returns when the next timer fires; `None` while nodes of an earlier release, which lack this query, may serve.
+    async fn next_timer(&self, view: &InstanceView) -> Result<Option<u64>, GatewayError> {
+        if !self.gateway.supports(vm::semantics::exposes_waits) {
+            return Ok(None);
+        }
+        let shard = self.gateway.shard_of(&view.address)?;
+        let query = NextTimer(view.address.clone());
+        self.gateway
+            .query_shard(shard, query, Consistency::Local)
+            .await
+    }
+
+    async fn labels(&self, view: &InstanceView) -> Result<LabelsRecord, GatewayError> {
+        let shard = self.gateway.shard_of(&view.address)?;
+        let query = LabelsOf(view.address.clone());
+        self.gateway
+            .query_shard(shard, query, Consistency::Local)
+            .await
+    }
+}
+
+/// Returns the unresolved side effects. For a failed or killed run, these include the steps that were in progress.
+fn unresolved(run: &Worker, program: &Program, status: InstanceStatus) -> Vec<Unresolved> {
+    let mut entries = run.unresolved();
+    if matches!(status, InstanceStatus::Failed | InstanceStatus::Killed) {
+        entries.extend(run.abandoned(program));
+    }
+    entries
+}

@@ -1,0 +1,268 @@
+//! Lists the open service calls of an instance, and retries, answers or fails one on an operator's request.
+//!
+//! The instance knows which calls are open. Their requests are stored in the instance's shard for built-in services,
+//! and in the service's home shard otherwise.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use api::{CallErrorView, CallView};
+use cluster::BuiltIn;
+use cluster::command::{CallRequest, Command};
+use cluster::dispatch::CallAction;
+use cluster::engine::script;
+use cluster::query::InstanceView;
+use cluster::query::calls::RequestStatus;
+use cluster::record::{HistoryRecord, InstanceStatus, RequestState, TurnInput};
+use transport::Address;
+use vm::{CallId, Data, Worker};
+
+use crate::gateway::queries::{History, Requests};
+use crate::gateway::{Consistency, Delivery, GatewayError};
+use crate::inspection::Inspection;
+
+/// How long `get` waits for the details of calls. The instance is shown without them if a service's shard is down.
+const DETAILS_DEADLINE: Duration = Duration::from_secs(2);
+
+/// How many of the latest steps are searched for the errors of calls that the script retries itself.
+const STEPS_SEARCHED: u64 = 64;
+
+impl Inspection {
+    /// Returns the open calls of a run, ordered by service and then by call number.
+    pub(super) async fn open_calls(&self, view: &InstanceView, run: &Worker) -> Vec<CallView> {
+        if !self.gateway.supports(vm::semantics::tracks_calls) {
+            return Vec::new();
+        }
+        let services = calls_by_service(&view.address, run).into_iter();
+        let shown = services.map(|(service, calls)| async move {
+            let details = self.calls_of(view, &service, &calls);
+            match tokio::time::timeout(DETAILS_DEADLINE, details).await {
+                Ok(Ok(shown)) => shown,
+                Ok(Err(_)) | Err(_) => {
+                    let unknown = |call: &CallId| bare_view(call, &service, "unknown");
+                    calls.iter().map(unknown).collect()
+                }
+            }
+        });
+        let shown = futures::future::join_all(shown).await;
+        shown.into_iter().flatten().collect()
+    }
+
+    async fn calls_of(
+        &self,
+        view: &InstanceView,
+        service: &Address,
+        calls: &[CallId],
+    ) -> Result<Vec<CallView>, GatewayError> {
+        let shard = self.gateway.shard_of(holder(&view.address, service))?;
+        let query = Requests(calls.to_vec());
+        let requests = self
+            .gateway
+            .query_shard(shard, query, Consistency::Linearisable)
+            .await?;
+        let is_pending = |request: &RequestStatus| request.state == RequestState::Ready;
+        let note = match requests.iter().flatten().any(is_pending) {
+            true => self.missing_listener(service).await,
+            false => None,
+        };
+        let steps = match requests.contains(&None) {
+            true => self.latest_steps(view).await?,
+            false => Vec::new(),
+        };
+        let show = |(call, request): (&CallId, Option<RequestStatus>)| match request {
+            Some(request) => CallView {
+                note: note.clone().filter(|_| is_pending(&request)),
+                ..request_view(call, service, request)
+            },
+            None => history_view(call, service, &steps),
+        };
+        Ok(calls.iter().zip(requests).map(show).collect())
+    }
+
+    /// Reports a service without subscribers. Its requests have no failed attempts, so only the bus can reveal this.
+    async fn missing_listener(&self, service: &Address) -> Option<String> {
+        if BuiltIn::of(service.name()).is_some() {
+            return None;
+        }
+        let names = [service.name().to_owned()];
+        let listening = self.gateway.listening(service.namespace(), names);
+        let listening = tokio::time::timeout(DETAILS_DEADLINE / 2, listening).await;
+        let view = listening.ok()?.pop()?;
+        (view.served == Some(false)).then(|| format!("no subscriber on {}", view.subject))
+    }
+
+    async fn latest_steps(
+        &self,
+        view: &InstanceView,
+    ) -> Result<Vec<(u64, HistoryRecord)>, GatewayError> {
+        let query = History {
+            address: view.address.clone(),
+            from: (view.step + 1).saturating_sub(STEPS_SEARCHED),
+            limit: STEPS_SEARCHED as usize,
+        };
+        let shard = self.gateway.shard_of(&view.address)?;
+        self.gateway
+            .query_shard(shard, query, Consistency::Local)
+            .await
+    }
+
+    /// Retries, answers or fails an open call, and waits for the commit.
+    ///
+    /// # Errors
+    /// If the instance or the call does not exist, or a node runs an earlier release.
+    pub async fn resolve_call(
+        &self,
+        (caller, id): (&Address, &str),
+        action: CallAction,
+        delivery: &Delivery,
+    ) -> Result<(), GatewayError> {
+        if !self.gateway.supports(vm::semantics::tracks_calls) {
+            return Err(self.gateway.upgrade_in_progress());
+        }
+        let (call, service) = self.find_call(caller, id).await?;
+        let target = match action {
+            CallAction::Retry => holder(caller, &service),
+            CallAction::Answer(_) | CallAction::Fail(_) => caller,
+        };
+        let gateway = self.gateway.header(delivery.trace.as_ref(), None)?;
+        let stamp = gateway.stamp.clone();
+        let command = Command::Call(CallRequest {
+            gateway,
+            caller: caller.clone(),
+            call,
+            action,
+        });
+        match self.gateway.admit(target, delivery, stamp, command).await {
+            Err(GatewayError::Refused(refusal)) if refusal.code == "E-not-found" => {
+                Err(GatewayError::NotFound(refusal.message))
+            }
+            other => other.map(drop),
+        }
+    }
+
+    async fn find_call(
+        &self,
+        caller: &Address,
+        id: &str,
+    ) -> Result<(CallId, Address), GatewayError> {
+        let Some(shown) = self
+            .gateway
+            .instance(caller, Consistency::Linearisable)
+            .await?
+        else {
+            return Err(self.gateway.unknown_instance(caller).await);
+        };
+        let view = &shown.view;
+        let program = self.gateway.program(view.program, caller).await?;
+        let is_running = view.status == InstanceStatus::Running;
+        let snapshot = view.snapshot.as_ref().filter(|_| is_running);
+        let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
+        let services = run.map(|run| calls_by_service(caller, &run));
+        let found = services.into_iter().flatten().find_map(|(service, calls)| {
+            let call = calls.into_iter().find(|call| id_of(call) == id)?;
+            Some((call, service))
+        });
+        found.ok_or_else(|| {
+            GatewayError::NotFound(format!(
+                "{caller} has no open call `{id}`; `troupe get {caller}` shows its open calls"
+            ))
+        })
+    }
+}
+
+fn calls_by_service(caller: &Address, run: &Worker) -> BTreeMap<Address, Vec<CallId>> {
+    let mut services: BTreeMap<Address, Vec<CallId>> = BTreeMap::new();
+    for (call, callee) in run.requests() {
+        if callee.key.is_none()
+            && let Ok(service) = Address::bare(caller.namespace().clone(), callee.name)
+        {
+            services.entry(service).or_default().push(call);
+        }
+    }
+    for calls in services.values_mut() {
+        calls.sort_by_key(ordinal);
+    }
+    services
+}
+
+/// Returns the address whose shard stores the caller's requests to a service.
+fn holder<'a>(caller: &'a Address, service: &'a Address) -> &'a Address {
+    match BuiltIn::of(service.name()) {
+        Some(_) => caller,
+        None => service,
+    }
+}
+
+/// Returns the call's number within its run, without the flags in the high bits.
+fn ordinal(call: &CallId) -> u64 {
+    call.number & ((1 << 48) - 1)
+}
+
+/// Returns the public id of a call. It includes part of the run id, so a stale id never matches a call of a later run.
+fn id_of(call: &CallId) -> String {
+    format!("{}-{}", transport::hex(&call.run[12..]), ordinal(call))
+}
+
+fn bare_view(call: &CallId, service: &Address, status: &str) -> CallView {
+    CallView {
+        id: id_of(call),
+        service: service.name().to_owned(),
+        status: status.to_owned(),
+        ..CallView::default()
+    }
+}
+
+fn request_view(call: &CallId, service: &Address, request: RequestStatus) -> CallView {
+    let (status, due_ms) = match request.state {
+        RequestState::Ready => ("pending", None),
+        RequestState::BackingOff(due_ms) => ("backing-off", Some(due_ms)),
+        RequestState::Accepted(due_ms) => ("working", Some(due_ms)),
+        RequestState::Held => ("held", None),
+    };
+    CallView {
+        attempts: request.attempts,
+        last_error: request.last_error.map(|error| CallErrorView {
+            at_ms: error.at_ms,
+            code: error.code,
+            status: error.status,
+            message: error.message,
+        }),
+        next_retry_ms: due_ms.filter(|due_ms| *due_ms < request.expires_ms),
+        expires_ms: Some(request.expires_ms),
+        ..bare_view(call, service, status)
+    }
+}
+
+/// Describes a call that has no stored request. If the script handles retries itself, the errors are replies in
+/// history.
+fn history_view(call: &CallId, service: &Address, steps: &[(u64, HistoryRecord)]) -> CallView {
+    let errors = steps.iter().filter_map(|(_, step)| match &step.input {
+        TurnInput::Reply { call: of, body, .. } if of == call => {
+            error_view(&body.data().ok()?, step.time_ms)
+        }
+        _ => None,
+    });
+    let mut errors: Vec<CallErrorView> = errors.collect();
+    CallView {
+        attempts: errors.len() as u32,
+        last_error: errors.pop(),
+        ..bare_view(call, service, "no-request")
+    }
+}
+
+fn error_view(reply: &Data, at_ms: u64) -> Option<CallErrorView> {
+    let Data::Error(error) = reply else {
+        return None;
+    };
+    let property = |name: &str| error.properties().get(&name.into());
+    let text = |name| Some(property(name)?.as_text()?.to_string_lossy());
+    Some(CallErrorView {
+        at_ms,
+        code: text("code")?,
+        status: match property("status") {
+            Some(Data::Number(status)) => Some(*status as u16),
+            _ => None,
+        },
+        message: text("message")?,
+    })
+}

@@ -1,0 +1,528 @@
+//! Forks an instance: simulates it from a past point with changed inputs, together with every instance that its
+//! messages reach.
+//!
+//! Each instance starts in its state at the fork point. If that state is no longer retained, the fork fails instead of
+//! guessing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use cluster::engine::script;
+use cluster::message::ProgramId;
+use cluster::query::PointInTime;
+use cluster::record::{HistoryRecord, MessageFate, TurnInput};
+use cluster::shard::GENERATED_KEY_PREFIX;
+use sandbox::recording::{
+    self, ForkResult, ForkSetup, ForkedInstance, Input, LaterInput, RecordedValue, RecordingError,
+    Replacement, Subscription,
+};
+use transport::{Address, HybridTime, MessageId, Stamp};
+use vm::worker::Phase;
+
+use super::recordings::{MayRead, Part};
+use super::{HistoryPoint, Inspection};
+use crate::gateway::queries::{ServedAt, StepTime};
+use crate::gateway::replaying::program_of;
+use crate::gateway::{Consistency, GatewayError};
+
+/// The maximum number of instances in a fork.
+const INSTANCES_MAX: usize = 1000;
+/// The maximum number of steps after the fork point that are read per instance.
+const LATER_MAX: u64 = 2000;
+/// The time limit for one sandbox run.
+const SANDBOX_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum duration of a fork in virtual time: 30 days.
+const FOR_MS_MAX: u64 = 30 * 24 * 3_600_000;
+/// The maximum number of reruns to add newly reached instances.
+const ROUNDS_MAX: usize = 100;
+
+/// The changes that a fork makes to history.
+#[derive(Clone, Debug, Default)]
+pub struct ForkChanges {
+    /// The messages sent to the instance at the fork point.
+    pub messages: Vec<vm::Data>,
+    /// The simulated reply of each service.
+    pub answers: BTreeMap<String, vm::Data>,
+    /// The duration in milliseconds of virtual time.
+    pub for_ms: u64,
+    /// Whether to replay the external inputs that arrived after the fork point.
+    pub is_live: bool,
+    /// The later steps whose inputs are omitted.
+    pub without: BTreeSet<u64>,
+    /// Replacement messages for later steps.
+    pub replaced: BTreeMap<u64, vm::Data>,
+}
+
+/// The fork point, which is consistent across shards.
+struct Cut {
+    at_ms: u64,
+    until_ms: u64,
+    at: HybridTime,
+    /// For inputs in the same millisecond as the fork point: whether each was processed by then.
+    processed: BTreeMap<MessageId, bool>,
+    /// Warnings about omissions from the fork.
+    warnings: BTreeSet<String>,
+}
+
+/// The forked instance and the client's read permissions.
+#[derive(Clone, Copy)]
+struct Scope<'a> {
+    root: &'a Address,
+    may_read: MayRead<'a>,
+}
+
+impl Inspection {
+    /// Simulates an instance from a past point in a sandbox. Returns the step at the fork point and the result.
+    ///
+    /// Workers that the client may not read are never loaded, because even their replies would reveal their state. They
+    /// are treated like services.
+    ///
+    /// # Errors
+    /// If the history at the fork point is no longer retained for an involved instance, or the fork exceeds its limits.
+    pub async fn fork(
+        &self,
+        address: &Address,
+        when: HistoryPoint,
+        changes: ForkChanges,
+        may_read: MayRead<'_>,
+    ) -> Result<(u64, ForkResult), GatewayError> {
+        let shard = self.gateway.shard_of(address)?;
+        let step = self.step_at(address, when).await?;
+        let steps = self.history(shard, address, step, 1).await?;
+        let taken = StepTime {
+            address: address.clone(),
+            step,
+        };
+        let at = self
+            .gateway
+            .query_shard(shard, taken, Consistency::Linearisable)
+            .await?;
+        let (Some((_, record)), Some(at)) = (steps.first(), at) else {
+            let detail = format!("step {step} of {address} is not retained");
+            return Err(GatewayError::NotFound(detail));
+        };
+        let at_ms = record.time_ms;
+        let for_ms = changes.for_ms.min(FOR_MS_MAX);
+        let mut cut = Cut {
+            at_ms,
+            until_ms: at_ms.saturating_add(for_ms),
+            warnings: BTreeSet::new(),
+            at,
+            processed: BTreeMap::from([(record.stamp.id, true)]),
+        };
+        if changes.for_ms > for_ms {
+            cut.warnings
+                .insert("the fork stops after 30 days".to_owned());
+        }
+        let own = self.reconstruct(address, Some(step), &mut cut).await?;
+        let own = own.filter(|own| own.worker.is_some()).ok_or_else(|| {
+            GatewayError::NotFound(format!(
+                "cannot fork {address} at step {step}: its run has ended"
+            ))
+        })?;
+        let mut changed = own.clone();
+        change(&mut changed, &changes)?;
+        let mut forking = ForkSetup {
+            at_ms,
+            for_ms,
+            loaded: vec![own],
+            ..ForkSetup::default()
+        };
+        let scope = Scope {
+            root: address,
+            may_read,
+        };
+        let in_flight_recipients = self.in_flight_recipients(record.stamp.id, &mut cut).await?;
+        for other in in_flight_recipients.iter().filter(|other| may_read(other)) {
+            self.join(&mut forking, other, &mut cut).await?;
+        }
+        let reproduced = self.reproduce(&forking, scope, &mut cut).await;
+        // Instances that only history reached belong to the comparison too: the change leaves them untouched.
+        let mut forking = reproduced.filter(|_| changes.is_live).unwrap_or(forking);
+        forking.loaded[0] = changed;
+        let given = changes.messages.into_iter();
+        let forking = ForkSetup {
+            injected: given.map(|message| (plain(address), message)).collect(),
+            reply_overrides: changes.answers,
+            is_live: changes.is_live,
+            stops_with_history: false,
+            ..forking
+        };
+        let (_, mut forked) = self.expand(forking, scope, &mut cut).await?;
+        forked.warnings.extend(cut.warnings);
+        Ok((step, forked))
+    }
+
+    /// Runs the fork without any change, and warns if that does not reproduce history. A sandbox cannot simulate
+    /// everything, and its own deviations must not pass for effects of a change.
+    async fn reproduce(
+        &self,
+        forking: &ForkSetup,
+        scope: Scope<'_>,
+        cut: &mut Cut,
+    ) -> Option<ForkSetup> {
+        let unchanged = ForkSetup {
+            is_live: true,
+            stops_with_history: true,
+            is_aborted: Arc::default(),
+            ..forking.clone()
+        };
+        match self.expand(unchanged, scope, cut).await {
+            Ok((forking, forked)) => {
+                let diverging = Vec::from_iter(forked.diverging());
+                if !diverging.is_empty() {
+                    cut.warnings.insert(format!(
+                        "even without a change, the fork differs from the history of {}; do not rely on its result",
+                        diverging.join(", ")
+                    ));
+                }
+                Some(ForkSetup {
+                    is_aborted: Arc::default(),
+                    ..forking
+                })
+            }
+            Err(error) => {
+                cut.warnings.insert(format!(
+                    "the fork could not be checked against history: {error}"
+                ));
+                None
+            }
+        }
+    }
+
+    /// Reruns the fork until it includes all instances and programs that its messages reach.
+    async fn expand(
+        &self,
+        mut forking: ForkSetup,
+        scope: Scope<'_>,
+        cut: &mut Cut,
+    ) -> Result<(ForkSetup, ForkResult), GatewayError> {
+        for _ in 0..ROUNDS_MAX {
+            let permit = self.replay_permits.acquire().await;
+            let (back, forked) = run(forking).await?;
+            drop(permit);
+            forking = back;
+            let new = self
+                .load_programs(&mut forking, &forked, scope, cut)
+                .await?;
+            let reached = unknown(&forking, &forked, scope.root);
+            if reached.is_empty() && !new {
+                return Ok((forking, forked));
+            }
+            if forking.loaded.len() > INSTANCES_MAX {
+                break;
+            }
+            for address in reached {
+                if (scope.may_read)(&address) {
+                    self.join(&mut forking, &address, cut).await?;
+                } else {
+                    // An address without a generated key may be a service; `load_programs` decides that.
+                    if has_generated_key(&address) {
+                        cut.warnings.insert(withheld(&address));
+                    }
+                    forking.external.insert(plain(&address));
+                }
+            }
+        }
+        Err(RecordingError::Full.into())
+    }
+
+    /// Loads the programs of newly referenced workers. Returns whether there were any.
+    async fn load_programs(
+        &self,
+        forking: &mut ForkSetup,
+        forked: &ForkResult,
+        scope: Scope<'_>,
+        cut: &mut Cut,
+    ) -> Result<bool, GatewayError> {
+        let (of, at) = (scope.root, cut.at);
+        let mut is_new = false;
+        for (name, now) in self.gateway.names(of.namespace()) {
+            if forked.names.contains(&name) && !forking.names.contains_key(&name) {
+                let worker = Address::bare(of.namespace().clone(), &name)?;
+                if !(scope.may_read)(&worker) {
+                    cut.warnings.insert(withheld(&worker));
+                    continue;
+                }
+                let served = ServedAt {
+                    name: worker.clone(),
+                    at,
+                };
+                let home = self.gateway.shard_of(&worker)?;
+                let then = self
+                    .gateway
+                    .query_shard(home, served, Consistency::Linearisable)
+                    .await?;
+                let id = then.flatten().unwrap_or(now);
+                forking
+                    .names
+                    .insert(name, self.gateway.program(id, &worker).await?);
+                is_new = true;
+            }
+        }
+        Ok(is_new)
+    }
+
+    /// Returns the recipients of messages that were in flight at the fork point.
+    async fn in_flight_recipients(
+        &self,
+        id: MessageId,
+        cut: &mut Cut,
+    ) -> Result<Vec<Address>, GatewayError> {
+        let story = self.story(id).await?;
+        let mut to = BTreeSet::new();
+        for known in story.into_iter().flat_map(|story| story.messages) {
+            let record = known.record;
+            let comes_later = record.time_ms >= cut.at_ms && record.to.key().is_some();
+            if comes_later && self.was_sent(&record.stamp, cut).await? {
+                to.insert(record.to);
+            }
+        }
+        Ok(to.into_iter().collect())
+    }
+
+    /// Returns whether a message was sent by a turn at or before the fork point. A message's stamp is later than its
+    /// turn, so close to the fork point the sending turn decides.
+    async fn was_sent(&self, stamp: &Stamp, cut: &mut Cut) -> Result<bool, GatewayError> {
+        let Some(cause) = stamp.cause.filter(|_| stamp.time > cut.at) else {
+            return Ok(stamp.time <= cut.at);
+        };
+        if stamp.time.millis() > cut.at.millis() {
+            return Ok(cut.processed.get(&cause) == Some(&true));
+        }
+        if let Some(taken) = cut.processed.get(&cause) {
+            return Ok(*taken);
+        }
+        let mut is_processed = false;
+        if let Some(known) = self.message(cause).await?
+            && let MessageFate::Applied { step, .. } = known.record.fate
+        {
+            let last = self.last_until(&known.record.to, PointInTime::Turn(cut.at));
+            is_processed = last.await? >= Some(step);
+        }
+        cut.processed.insert(cause, is_processed);
+        Ok(is_processed)
+    }
+
+    /// Adds an instance in its state at the fork point, or records that it did not exist.
+    async fn join(
+        &self,
+        forking: &mut ForkSetup,
+        address: &Address,
+        cut: &mut Cut,
+    ) -> Result<(), GatewayError> {
+        let text = plain(address);
+        if forking.loaded.iter().any(|stood| stood.instance == text) {
+            return Ok(());
+        }
+        match self.reconstruct(address, None, cut).await? {
+            Some(stood) => forking.loaded.push(stood),
+            None if has_generated_key(address) => drop(forking.external.insert(text)),
+            None => drop(forking.fresh.insert(text)),
+        }
+        Ok(())
+    }
+
+    /// Reconstructs an instance at the fork point; `None` if it did not exist.
+    async fn reconstruct(
+        &self,
+        address: &Address,
+        after: Option<u64>,
+        cut: &mut Cut,
+    ) -> Result<Option<ForkedInstance>, GatewayError> {
+        let shard = self.gateway.shard_of(address)?;
+        let Some(shown) = self
+            .gateway
+            .instance(address, Consistency::Linearisable)
+            .await?
+        else {
+            return Ok(None);
+        };
+        let after = match after {
+            Some(after) => after,
+            None => {
+                let first = shown.view.history_first;
+                self.last_before(address, first, cut).await?
+            }
+        };
+        if after == 0 && has_generated_key(address) {
+            return Ok(None);
+        }
+        let until = self
+            .step_at(address, HistoryPoint::Time(cut.until_ms))
+            .await?;
+        if until > after + LATER_MAX {
+            cut.warnings.insert(format!(
+                "only the first {LATER_MAX} of {} later steps of {address} are used; choose a shorter time",
+                until - after
+            ));
+        }
+        let part = Part {
+            of: address.clone(),
+            first: after + 1,
+            last: until.clamp(after + 1, after + LATER_MAX),
+            may_grow: false,
+        };
+        let ran = self.replay_with_timers(shard, part).await?;
+        let gone = || GatewayError::Gone {
+            first: (after + 1).to_string(),
+        };
+        let first = ran.steps.first().and_then(|(_, first)| program_of(first));
+        let id = ran.program.or(first).ok_or_else(gone)?;
+        let program = self.gateway.program(id, address).await?;
+        let before = ran
+            .before
+            .map(|(.., snapshot)| script::run(&program, &snapshot));
+        let worker = before.transpose().map_err(GatewayError::NotFound)?;
+        if after > 0 && worker.is_none() {
+            return Err(gone());
+        }
+        Ok(Some(ForkedInstance {
+            instance: plain(address),
+            later: self.later(address, &ran.steps, id, cut).await?,
+            program,
+            worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
+            timers: ran.timers.into_iter().collect(),
+            sources: ran
+                .subscriptions
+                .into_iter()
+                .map(Subscription::from)
+                .collect(),
+        }))
+    }
+
+    /// Returns the instance's last step at or before the fork point; 0 if it started later.
+    async fn last_before(
+        &self,
+        address: &Address,
+        first: u64,
+        cut: &Cut,
+    ) -> Result<u64, GatewayError> {
+        match self.last_until(address, PointInTime::Turn(cut.at)).await? {
+            Some(last) => Ok(last),
+            None if first == 1 => Ok(0),
+            None => Err(GatewayError::Gone {
+                first: first.to_string(),
+            }),
+        }
+    }
+
+    /// Returns the instance's inputs after the fork point, up to the first change of program.
+    async fn later(
+        &self,
+        of: &Address,
+        steps: &[(u64, HistoryRecord)],
+        program: ProgramId,
+        cut: &mut Cut,
+    ) -> Result<Vec<LaterInput>, GatewayError> {
+        let mut later = Vec::new();
+        for (at, (number, record)) in steps.iter().enumerate() {
+            let begins = program_of(record);
+            if begins.is_some_and(|other| other != program) {
+                cut.warnings.insert(format!(
+                    "{of} changed its program at step {number}; that step and later ones are not used"
+                ));
+                break;
+            }
+            // A start that was triggered by the following message counts as sent with that message.
+            let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
+            let next = next.filter(|next| begins.is_some() && record.stamp.cause == Some(next.id));
+            let stamp = next.unwrap_or(&record.stamp);
+            if let Some(step) = recording::step_of(of, *number, record)? {
+                later.push(LaterInput {
+                    was_sent: self.was_sent(stamp, cut).await?,
+                    replacement: Replacement::Same,
+                    is_idle_end: matches!(record.input, TurnInput::Idle),
+                    step,
+                });
+            }
+        }
+        Ok(later)
+    }
+}
+
+/// Returns the reached instances that have not been looked up yet.
+fn unknown(forking: &ForkSetup, forked: &ForkResult, of: &Address) -> Vec<Address> {
+    let is_known = |address: &Address| {
+        let text = plain(address);
+        let is_not_there = [&forking.fresh, &forking.external];
+        is_not_there.iter().any(|known| known.contains(&text))
+            || forking.loaded.iter().any(|one| one.instance == text)
+    };
+    let reached = forked.instances.iter();
+    let reached =
+        reached.filter_map(|to| Address::new(of.namespace().clone(), to.name(), to.key()).ok());
+    reached.filter(|address| !is_known(address)).collect()
+}
+
+fn withheld(address: &Address) -> String {
+    let (namespace, name) = (address.namespace(), address.name());
+    format!(
+        "{name} does not run in the fork, which needs \"read {namespace}/{name}\"; only its recorded replies are used"
+    )
+}
+
+/// Returns whether the key was generated by the runtime. A message cannot start such an instance.
+fn has_generated_key(address: &Address) -> bool {
+    let key = address.key();
+    key.is_some_and(|key| key.starts_with(GENERATED_KEY_PREFIX))
+}
+
+/// Returns `NAME/KEY` without the namespace, as scripts see it.
+fn plain(address: &Address) -> String {
+    match address.key() {
+        Some(key) => format!("{}/{key}", address.name()),
+        None => address.name().to_owned(),
+    }
+}
+
+/// Omits or replaces later inputs as requested.
+fn change(own: &mut ForkedInstance, changes: &ForkChanges) -> Result<(), GatewayError> {
+    let without = changes
+        .without
+        .iter()
+        .map(|step| (step, Replacement::Dropped));
+    let replaced = changes.replaced.iter();
+    let replaced =
+        replaced.map(|(step, message)| (step, Replacement::Message(RecordedValue::of(message))));
+    for (step, instead) in without.chain(replaced) {
+        let mut later = own.later.iter_mut();
+        let found = later
+            .find(|later| later.step.step == *step)
+            .filter(|later| {
+                matches!(
+                    later.step.input,
+                    Input::Message { .. } | Input::Reply { .. }
+                )
+            });
+        let found = found.ok_or_else(|| {
+            let detail = "is not a message received between the fork point and the end of the fork";
+            GatewayError::BadRequest(format!("step {step} of {} {detail}", own.instance))
+        })?;
+        found.replacement = instead;
+    }
+    Ok(())
+}
+
+async fn run(forking: ForkSetup) -> Result<(ForkSetup, ForkResult), GatewayError> {
+    let is_abandoned = Arc::clone(&forking.is_aborted);
+    let mut ran = tokio::task::spawn_blocking(move || {
+        let forked = forking.run();
+        (forking, forked)
+    });
+    let in_time = tokio::time::timeout(SANDBOX_TIMEOUT, &mut ran).await;
+    let ran = match in_time {
+        Ok(ran) => ran,
+        Err(_) => {
+            is_abandoned.store(true, Ordering::Relaxed);
+            ran.await
+        }
+    };
+    let (forking, forked) = ran.map_err(|error| GatewayError::Unavailable {
+        detail: format!("internal error in the fork: {error}"),
+        unknown: false,
+    })?;
+    Ok((forking, forked?))
+}

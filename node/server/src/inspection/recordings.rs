@@ -1,0 +1,475 @@
+//! Exports the history of instances as a recording, which `troupe test` can replay.
+//!
+//! Every step is replayed and checked against history. A recording starts at the start of a run, or at a step after
+//! which the worker waits at the same point as after its start.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::engine::script;
+use cluster::message::ProgramId;
+use cluster::record::{HistoryRecord, MessageFate, TurnInput};
+use cluster::replay::Subscriptions;
+use sandbox::recording::{self, Recording, RecordingError, Replay, Step};
+use transport::{Address, HybridTime, MessageId, ShardId};
+use vm::Program;
+
+use super::{HistoryPoint, Inspection, Story};
+use crate::gateway::replaying::program_of;
+use crate::gateway::{Consistency, GatewayError};
+
+/// The maximum number of steps per instance.
+const STEPS_MAX: u64 = 10_000;
+/// The maximum number of instances.
+const INSTANCES_MAX: usize = 200;
+
+/// Whether the client of a request may read the worker of an address.
+pub(super) type MayRead<'a> = &'a (dyn Fn(&Address) -> bool + Sync);
+
+/// Selects the history to record.
+#[derive(Clone, Debug, Default)]
+pub struct RecordingOptions {
+    /// The instances to record, with their children.
+    pub instances: Vec<Address>,
+    /// Records every instance that processed a message of this message's story.
+    pub story: Option<MessageId>,
+    /// The start; `None` for the oldest retained step.
+    pub from: Option<HistoryPoint>,
+    /// The end; `None` for now.
+    pub until: Option<HistoryPoint>,
+    /// The paths of the properties to anonymize.
+    pub hide: Vec<String>,
+}
+
+/// A range of an instance's steps.
+#[derive(Clone)]
+pub(super) struct Part {
+    pub(super) of: Address,
+    pub(super) first: u64,
+    pub(super) last: u64,
+    /// Whether the range may be extended back to the start of the run if a recording cannot start at `first`.
+    pub(super) may_grow: bool,
+}
+
+/// A step, the send time of its input, and the program if the step starts a run.
+type GatheredStep = (HybridTime, Step, Option<ProgramId>);
+
+/// The histories and programs collected for a recording.
+#[derive(Clone, Default)]
+struct Gathered {
+    histories: BTreeMap<Address, Vec<GatheredStep>>,
+    programs: BTreeMap<ProgramId, Arc<Program>>,
+}
+
+/// The result of replaying a range of steps.
+pub(super) struct ReplayedPart {
+    part: Part,
+    pub(super) steps: Vec<(u64, HistoryRecord)>,
+    /// The step before the range, with the snapshot of the run after it.
+    pub(super) before: Option<(u64, HistoryRecord, Bytes)>,
+    /// The program of that run.
+    pub(super) program: Option<ProgramId>,
+    /// The due times of the run's timers. Includes only timers set since the replay started.
+    pub(super) timers: BTreeMap<u64, u64>,
+    /// The run's open subscriptions. Includes only those opened since the replay started.
+    pub(super) subscriptions: Subscriptions,
+}
+
+impl Inspection {
+    /// Builds a recording. Children and story members that the client may not read are omitted.
+    ///
+    /// # Errors
+    /// If an instance or step does not exist, the start of a run is no longer retained, or a property cannot be
+    /// anonymized.
+    pub async fn recording(
+        &self,
+        options: RecordingOptions,
+        may_read: MayRead<'_>,
+    ) -> Result<Recording, GatewayError> {
+        let mut gathered = Gathered::default();
+        for part in self.parts(&options, may_read).await? {
+            self.gather(&mut gathered, part).await?;
+        }
+        loop {
+            let recording = compute(&gathered, Vec::new()).await?;
+            let known = gathered.histories.len();
+            for child in children(&recording, &gathered) {
+                // A child that ended long ago has been pruned; its messages become external inputs.
+                if may_read(&child)
+                    && let Some(part) = self.retained_part(&child).await?
+                {
+                    self.gather(&mut gathered, part).await?;
+                }
+            }
+            if gathered.histories.len() == known {
+                return match options.hide.is_empty() {
+                    true => Ok(recording),
+                    false => compute(&gathered, options.hide).await,
+                };
+            }
+        }
+    }
+
+    /// Resolves the selection to step ranges.
+    async fn parts(
+        &self,
+        options: &RecordingOptions,
+        may_read: MayRead<'_>,
+    ) -> Result<Vec<Part>, GatewayError> {
+        let mut parts = Vec::new();
+        for address in &options.instances {
+            let Some(mut part) = self.retained_part(address).await? else {
+                return Err(self.gateway.unknown_instance(address).await);
+            };
+            if let Some(from) = options.from {
+                part.first = self.step_at(address, from).await?.max(1);
+                part.may_grow = false;
+            }
+            if let Some(until) = options.until {
+                part.last = self.step_at(address, until).await?;
+            }
+            parts.push(part);
+        }
+        if let Some(id) = options.story {
+            parts.extend(self.parts_of_story(id, may_read).await?);
+        }
+        Ok(parts)
+    }
+
+    /// Returns the range of an instance's retained steps.
+    async fn retained_part(&self, address: &Address) -> Result<Option<Part>, GatewayError> {
+        let shown = self
+            .gateway
+            .instance(address, Consistency::Linearisable)
+            .await?;
+        Ok(shown.map(|shown| Part {
+            of: address.clone(),
+            first: shown.view.history_first,
+            last: shown.view.step,
+            may_grow: true,
+        }))
+    }
+
+    /// Returns the messages of a story whose receivers the client may read. Knowing an id grants no access to other
+    /// namespaces.
+    pub(super) async fn readable_story(
+        &self,
+        id: MessageId,
+        may_read: MayRead<'_>,
+    ) -> Result<Option<Story>, GatewayError> {
+        let Some(mut story) = self.story(id).await? else {
+            return Ok(None);
+        };
+        story.messages.retain(|known| may_read(&known.record.to));
+        Ok(Some(story).filter(|story| !story.messages.is_empty()))
+    }
+
+    async fn parts_of_story(
+        &self,
+        id: MessageId,
+        may_read: MayRead<'_>,
+    ) -> Result<Vec<Part>, GatewayError> {
+        let story = self.readable_story(id, may_read).await?.ok_or_else(|| {
+            GatewayError::NotFound(format!(
+                "message {id} is unknown or its history is no longer retained"
+            ))
+        })?;
+        let mut parts: BTreeMap<Address, Part> = BTreeMap::new();
+        for known in story.messages {
+            let (MessageFate::Applied { step, .. } | MessageFate::Started { step: Some(step) }) =
+                known.record.fate
+            else {
+                continue;
+            };
+            let of = known.record.to;
+            let part = parts.entry(of.clone()).or_insert(Part {
+                of,
+                first: step,
+                last: step,
+                may_grow: true,
+            });
+            (part.first, part.last) = (part.first.min(step), part.last.max(step));
+        }
+        Ok(parts.into_values().collect())
+    }
+
+    /// Collects an instance's steps, from the start of a run or from a state in which a run can start.
+    async fn gather(&self, gathered: &mut Gathered, part: Part) -> Result<(), GatewayError> {
+        if gathered.histories.len() >= INSTANCES_MAX {
+            return Err(too_long(&format!("more than {INSTANCES_MAX} instances")));
+        }
+        let shard = self.gateway.shard_of(&part.of)?;
+        let mut replayed = self.replay_part(shard, part).await?;
+        let is_moved = |record: &HistoryRecord| matches!(record.input, TurnInput::Migrated { .. });
+        let moved = replayed
+            .steps
+            .iter()
+            .rev()
+            .find(|(_, record)| is_moved(record));
+        if let Some((moved, _)) = moved {
+            // Steps before a migration ran a different program, so the current one cannot replay them.
+            replayed.part.first = moved + 1;
+            replayed.part.may_grow = false;
+            replayed = self.replay_part(shard, replayed.part).await?;
+        }
+        let initial = match replayed.steps.first() {
+            Some((_, first)) if !starts_run(first) => {
+                self.initial_step(gathered, shard, &replayed).await
+            }
+            _ => Ok(None),
+        };
+        let initial = match initial {
+            Err(GatewayError::Recording(RecordingError::LateStart(_)))
+                if replayed.part.may_grow =>
+            {
+                replayed = self.replay_from_start(shard, replayed.part).await?;
+                None
+            }
+            initial => initial?,
+        };
+        let mut steps = Vec::from_iter(initial);
+        for (number, record) in &replayed.steps {
+            let program = program_of(record);
+            if let Some(program) = program {
+                self.load_recorded_program(gathered, shard, program).await?;
+            }
+            let step = recording::step_of(&replayed.part.of, *number, record)?;
+            steps.extend(step.map(|step| (record.stamp.time, step, program)));
+        }
+        gathered.histories.insert(replayed.part.of, steps);
+        Ok(())
+    }
+
+    /// Builds the initial step of a recording that starts mid-run, from the state before the range.
+    async fn initial_step(
+        &self,
+        gathered: &mut Gathered,
+        shard: ShardId,
+        replayed: &ReplayedPart,
+    ) -> Result<Option<GatheredStep>, GatewayError> {
+        let of = &replayed.part.of;
+        let gone = || {
+            let what = format!(
+                "the state of {of} before step {} is not retained; use --from to record from a later step",
+                replayed.part.first
+            );
+            RecordingError::LateStart(what)
+        };
+        let (step, record, snapshot) = replayed.before.as_ref().ok_or_else(gone)?;
+        let id = replayed.program.ok_or_else(gone)?;
+        let program = self.load_recorded_program(gathered, shard, id).await?;
+        let worker = script::run(&program, snapshot).map_err(|_| gone())?;
+        let last = recording::step_without_input(of, *step, record);
+        let initial_step = recording::late_start(&worker, &program, &last)?;
+        Ok(Some((record.stamp.time, initial_step, Some(id))))
+    }
+
+    /// Replays the range from the last start before it or, if that was pruned, from the first start within it.
+    async fn replay_from_start(
+        &self,
+        shard: ShardId,
+        mut part: Part,
+    ) -> Result<ReplayedPart, GatewayError> {
+        let first = part.first;
+        let oldest = self.retained_part(&part.of).await?;
+        part.first = oldest.map_or(1, |oldest| oldest.first);
+        let mut replayed = self.replay_part(shard, part).await?;
+        let starts = replayed
+            .steps
+            .iter()
+            .filter(|(_, record)| starts_run(record));
+        let starts: Vec<u64> = starts.map(|(number, _)| *number).collect();
+        let before = starts.iter().rev().find(|number| **number <= first);
+        let Some(start) = before.or(starts.first()).copied() else {
+            let what = format!(
+                "{} is mid-run at step {first} and the start of the run is no longer retained; use --from to \
+                 choose a step after which it waits at the same point as after its start",
+                replayed.part.of
+            );
+            return Err(RecordingError::LateStart(what).into());
+        };
+        replayed.steps.retain(|(number, _)| *number >= start);
+        Ok(replayed)
+    }
+
+    /// Loads a program into `gathered` and returns it.
+    async fn load_recorded_program(
+        &self,
+        gathered: &mut Gathered,
+        shard: ShardId,
+        id: ProgramId,
+    ) -> Result<Arc<Program>, GatewayError> {
+        if let Some(program) = gathered.programs.get(&id) {
+            return Ok(Arc::clone(program));
+        }
+        let bytes = self.installed(shard, id).await?;
+        let decoded = bytes.map(|bytes| script::decode(&bytes));
+        let missing = || Err("it is no longer retained".to_owned());
+        let program = decoded
+            .unwrap_or_else(missing)
+            .map_err(|why| GatewayError::NotFound(format!("cannot replay program {id}: {why}")))?;
+        let program = Arc::new(program);
+        gathered.programs.insert(id, Arc::clone(&program));
+        Ok(program)
+    }
+
+    /// Like [`Inspection::replay_part`], but starts at the oldest retained step if feasible, so that all timers are known.
+    pub(super) async fn replay_with_timers(
+        &self,
+        shard: ShardId,
+        part: Part,
+    ) -> Result<ReplayedPart, GatewayError> {
+        let oldest = self
+            .retained_part(&part.of)
+            .await?
+            .map_or(1, |oldest| oldest.first);
+        if part.first - oldest.min(part.first) <= 2 * STEPS_MAX {
+            let replayed = self.replay_from(shard, part.clone(), false).await?;
+            if replayed.before.is_some() {
+                return Ok(replayed);
+            }
+        }
+        self.replay_from(shard, part, true).await
+    }
+
+    /// Replays a range of steps from the nearest frame.
+    pub(super) async fn replay_part(
+        &self,
+        shard: ShardId,
+        part: Part,
+    ) -> Result<ReplayedPart, GatewayError> {
+        self.replay_from(shard, part, true).await
+    }
+
+    async fn replay_from(
+        &self,
+        shard: ShardId,
+        part: Part,
+        from_frame: bool,
+    ) -> Result<ReplayedPart, GatewayError> {
+        if part.last.saturating_sub(part.first) >= STEPS_MAX {
+            let steps = part.last - part.first + 1;
+            return Err(too_long(&format!("{steps} steps of {}", part.of)));
+        }
+        let of = part.of.clone();
+        let mut replay = self.new_replay(&of);
+        let mut begins = 0;
+        let mut replayed = ReplayedPart {
+            part,
+            steps: Vec::new(),
+            before: None,
+            program: None,
+            timers: BTreeMap::new(),
+            subscriptions: Subscriptions::new(),
+        };
+        let before = replayed.part.first.saturating_sub(1);
+        if from_frame && let Some((step, frame)) = self.frame(shard, &of, before).await? {
+            self.resume(shard, &mut replay, step, &frame).await?;
+            begins = step + 1;
+            replayed.program = Some(frame.program);
+            if step == before {
+                let left = self.history(shard, &of, step, 1).await?;
+                let left = left.into_iter().find(|(number, _)| *number == step);
+                replayed.before = left.map(|(step, record)| (step, record, frame.snapshot));
+            }
+        }
+        let (replay, replayed) = self
+            .replay_steps(
+                (shard, &of, begins),
+                None,
+                replay,
+                replayed,
+                |replayed, number, record, replay| {
+                    let Part { first, last, .. } = replayed.part;
+                    if number < first {
+                        replayed.program = program_of(&record).or(replayed.program);
+                    }
+                    if number + 1 == first {
+                        let run = replay.snapshot();
+                        replayed.timers.clone_from(replay.timers());
+                        replayed.subscriptions.clone_from(replay.subscriptions());
+                        replayed.before = run.map(|run| (number, record, run));
+                    } else if (first..=last).contains(&number) {
+                        replayed.steps.push((number, record));
+                    }
+                    number < last
+                },
+            )
+            .await?;
+        match replay.replayed().first_difference {
+            None => Ok(replayed),
+            Some(step) => Err(GatewayError::ReplayDiffers(format!(
+                "the replay of step {step} of {of} differs from history"
+            ))),
+        }
+    }
+}
+
+fn starts_run(record: &HistoryRecord) -> bool {
+    matches!(
+        record.input,
+        TurnInput::Start { .. } | TurnInput::Restart { .. }
+    )
+}
+
+/// Replays the collected steps and builds the recording.
+async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, GatewayError> {
+    let gathered = gathered.clone();
+    let computed = tokio::task::spawn_blocking(move || {
+        let mut started = BTreeMap::new();
+        let histories = gathered.histories.into_values().map(|steps| {
+            let steps = steps.into_iter().map(|(sent, step, program)| {
+                started.extend(program.map(|program| ((step.of.clone(), step.step), program)));
+                (sent, step)
+            });
+            steps.collect::<Vec<_>>()
+        });
+        let steps = recording::merge(histories.collect());
+        let mut recording = Recording {
+            steps,
+            ..Recording::default()
+        };
+        let programs = |step: &Step, _: &str| {
+            let id = started.get(&(step.of.clone(), step.step))?;
+            gathered.programs.get(id).cloned()
+        };
+        Replay::new(&programs).record(&mut recording)?;
+        if !hide.is_empty() {
+            // Anonymizing may change addresses, so identify runs by id.
+            let runs = recording.steps.iter().filter_map(|step| {
+                let id = started.get(&(step.of.clone(), step.step))?;
+                Some(((step.run, step.step), gathered.programs.get(id)?.clone()))
+            });
+            let runs: BTreeMap<_, _> = runs.collect();
+            let programs = |step: &Step, _: &str| runs.get(&(step.run, step.step)).cloned();
+            recording::redact(&mut recording, &hide, &programs)?;
+        }
+        Ok::<_, RecordingError>(recording)
+    });
+    let computed = computed.await.map_err(|error| GatewayError::Unavailable {
+        detail: format!("internal error in the recording: {error}"),
+        unknown: false,
+    })?;
+    Ok(computed?)
+}
+
+/// Returns the children of recorded instances that are not recorded yet.
+fn children(recording: &Recording, gathered: &Gathered) -> Vec<Address> {
+    let Some(parent) = gathered.histories.keys().next() else {
+        return Vec::new();
+    };
+    let sent = recording.steps.iter().flat_map(|step| &step.sent);
+    let spawned = sent.filter(|sent| sent.kind == "spawn");
+    let spawned =
+        spawned.filter_map(|sent| Address::parse(parent.namespace().clone(), &sent.to).ok());
+    spawned
+        .filter(|child| !gathered.histories.contains_key(child))
+        .collect()
+}
+
+fn too_long(what: &str) -> GatewayError {
+    GatewayError::BadRequest(format!(
+        "{what} exceed the limit of a recording; narrow the range with --from and --until"
+    ))
+}

@@ -1,0 +1,148 @@
+//! Collects the records of a message, or of its whole story, from all shards.
+//!
+//! A message id starts with its story's tag, so each shard finds its part without an index.
+
+use futures::future::try_join_all;
+use transport::{MessageId, ShardId, Stamp, TraceContext};
+
+use super::Inspection;
+use crate::gateway::MessageInfo;
+use crate::gateway::queries::{self, Message};
+use crate::gateway::{Consistency, GatewayError};
+
+/// The maximum number of messages collected per story. A daemon's story may never end.
+pub(super) const STORY_MESSAGES_MAX: usize = 10_000;
+
+/// The maximum number of ancestors looked up individually if a story is truncated.
+const CAUSES_MAX: usize = 100;
+
+/// The messages that follow from one request.
+#[derive(Clone, Debug)]
+pub struct Story {
+    /// The first message.
+    pub root: MessageId,
+    /// The story's trace context.
+    pub trace: Option<TraceContext>,
+    /// The messages, ordered by time.
+    pub messages: Vec<MessageInfo>,
+    /// Whether the story reaches the limit of messages, so that messages may be missing.
+    pub is_truncated: bool,
+}
+
+impl Inspection {
+    /// Returns the most advanced record of a message. A shard that only routed it has a record too.
+    ///
+    /// # Errors
+    /// If a shard cannot be read.
+    pub async fn message(&self, id: MessageId) -> Result<Option<MessageInfo>, GatewayError> {
+        let known = self.message_everywhere(id).await?;
+        Ok(known.into_iter().max_by_key(MessageInfo::rank))
+    }
+
+    async fn message_everywhere(&self, id: MessageId) -> Result<Vec<MessageInfo>, GatewayError> {
+        let read = self.gateway.shards().into_iter().map(|shard| async move {
+            let read = self
+                .gateway
+                .query_shard(shard, Message(id), Consistency::Linearisable);
+            let known = |(record, kind)| MessageInfo {
+                shard,
+                record,
+                kind,
+            };
+            read.await.map(|found| found.map(known))
+        });
+        Ok(try_join_all(read).await?.into_iter().flatten().collect())
+    }
+
+    /// Returns the story of a message; `None` if no shard has it. If truncation would omit the message, returns its
+    /// ancestors and the later messages instead.
+    ///
+    /// # Errors
+    /// If a shard cannot be read.
+    pub async fn story(&self, id: MessageId) -> Result<Option<Story>, GatewayError> {
+        let known = self.message_everywhere(id).await?;
+        let Some(first) = known.first() else {
+            return Ok(None);
+        };
+        let stamp = first.record.stamp.clone();
+        let mut messages = self.messages_after(&stamp, None).await?;
+        let is_truncated = messages.len() >= STORY_MESSAGES_MAX;
+        messages.truncate(STORY_MESSAGES_MAX);
+        if !messages.iter().any(|known| known.record.stamp.id == id) {
+            let mut later = self.messages_after(&stamp, Some(id)).await?;
+            later.retain(|known| known.record.stamp.time >= stamp.time);
+            messages = self.causes(known).await?;
+            messages.extend(later);
+            messages.truncate(STORY_MESSAGES_MAX);
+        }
+        Ok(Some(Story {
+            root: stamp.root,
+            trace: Some(stamp.trace),
+            messages,
+            is_truncated,
+        }))
+    }
+
+    /// Returns a message preceded by its nearest [`CAUSES_MAX`] ancestors.
+    async fn causes(&self, known: Vec<MessageInfo>) -> Result<Vec<MessageInfo>, GatewayError> {
+        let mut chain = vec![known];
+        while chain.len() <= CAUSES_MAX
+            && let Some(cause) = chain
+                .last()
+                .and_then(|known| known.first()?.record.stamp.cause)
+        {
+            chain.push(self.message_everywhere(cause).await?);
+        }
+        Ok(chain.into_iter().rev().flatten().collect())
+    }
+
+    /// Returns the messages of a story ordered by time, starting after `after` if given.
+    async fn messages_after(
+        &self,
+        stamp: &Stamp,
+        after: Option<MessageId>,
+    ) -> Result<Vec<MessageInfo>, GatewayError> {
+        let parts = self.gateway.shards().into_iter();
+        let parts = parts.map(|shard| self.story_part(shard, stamp, after));
+        let mut messages: Vec<_> = try_join_all(parts).await?.into_iter().flatten().collect();
+        messages.sort_by_key(|known| {
+            let record = &known.record;
+            (record.stamp.time, record.time_ms, record.stamp.id)
+        });
+        Ok(messages)
+    }
+
+    async fn story_part(
+        &self,
+        shard: ShardId,
+        stamp: &Stamp,
+        mut after: Option<MessageId>,
+    ) -> Result<Vec<MessageInfo>, GatewayError> {
+        let mut part = Vec::new();
+        while part.len() < STORY_MESSAGES_MAX {
+            let story = queries::Story {
+                id: stamp.id,
+                after,
+            };
+            let page = self
+                .gateway
+                .query_shard(shard, story, Consistency::Linearisable)
+                .await?;
+            after = page.last().map(|(record, _)| record.stamp.id);
+            let full = page.len() == cluster::limits::PAGE_ROWS_MAX;
+            // Two stories may share a tag.
+            let mine = page
+                .into_iter()
+                .filter(|(record, _)| record.stamp.root == stamp.root);
+            part.extend(mine.map(|(record, kind)| MessageInfo {
+                shard,
+                record,
+                kind,
+            }));
+            if !full {
+                break;
+            }
+        }
+        Ok(part)
+    }
+}
