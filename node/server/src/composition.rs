@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use cluster::engine::script::ScriptEngine;
 use cluster_raft::latencies::Latencies;
 use cluster_raft::membership::discovery::Discovery;

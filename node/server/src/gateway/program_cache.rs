@@ -13,7 +13,7 @@ const COUNT_MAX: usize = 64;
 const BYTES_MAX: usize = 32 << 20;
 
 /// An LRU cache keyed by program id.
-pub(super) struct ProgramCache<T> {
+pub(crate) struct ProgramCache<T> {
     state: Mutex<CacheState<T>>,
 }
 
