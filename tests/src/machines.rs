@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use namespaces::Network;
 
-use crate::services::allows_missing;
+use crate::optional::allows_missing;
 
 /// Where a process runs: this machine by default.
 #[derive(Clone, Debug, Default)]

@@ -11,7 +11,13 @@ const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 /// Tries until there is a value, and returns it. Panics with `what` when `patience` has passed; a try that has
 /// begun is not interrupted.
 pub fn until<T>(what: &str, patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
-    try_until(patience, &mut attempt).unwrap_or_else(|| panic!("waited {patience:?} for {what}"))
+    try_until(patience, &mut attempt).unwrap_or_else(|| panic!("TIMEOUT: waited {patience:?} for {what}"))
+}
+
+/// Like [`until`], for a condition that Troupe guarantees: an acknowledged message arrives, a total adds up, replicas
+/// agree. Expiry may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
+pub fn assert_eventually<T>(what: &str, timeout: Duration, attempt: impl FnMut() -> Option<T>) -> T {
+    try_until(timeout, attempt).unwrap_or_else(|| panic!("expected {what} within {timeout:?}"))
 }
 
 /// As [`until`], for a caller that has more to say about a failure: `None` when `patience` has passed.
@@ -30,7 +36,7 @@ pub fn try_until<T>(patience: Duration, mut attempt: impl FnMut() -> Option<T>) 
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, try_until, until};
+    use super::{Duration, assert_eventually, try_until, until};
 
     #[test]
     fn returns_the_first_value() {
@@ -40,6 +46,18 @@ mod tests {
             (tries == 3).then_some(tries)
         });
         assert_eq!(value, 3);
+    }
+
+    #[test]
+    fn only_until_marks_its_panic_as_a_timeout() {
+        let message = |wait: fn()| {
+            let panic = std::panic::catch_unwind(wait).unwrap_err();
+            *panic.downcast::<String>().unwrap()
+        };
+        let retried = message(|| until("a port", Duration::ZERO, || None));
+        assert_eq!(retried, "TIMEOUT: waited 0ns for a port");
+        let fatal = message(|| assert_eventually("a total", Duration::ZERO, || None));
+        assert_eq!(fatal, "expected a total within 0ns");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-// Every command with typed messages, states and refs: what is right has to compile in strict mode.
+// Uses every command with typed messages, states and refs. This file must compile in strict mode.
 
 import { act as makeWorker, type Address } from "troupe";
 
@@ -13,7 +13,7 @@ export const Bank = act<Account, { limit: number; items: string[] }, { paid: num
   (self, { outbox, config, complete, fail }) =>
     withState(() => ({ balance: 0, last: null as string | null, seen: [] }), state =>
       whileLoop(loop => sequence(() => [
-        // The type guard that TypeScript infers, one that is written, and none.
+        // An inferred type guard, an explicit one, and none.
         waitFor((m: Account) => m.type === "DEPOSIT", deposit => sequence(({ done }) => [
           modifyState(state, computeState([deposit], d => s => ({ ...s, balance: s.balance + d.amount }))),
           modifyState(state, s => ({ ...s, seen: [...s.seen, "any"] })),
@@ -79,7 +79,7 @@ export const Asks = act((self, { outbox }) =>
     send(outbox, readState(question, q => ({ at: now(), id: uuid(), q }))),
   ])));
 
-// Functions of our own that make commands.
+// User-defined functions that return commands.
 function book(state: Troupe.StateHandle<{ sum: number }>, message: Troupe.MessageHandle<Deposit>): Troupe.Command {
   return modifyState(state, computeState([message], m => s => ({ sum: s.sum + m.amount })));
 }

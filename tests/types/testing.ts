@@ -13,7 +13,7 @@ describe("the bank", () => {
     expect(bank.status).toBe("waiting");
     // @ts-expect-error: no message has that type
     await bank.processMessage({ type: "DEPOSITT", amount: 1 });
-    // @ts-expect-error: the config is another
+    // @ts-expect-error: the config has the wrong type
     new Bank({ config: { limit: "5", items: [] } });
     // @ts-expect-error: no run has that status
     const ended: boolean = bank.status === "over";
@@ -24,7 +24,7 @@ test("running banks take this script", () => {
   const story = {};
   expect(Bank).toSurvive(story);
   expect(Bank).toSurvive(story, { accept: ["order", "shape"], place: "14=22" });
-  // @ts-expect-error: nothing is accepted by that word
+  // @ts-expect-error: an invalid `accept` value
   expect(Bank).toSurvive(story, { accept: "all" });
 });
 
@@ -36,6 +36,6 @@ test("the test says what sources say", async () => {
   await watches.setSource(effect(Rates, { pair: "EURUSD" }), { rate: 3 });
   await watches.setSource(Exposure("ann"), new RangeError("unknown"));
   const read: string[] = watches.sources;
-  // @ts-expect-error: the function is one of numbers
+  // @ts-expect-error: the function returns a number
   await watches.setSource(Exposure("ann"), "much");
 });

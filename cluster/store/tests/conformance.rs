@@ -39,7 +39,7 @@ impl Subject for Disk {
 }
 
 fn seed() -> u64 {
-    let given = std::env::var("TROUPE_SEED").ok();
+    let given = std::env::var("TROUPE_TEST_SEED").ok();
     given.map_or(20_261, |seed| seed.parse().unwrap())
 }
 

@@ -115,7 +115,7 @@ fn flushed(directory: &Path, group: u32) -> u64 {
 }
 
 fn seed() -> u64 {
-    let given = std::env::var("TROUPE_SEED").ok();
+    let given = std::env::var("TROUPE_TEST_SEED").ok();
     given.map_or(20_262, |seed| seed.parse().unwrap())
 }
 

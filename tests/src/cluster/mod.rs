@@ -333,6 +333,11 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             for node in &self.nodes {
+                // `./test` must see these lines even if they are old, or it would retry the test.
+                let is_fatal = |line: &&str| line.contains("panicked") || line.contains("E-diverged");
+                for line in node.output().lines().filter(is_fatal) {
+                    eprintln!("{}: {line}", node.name);
+                }
                 eprintln!(
                     "---- the last lines of {}:\n{}",
                     node.name,

@@ -89,7 +89,7 @@ impl Node {
         });
         assert!(
             ready.is_some(),
-            "{} is not ready:\n{}",
+            "TIMEOUT: {} is not ready:\n{}",
             self.name,
             self.last_output()
         );
@@ -135,14 +135,14 @@ impl Node {
     pub fn stop(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
         let ended = process.terminate(PATIENCE);
-        ended.unwrap_or_else(|| panic!("{} does not end:\n{}", self.name, self.last_output()))
+        ended.unwrap_or_else(|| panic!("TIMEOUT: {} did not exit after SIGTERM:\n{}", self.name, self.last_output()))
     }
 
     /// Waits until it ends by itself. Panics when it does not.
     pub fn await_end(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
         let ended = try_until(PATIENCE, || process.ended());
-        ended.unwrap_or_else(|| panic!("{} goes on:\n{}", self.name, self.last_output()))
+        ended.unwrap_or_else(|| panic!("TIMEOUT: {} did not exit:\n{}", self.name, self.last_output()))
     }
 
     /// The memory that its process has resident, in bytes.

@@ -137,7 +137,7 @@ pub fn run(command: &mut Command) -> Ended {
         .unwrap_or_else(|error| panic!("{command:?} does not start: {error}"));
     let Some(status) = end(&mut child) else {
         panic!(
-            "{command:?} runs for more than {DEADLINE:?}:\n{}{}",
+            "TIMEOUT: {command:?} ran for more than {DEADLINE:?}:\n{}{}",
             text("stdout"),
             text("stderr")
         );

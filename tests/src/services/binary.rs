@@ -4,8 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-/// Set to `1` by a user whose machine cannot have every service.
-const ALLOW_MISSING: &str = "TROUPE_TEST_ALLOW_MISSING";
+use crate::optional::{ALLOW_MISSING, allows_missing};
 
 /// The path of `nats-server`. `None`, with a line on standard error, only where the user allows it to be
 /// missing; panics otherwise.
@@ -26,11 +25,6 @@ pub fn jaeger_server() -> Option<PathBuf> {
 #[must_use]
 pub fn typescript() -> Option<PathBuf> {
     find("TROUPE_TEST_TSC", "tsc")
-}
-
-/// Whether this user's machine may lack what tests need.
-pub(crate) fn allows_missing() -> bool {
-    std::env::var(ALLOW_MISSING).is_ok_and(|value| value == "1")
 }
 
 fn find(variable: &str, name: &str) -> Option<PathBuf> {

@@ -77,7 +77,7 @@ impl Jaeger {
                 );
                 None
             }
-            None => panic!("jaeger does not answer:\n{}", server.process.last_output()),
+            None => panic!("TIMEOUT: jaeger does not respond:\n{}", server.process.last_output()),
         }
     }
 
@@ -109,7 +109,7 @@ impl Jaeger {
         let found = try_until(patience, || self.trace(id).filter(&complete));
         found.unwrap_or_else(|| {
             panic!(
-                "trace {id} is not as expected after {patience:?}: {:#?}",
+                "TIMEOUT: trace {id} is incomplete after {patience:?}: {:#?}",
                 self.trace(id)
             )
         })

@@ -46,7 +46,7 @@ impl NatsServer {
         let folder = tempfile::tempdir().unwrap();
         let mut process = spawn(&host, &folder, -1, &arguments);
         let port = try_until(PATIENCE, || reported_port(&folder, &process))
-            .unwrap_or_else(|| panic!("no port from nats-server:\n{}", process.last_output()));
+            .unwrap_or_else(|| panic!("TIMEOUT: nats-server reported no port:\n{}", process.last_output()));
         await_greeting(&mut process, &host, port);
         Some(Self {
             process,
@@ -77,7 +77,7 @@ impl NatsServer {
         let ended = self.process.terminate(PATIENCE);
         assert!(
             ended.is_some(),
-            "nats-server does not end:\n{}",
+            "TIMEOUT: nats-server did not exit:\n{}",
             self.process.last_output()
         );
     }
@@ -150,7 +150,7 @@ fn await_greeting(process: &mut Process, host: &Host, port: u16) {
     });
     assert!(
         greets.is_some(),
-        "nats-server does not answer:\n{}",
+        "TIMEOUT: nats-server does not respond:\n{}",
         process.last_output()
     );
 }

@@ -58,7 +58,7 @@ struct Seen {
 
 #[test]
 fn our_machine_and_quickjs_agree() {
-    let first = setting("TROUPE_DIFFERENTIAL_SEED").unwrap_or(1);
+    let first = setting("TROUPE_TEST_SEED").unwrap_or(1);
     let quickjs = QuickJs::new();
     let mut seen = Seen::default();
     let mut tried = 0;

@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde_json::json;
 use tests::cluster::{Cluster, Ended, HttpClient, Node, Options, troupe, troupe_binary, view};
 use tests::services::Process;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -141,7 +141,7 @@ fn sums(node: &Node) -> Option<Sums> {
 /// Waits until all that was given has arrived. Accounts are read one after the other: only what is the same twice
 /// is what all were at one moment.
 fn await_rest(node: &Node) -> Sums {
-    until("all that was given to arrive", PATIENCE, || {
+    assert_eventually("all that was given to arrive", PATIENCE, || {
         let first = sums(node)?;
         let is_same = sums(node)? == first;
         (is_same && first.got == first.given.values().sum::<u64>()).then_some(first)
@@ -197,7 +197,7 @@ fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
         let before = Told::counts(&told.acknowledged);
         backup(&urls[0], &file)
             .expect_code(0)
-            .prints(&["whole", "8 shards"]);
+            .prints(&[": complete", "8 shards"]);
         drop(stopping);
         before
     });
@@ -205,7 +205,7 @@ fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
     let bus = cluster.bus().url();
     let first = restored(&file, folder.path(), "copy", &bus);
     // Of messages on their way to an account, too, something was acknowledged.
-    let sums = until("what was acknowledged before to be there", PATIENCE, || {
+    let sums = assert_eventually("what was acknowledged before to be there", PATIENCE, || {
         let sums = await_rest(&first);
         assert_eq!(sums.balance, 0, "{sums:?}");
         let has_all = before.iter().all(|(at, given)| sums.given[at] >= *given);
@@ -232,7 +232,7 @@ fn another_joins(first: &Node, folder: &Path, bus: &str) {
         view(first).unwrap().member("restored").unwrap().state,
         "live"
     );
-    let sums = until("both to show the same", PATIENCE, || {
+    let sums = assert_eventually("both to show the same", PATIENCE, || {
         let sums = await_rest(first);
         (await_rest(&second) == sums).then_some(sums)
     });
@@ -241,7 +241,7 @@ fn another_joins(first: &Node, folder: &Path, bus: &str) {
         &json!({ "type": "give", "account": "a0", "to": "a1", "amount": 5 }),
     );
     assert!(answer.status < 300, "{}", answer.text);
-    until("the new cluster to take it", PATIENCE, || {
+    assert_eventually("the new cluster to take it", PATIENCE, || {
         (await_rest(&second).got == sums.got + 1).then_some(())
     });
 }
@@ -279,7 +279,7 @@ fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
     let client = again.http();
     let woke =
         || client.get("/v1/workers/Sleeper/instances/default").body["state"][0]["woke"].clone();
-    until("the sleeper to wake", PATIENCE, || {
+    assert_eventually("the sleeper to wake", PATIENCE, || {
         (woke() == json!(1)).then_some(())
     });
     client.post_with(path, &key, &give).expect(202);
@@ -328,7 +328,7 @@ fn what_is_no_whole_backup_and_no_empty_folder_is_refused() {
         let path = path.display().to_string();
         troupe(&["restore", "--check", &path])
     };
-    check(&whole).expect_code(0).prints(&["whole", "test"]);
+    check(&whole).expect_code(0).prints(&[": complete", "test"]);
     let refused = |bytes: &[u8], code: &str| {
         let ended = check(bytes).expect_code(1);
         assert!(ended.stderr.contains(code), "{code}: {}", ended.stderr);
@@ -336,7 +336,7 @@ fn what_is_no_whole_backup_and_no_empty_folder_is_refused() {
     let end = whole.len() / 2;
     refused(
         &whole[..end],
-        &format!("E-backup-incomplete: the backup ends at byte {end}"),
+        &format!("E-backup-incomplete: the backup is truncated at byte {end}"),
     );
     let mut flipped = whole.clone();
     flipped[end] ^= 8;
@@ -399,24 +399,24 @@ fn a_backup_goes_on_where_its_connection_broke() {
     let twice = cutting_off(&url, vec![bytes / 2, bytes / 3, u64::MAX]);
     let ended = backup(&twice, &file("twice")).expect_code(0);
     assert_eq!(
-        ended.stderr.matches("gone on with").count(),
+        ended.stderr.matches("; resuming").count(),
         2,
         "{}",
         ended.stderr
     );
-    assert!(!ended.stderr.contains("a new backup"), "{}", ended.stderr);
+    assert!(!ended.stderr.contains("starting a new one"), "{}", ended.stderr);
     let checked = file("twice").display().to_string();
     troupe(&["restore", "--check", &checked])
         .expect_code(0)
-        .prints(&["whole"]);
+        .prints(&[": complete"]);
 
     // In another run.
     let (once, part) = (cutting_off(&url, vec![bytes / 2]), file("later.part"));
     let ended = backup(&once, &file("later")).expect_code(1);
-    assert!(ended.stderr.contains("goes on with it"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("to resume, run `troupe backup"), "{}", ended.stderr);
     assert!(part.exists() && !file("later").exists());
     let ended = backup(&url, &file("later")).expect_code(0);
-    assert!(!ended.stderr.contains("a new backup"), "{}", ended.stderr);
+    assert!(!ended.stderr.contains("starting a new one"), "{}", ended.stderr);
     assert!(!part.exists());
 
     // Too late: the node holds nothing of it any more.
@@ -426,7 +426,7 @@ fn a_backup_goes_on_where_its_connection_broke() {
     cluster.nodes[0].restart();
     let ended = backup(&cluster.nodes[0].url(), &file("late")).expect_code(0);
     assert!(
-        ended.stderr.contains("a new backup is made"),
+        ended.stderr.contains("cannot be resumed") && ended.stderr.contains("starting a new one"),
         "{}",
         ended.stderr
     );

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Node, Options};
 use tests::nats_client::{Message, NatsClient};
 use tests::services::NatsServer;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::scripts::COUNTER;
 use crate::turn;
@@ -43,7 +43,7 @@ fn ask(node: &HttpClient, item: &str) -> Value {
 /// Waits until the story of what was asked says that of the message to the service.
 fn await_outcome(node: &HttpClient, asked: &Value, outcome: &str) {
     let path = format!("/v1/messages/{}/trace", asked["message"].as_str().unwrap());
-    until(outcome, PATIENCE, || {
+    assert_eventually(outcome, PATIENCE, || {
         let story = node.get(&path).expect(200).body;
         let messages = story["messages"].as_array().unwrap();
         let found = messages
@@ -91,7 +91,7 @@ fn a_message_that_nothing_serves_is_kept_until_a_service_comes() {
     check_headers(&message, &asked);
     let answer = json!({ "type": "price", "item": "apples", "cents": 125 });
     service.publish(message.reply.as_deref().unwrap(), None, &answer.to_string());
-    until("the answer in the state of the asker", PATIENCE, || {
+    assert_eventually("the answer in the state of the asker", PATIENCE, || {
         (node.get(ASKER_PATH).body["state"] == json!([[answer]])).then_some(())
     });
     await_outcome(&node, &asked, "taken by a service");
@@ -147,7 +147,7 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
         (&json!("Counter/a"), &json!(false))
     );
     let node = cluster.any().http();
-    until("both adds", PATIENCE, || {
+    assert_eventually("both adds", PATIENCE, || {
         let view = node.get("/v1/workers/Counter/instances/a").body;
         (view["state"][0]["sum"] == 6).then_some(())
     });
@@ -187,7 +187,7 @@ fn nodes_without_their_bus_say_that_they_are_not_ready() {
         until("503 with a reason", PATIENCE, || {
             let ready = node.http().get("/readyz");
             let reason = ready.body["reason"].as_str()?.to_owned();
-            (ready.status == 503 && reason.contains("no connection to the bus")).then_some(())
+            (ready.status == 503 && reason.contains("disconnected from the bus")).then_some(())
         });
     }
     cluster.bus().restart();

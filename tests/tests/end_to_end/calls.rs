@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -60,7 +60,7 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
     }
     for account in &accounts {
         let shop = format!("/v1/workers/Shop/instances/{account}");
-        let ended = until("the end of a shop", PATIENCE, || {
+        let ended = assert_eventually("the end of a shop", PATIENCE, || {
             let view = node.get(&shop).body;
             (view["status"] == "completed").then_some(view)
         });
@@ -85,7 +85,7 @@ fn what_was_done_is_undone_when_a_service_stays_silent() {
     let order = json!({ "account": "x", "patience": 300 });
     let shop = "/v1/workers/Shop/instances/x";
     node.post(&format!("{shop}/messages"), &order).expect(202);
-    until("the debit", PATIENCE, || {
+    assert_eventually("the debit", PATIENCE, || {
         let ledger = node.get("/v1/workers/Ledger/instances/x").body;
         (ledger["state"] == json!([70])).then_some(())
     });
@@ -93,7 +93,7 @@ fn what_was_done_is_undone_when_a_service_stays_silent() {
     cluster.nodes[0].kill();
     std::thread::sleep(Duration::from_millis(50));
     cluster.nodes[0].restart();
-    let ended = until("the end of the shop", PATIENCE, || {
+    let ended = assert_eventually("the end of the shop", PATIENCE, || {
         let view = node.get(shop).body;
         (view["status"] == "completed").then_some(view)
     });

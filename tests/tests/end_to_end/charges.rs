@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::services::{HttpAsked, HttpServer};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -124,7 +124,7 @@ fn an_order_is_charged_once_whatever_fails() {
     let node = cluster.any().http();
     for order in 1..=ORDERS {
         let path = format!("/v1/workers/Order/instances/{order}");
-        let view = until("the end of an order", 4 * PATIENCE, || {
+        let view = assert_eventually("the end of an order", 4 * PATIENCE, || {
             let view = node.get(&path).expect(200).body;
             let has_ended = view["status"] == "completed" || view["status"] == "failed";
             has_ended.then_some(view)

@@ -62,7 +62,7 @@ fn fixes_are_shown_or_written() {
         fixed.stdout
     );
     assert!(
-        fixed.stdout.contains("E0104 4:8 take it from"),
+        fixed.stdout.contains("E0104 4:8 add the helper to"),
         "{}",
         fixed.stdout
     );
@@ -82,7 +82,7 @@ fn fixes_are_shown_or_written() {
     assert_eq!(again.stdout, "nothing to fix\n");
     std::fs::write(&file, "export const Doubler = ;").unwrap();
     let wrong = troupe(&["check", &file, "--fix"]).expect_code(2);
-    assert_eq!(wrong.stdout, "nothing here has a fix: change it by hand\n");
+    assert_eq!(wrong.stdout, "no automatic fixes are available; edit the files manually\n");
 }
 
 #[test]
@@ -175,14 +175,14 @@ export const Former = act(() => waitFor(m => m.x));
         "to": "new.js:3", "why": null, "accept": null, "remedy": null });
     let gone = json!({ "worker": "Order", "at": "old.js:3", "text": "waitFor(m => m.type === 'DONE'),",
         "to": null, "why": "no wait in the new script is an unambiguous match", "accept": null,
-        "remedy": "say which wait it is now: --place 3=LINE; or begin anew: --restart" });
+        "remedy": "give the new line of this wait with --place 3=LINE, or restart the run with --restart" });
     let former = json!({ "worker": "Former", "at": "", "text": "", "to": null,
         "why": "the new program has no worker `Former`", "accept": null, "remedy": null });
     assert_eq!(found, json!([goes_on, gone, former]));
     let shape = &waits(&before.replace("n: 0", "n: 0, m: 0"))[0];
     assert_eq!(
         shape["why"],
-        "the state `page` begins with other properties in the new script"
+        "the initial value of the state `page` has different properties in the new script"
     );
     assert_eq!(shape["accept"], "shape");
 
@@ -190,7 +190,7 @@ export const Former = act(() => waitFor(m => m.x));
     let shown = troupe(&["check", &new, "--against", &old]).expect_code(0);
     for word in [
         "old.js:2  waitFor(",
-        "raise its `version`",
+        "increase its `version`",
         "--accept shape",
     ] {
         assert!(shown.stderr.contains(word), "{}", shown.stderr);

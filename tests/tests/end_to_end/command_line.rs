@@ -3,7 +3,7 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Ended, Options, troupe};
 use tests::services::free_port;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::scripts::{COUNTER, ERRAND};
 use crate::turn;
@@ -67,14 +67,14 @@ fn deploy_says_what_is_there_and_what_nothing_serves() {
     assert!(
         deployed
             .stderr
-            .contains("nothing serves yet: Conter (did you mean Counter?), Nobody"),
+            .contains("no worker or service yet for: Conter (did you mean Counter?), Nobody"),
         "{}",
         deployed.stderr
     );
     std::fs::write(&files[1], ERRAND.1.replace("Errand", "Chore")).unwrap();
     let renamed = shell.run(&["deploy", &files[1]]).expect_code(0).stderr;
     assert!(
-        renamed.contains("errand.js no longer makes Errand, which goes on as it was"),
+        renamed.contains("errand.js no longer defines Errand, which remains deployed"),
         "{renamed}"
     );
     let again = shell
@@ -149,7 +149,7 @@ export const Later = act(() => waitFor(m => m.sum, m => spawn(Bad, m, { result: 
     let refused = r#"{ "type": "add", "name": "pears", "amount": -1 }"#;
     let thrown = shell.run(&["send", "Counter", refused, "--wait", "turn"]);
     let thrown = thrown.expect_code(1).stderr;
-    assert!(thrown.contains("the message is a dead letter"), "{thrown}");
+    assert!(thrown.contains("the message is now a dead letter"), "{thrown}");
 }
 
 #[test]
@@ -287,8 +287,8 @@ fn dead_letters_are_listed_shown_sent_again_and_discarded() {
     shown.prints(&["cannot add -3", "counter.js", "\"amount\":-3"]);
     // It fails again, under another number.
     let again = shell.run(&["dead-letters", "retry", letter]).expect_code(0);
-    again.prints(&["sent again"]);
-    let other = until("the letter of the second try", PATIENCE, || {
+    again.prints(&["resent"]);
+    let other = assert_eventually("the letter of the second try", PATIENCE, || {
         let listed = shell.run(&["dead-letters", "list"]).expect_code(0);
         let row = listed.stdout.lines().nth(1)?.to_owned();
         let other = row.split_whitespace().next()?.to_owned();
@@ -313,14 +313,14 @@ fn dead_letters_are_listed_shown_sent_again_and_discarded() {
         let done = shell.run(&[&["dead-letters", verb], which].concat());
         done.expect_code(0).stdout.trim().to_owned()
     };
-    let none = "0 dead letters sent again";
+    let none = "0 dead letters resent";
     assert_eq!(all("retry", &["--to", "Nobody"]), none);
     assert_eq!(all("retry", &["--before", "1h"]), none);
     assert_eq!(
         all("retry", &["--to", "Counter/pears"]),
-        "1 dead letter sent again"
+        "1 dead letter resent"
     );
-    let listed = until("three letters again", PATIENCE, || {
+    let listed = assert_eventually("three letters again", PATIENCE, || {
         let listed = shell.run(&["dead-letters", "list", "--to", "Counter"]);
         let listed = listed.expect_code(0).stdout;
         (listed.lines().count() == 4).then_some(listed)

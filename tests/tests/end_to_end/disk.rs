@@ -115,7 +115,7 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
     let lines = cluster.nodes[0].output();
     let told = lines
         .lines()
-        .filter(|line| line.contains("takes no new work"));
+        .filter(|line| line.contains("rejects new work"));
     assert_eq!(told.count(), 1, "{lines}");
 
     cluster.nodes[0].stop();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::{Message, NatsClient};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -45,7 +45,7 @@ fn start(cluster: &Cluster, name: &str, key: &str, config: &Value) {
 fn result(cluster: &Cluster, of: &str) -> Value {
     let (name, key) = of.split_once('/').unwrap();
     let path = format!("/v1/workers/{name}/instances/{key}");
-    until("the end of a run", 2 * PATIENCE, || {
+    assert_eventually("the end of a run", 2 * PATIENCE, || {
         let view = cluster.any().http().try_get(&path).ok()?.body;
         (view["status"] == "completed").then(|| view["result"].clone())
     })

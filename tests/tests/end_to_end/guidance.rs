@@ -105,12 +105,12 @@ fn a_start_takes_its_key_from_its_message() {
     let (_, errors) = shell(&cluster, start, 1);
     has(&errors, &["E-running", "Counter/k1"]);
     let (_, errors) = shell(&cluster, &["start", "Counter", "--message", "1"], 1);
-    has(&errors, &["E-key-failed", "the `key` of Counter"]);
+    has(&errors, &["E-key-failed", "the `key` function of Counter"]);
     let (out, errors) = shell(&cluster, &["start", "Counter"], 0);
     has(&out, &["instance  Counter/~"]);
     has(
         &errors,
-        &["no message to Counter is routed to it", "--key K"],
+        &["Counter routes messages by `key`, but this instance has a generated key", "--key KEY"],
     );
     let view = node
         .get("/v1/workers/Counter/instances/k1")
@@ -126,10 +126,10 @@ fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
     let (_, errors) = shell(&cluster, &["send", "Deep", r#"{ "type": "a" }"#], 1);
     has(
         &errors,
-        &["E-key-failed", "the `key` of Deep", "slow.js:5:", "Deep"],
+        &["E-key-failed", "the `key` function of Deep", "slow.js:5:", "Deep"],
     );
     let (_, errors) = shell(&cluster, &["send", "Counter", r#"{ "type": "add" }"#], 1);
-    has(&errors, &["E-key-failed", "the `key` of Counter"]);
+    has(&errors, &["E-key-failed", "the `key` function of Counter"]);
     assert_eq!(node.get("/v1/dead-letters").body["dead_letters"], json!([]));
 }
 
@@ -218,7 +218,7 @@ fn names_statuses_and_addresses_are_guessed() {
     let (_, errors) = shell(&cluster, &["get", "Counter/aples"], 1);
     has(
         &errors,
-        &["there is no instance Counter/aples", "troupe list Counter"],
+        &["instance Counter/aples does not exist", "troupe list Counter"],
     );
     let (_, errors) = shell(&cluster, &["list", "--status", "waitin"], 2);
     has(&errors, &["'waiting'", "backing-off", "completed"]);
@@ -277,7 +277,7 @@ fn a_node_for_development_prints_what_workers_write_and_how_they_fail() {
     said(&[
         "Says/default: [E0301] TypeError",
         "at says.js:2:",
-        r#"Says/default: undone; a dead letter: {"thing":1}"#,
+        r#"Says/default: turn rolled back; the message is now a dead letter: {"thing":1}"#,
     ]);
     // It hears that it is to end also while it looks at a change.
     for round in 0..20 {
@@ -326,7 +326,7 @@ fn a_node_for_development_reaches_services_of_a_real_bus_and_joins_no_cluster() 
     assert_eq!(call.expect_code(0).stdout.trim(), "125");
     assert_eq!(asked.join().unwrap(), r#""tea""#);
     let said = std::fs::read_to_string(&log).unwrap();
-    assert!(!said.contains("nothing serves yet"), "{said}");
+    assert!(!said.contains("no worker or service yet"), "{said}");
 
     let mut second = dev();
     second.args(["--data", "other"]);
@@ -361,11 +361,11 @@ fn a_node_for_development_names_the_workers_that_its_files_no_longer_make() {
         said()
     };
     let both = said_of(&["shop.js", "prices.js"]);
-    assert!(!both.contains("from before"), "{both}");
+    assert!(!both.contains("from an earlier version"), "{both}");
     let one = said_of(&["shop.js"]);
     has(
         &one,
-        &["still deployed from before: Prices; `troupe undeploy Prices`"],
+        &["still deployed from an earlier version: Prices; remove with `troupe undeploy Prices`"],
     );
 }
 
@@ -394,8 +394,8 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
     has(
         &out,
         &[
-            "Counter of counter.js is undeployed",
-            "go on with their program",
+            "undeployed Counter (counter.js)",
+            "running instances continue",
         ],
     );
     let (out, _) = shell(&cluster, &["list", "--deployed"], 0);
@@ -428,12 +428,12 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
     };
     let since = |one: &Value| one["at_ms"].clone();
     let patience = tests::wait::PATIENCE;
-    let first = tests::wait::until("the message to wait", patience, waiting);
+    let first = tests::wait::assert_eventually("the message to wait", patience, waiting);
     // Each look and each attempt finds the time since when it waits.
     assert_eq!(waiting().as_ref().map(since), Some(since(&first)));
 
     cluster.deploy(&[COUNTER]);
-    tests::wait::until("what waited to arrive", patience, || {
+    tests::wait::assert_eventually("what waited to arrive", patience, || {
         (sum("pears") == 5).then_some(())
     });
     node.post("/v1/workers/Counter/messages?wait=turn", &add)
@@ -525,7 +525,7 @@ fn the_interface_describes_itself() {
         ),
         ("MessageView", format!("/v1/messages/{message}")),
         ("StoryView", format!("/v1/messages/{message}/trace")),
-        ("ServedPage", "/v1/programs".to_owned()),
+        ("DeployedWorkerPage", "/v1/programs".to_owned()),
         ("DeployedWorkerView", "/v1/programs/Counter".to_owned()),
         ("SchedulePage", "/v1/schedules".to_owned()),
         ("DeadLetterPage", "/v1/dead-letters".to_owned()),
@@ -533,14 +533,14 @@ fn the_interface_describes_itself() {
         ("Problem", "/v1/workers/Nobody/instances".to_owned()),
     ] {
         let body = node.get(&path).body;
-        fits(
+        assert_conforms(
             &document,
             &json!({ "$ref": format!("#/components/schemas/{schema}") }),
             &body,
             &path,
         );
     }
-    fits(
+    assert_conforms(
         &document,
         &json!({ "$ref": "#/components/schemas/Accepted" }),
         &sent.body,
@@ -548,27 +548,43 @@ fn the_interface_describes_itself() {
     );
 }
 
-/// Compares an answer with what the document says of it.
-fn fits(document: &Value, schema: &Value, body: &Value, place: &str) {
+/// Returns the schemas that `schema` consists of, following `$ref` and `allOf`. Of the alternatives of `oneOf` or `anyOf`, it
+/// skips the `null` that marks an optional value.
+fn resolve<'a>(document: &'a Value, schema: &'a Value, path: &str) -> Vec<&'a Value> {
     if let Some(target) = schema["$ref"].as_str() {
-        let named = document.pointer(target.trim_start_matches('#')).unwrap();
-        return fits(document, named, body, place);
+        let named = document.pointer(target.trim_start_matches('#'));
+        let named = named.unwrap_or_else(|| panic!("{path}: {target} is not defined"));
+        return resolve(document, named, path);
     }
-    if let (Some(known), Some(fields)) = (schema["properties"].as_object(), body.as_object()) {
+    let parts = |keyword: &str| schema[keyword].as_array().into_iter().flatten();
+    let alternatives = parts("oneOf").chain(parts("anyOf"));
+    let alternatives: Vec<&Value> = alternatives.filter(|one| one["type"] != "null").collect();
+    assert!(alternatives.len() <= 1, "{path}: unions are not supported: {schema}");
+    let nested = parts("allOf").chain(alternatives);
+    let nested = nested.flat_map(|part| resolve(document, part, path));
+    nested.chain([schema]).collect()
+}
+
+/// Asserts that `body` has every field that `schema` requires, and none that it does not describe.
+fn assert_conforms(document: &Value, schema: &Value, body: &Value, path: &str) {
+    let parts = resolve(document, schema, path);
+    let find = |keyword: &str| parts.iter().find_map(|part| part.get(keyword));
+    let map_values = find("additionalProperties").filter(|values| values.is_object());
+    if let (Some(_), Some(fields)) = (find("properties").or(map_values), body.as_object()) {
         for (name, value) in fields {
-            let described = known.get(name);
-            let described =
-                described.unwrap_or_else(|| panic!("{place}: `{name}` is not described"));
-            fits(document, described, value, &format!("{place} {name}"));
+            let described = parts.iter().find_map(|part| part["properties"].get(name));
+            let described = described.or(map_values);
+            let described = described.unwrap_or_else(|| panic!("{path}: `{name}` is not described"));
+            assert_conforms(document, described, value, &format!("{path} {name}"));
         }
-        for name in schema["required"].as_array().into_iter().flatten() {
-            assert!(
-                fields.contains_key(name.as_str().unwrap()),
-                "{place}: no {name}"
-            );
+        let required = parts.iter().filter_map(|part| part["required"].as_array());
+        for name in required.flatten() {
+            assert!(fields.contains_key(name.as_str().unwrap()), "{path}: {name} is missing");
         }
     }
-    for item in body.as_array().into_iter().flatten() {
-        fits(document, &schema["items"], item, place);
+    if let (Some(items), Some(elements)) = (find("items"), body.as_array()) {
+        for element in elements {
+            assert_conforms(document, items, element, path);
+        }
     }
 }

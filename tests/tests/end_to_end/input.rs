@@ -232,7 +232,7 @@ fn messages_are_read_as_people_save_them() {
     assert!(note.contains("each of its 2 items is a message"), "{note}");
     let refused = run("ids.jsonl").expect_code(2).stderr;
     assert!(
-        refused.contains("line 2, column 11: the number 1234567890123456789"),
+        refused.contains("line 2, column 11: the integer 1234567890123456789"),
         "{refused}"
     );
 }
@@ -257,7 +257,7 @@ fn a_deploy_says_what_it_replaces_and_what_goes_on() {
     };
     let both = deploy(&["baskets.js", "offers.js"]).expect_code(1).stderr;
     assert!(
-        both.contains("`baskets.js` and `offers.js` both make a worker `Cart`"),
+        both.contains("`baskets.js` and `offers.js` both define a worker `Cart`"),
         "{both}"
     );
     let first = deploy(&["baskets.js"]).expect_code(0).stderr;
@@ -268,9 +268,9 @@ fn a_deploy_says_what_it_replaces_and_what_goes_on() {
     }
     let said = deploy(&["offers.js"]).expect_code(0).stderr;
     for text in [
-        "Cart was a worker of baskets.js and is now one of offers.js",
-        "Cart has lost its option `key`",
-        "2 running instances of Cart go on with the older program",
+        "Cart from baskets.js was replaced by Cart from offers.js",
+        "Cart no longer has the option `key`",
+        "2 running instances of Cart stay on the older program",
     ] {
         assert!(said.contains(text), "no `{text}` in {said}");
     }
@@ -278,7 +278,7 @@ fn a_deploy_says_what_it_replaces_and_what_goes_on() {
         !deploy(&["offers.js"])
             .expect_code(0)
             .stderr
-            .contains("lost")
+            .contains("no longer has the option")
     );
 }
 
@@ -300,7 +300,7 @@ fn mistakes_in_files_and_options_are_named_with_their_cause() {
         (["check", &path("zone.js")], "U+00A0"),
         (["check", &path("subject.js")], "U+00FC"),
         (["test", &path("data/data.test.js")], "orders.json:3:1"),
-        (["list", "--url="], "it is empty"),
+        (["list", "--url="], "the URL is empty"),
     ] {
         let ended = troupe(&arguments);
         let said = format!("{}{}", ended.stdout, ended.stderr);

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::scripts::{COUNTER, ERRAND};
 use crate::turn;
@@ -235,7 +235,7 @@ fn a_failed_turn_is_undone_and_can_be_sent_again() {
     );
     assert_eq!(error["stack"][0]["file"], "counter.js", "{error}");
 
-    let state = until("the counter to be back after its failure", PATIENCE, || {
+    let state = assert_eventually("the counter to be back after its failure", PATIENCE, || {
         let view = node.get("/v1/workers/Counter/instances/a").expect(200).body;
         (view["status"] == "waiting").then(|| view["state"][0].clone())
     });

@@ -80,13 +80,13 @@ fn a_node_is_drained_stopped_and_removed_under_load() {
     let in_use = troupe(&["cluster", "remove", "node-4", "--url", &url]);
     let said = in_use.expect_code(1).stderr;
     assert!(
-        said.contains("E-member-in-use") && said.contains("drain it"),
+        said.contains("E-member-in-use") && said.contains("drain and stop it"),
         "{said}"
     );
 
     oracle.mark("a node is drained");
     let drained = troupe(&["cluster", "drain", "node-4", "--url", &url]);
-    drained.expect_code(0).prints(&["node-4 holds nothing"]);
+    drained.expect_code(0).prints(&["node-4 is drained"]);
     let view_now = view(&cluster.nodes[0]).unwrap();
     let node = view_now.member("node-4").unwrap();
     assert_eq!((node.leads, node.replicas), (0, 0));
@@ -107,7 +107,7 @@ fn a_node_is_drained_stopped_and_removed_under_load() {
     kept.expect_code(0).prints(&["2 of 3 replicas"]);
     let id = format!("{:016x}", view_now.member("node-3").unwrap().id);
     let status = troupe(&["cluster", "status", "--url", &url]);
-    status.expect_code(0).prints(&["IN LOGS", &id]);
+    status.expect_code(0).prints(&["ID IN LOGS", &id]);
     let again = troupe(&["cluster", "undrain", &id, "--url", &url]);
     again.expect_code(0);
     oracle.await_progress(PROGRESS, MOVES);

@@ -78,7 +78,7 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
     };
     deploy(BASKET, &["--dry-run"])
         .expect_code(0)
-        .prints(&["no running instance has another program"]);
+        .prints(&["no running instances need to be migrated"]);
     deploy(BASKET, &[]).expect_code(0);
     for who in ["ann", "bob"] {
         let message = format!(r#"{{ "add": 1, "who": "{who}" }}"#);
@@ -86,14 +86,14 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
     }
     let limit = BASKET.replace("{ items: 0 }", "{ items: 0, limit: 9 }");
     let told = deploy(&limit, &["--dry-run"]).expect_code(1);
-    told.prints(&["basket.js:3", "begins with other properties", "ann"]);
+    told.prints(&["basket.js:3", "has different properties", "ann"]);
     let versioned = limit.replace(
         "send(outbox, basket)])))), {",
         "send(outbox, basket)]))), { version: 2, migrate: old => ({ ...old, limit: 9 }) }), {",
     );
     for word in [
         "basket.js:3  waitFor(",
-        "raise its `version`",
+        "increase its `version`",
         "--accept shape",
     ] {
         assert!(told.stderr.contains(word), "{}", told.stderr);
@@ -102,22 +102,22 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
     deploy(&limit, &accepted).expect_code(0);
     deploy(&versioned, &["--dry-run"])
         .expect_code(0)
-        .prints(&["go on at basket.js:3", r#"after   {"items":1,"limit":9}"#]);
+        .prints(&["continue at basket.js:3", r#"after   {"items":1,"limit":9}"#]);
     let older = deploy(&versioned, &[]).expect_code(0).stderr;
     assert!(
-        older.contains("2 running instances of Basket go on"),
+        older.contains("2 running instances of Basket stay on the older program"),
         "{older}"
     );
     deploy(&versioned, &["--migrate"])
         .expect_code(0)
-        .prints(&["2 running instances of Basket took the new program"]);
+        .prints(&["migrated 2 running instances of Basket"]);
     let shown = troupe(&["get", "Basket/ann", "--url", &url]).expect_code(0);
     shown.prints(&[r#"{"items":1,"limit":9}"#]);
     let history = troupe(&["history", "Basket/ann", "--url", &url]).expect_code(0);
     history.prints(&["moved"]);
     let gone = "export const Basket = act(() => waitFor(m => m.other, () => noop()), { key: m => m.who });";
     let told = deploy(gone, &["--migrate"]).expect_code(0);
-    told.prints(&["0 running instances", "2 at basket.js:3"]);
+    told.prints(&["migrated 0 running instances", "2 not migrated at basket.js:3"]);
 }
 
 const STEPS: &str = r#"
@@ -188,7 +188,7 @@ fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
     cluster.deploy(&[("basket.js", BASKET)]);
     let first = back(&[]).expect_code(1);
     assert!(
-        first.stderr.contains("no earlier program"),
+        first.stderr.contains("no previous program"),
         "{}",
         first.stderr
     );
@@ -202,17 +202,18 @@ fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
     assert_eq!(items("ann"), 3);
     back(&["--dry-run"])
         .expect_code(0)
-        .prints(&["go on at basket.js:3"]);
+        .prints(&["continue at basket.js:3"]);
     add("ann");
     assert_eq!(items("ann"), 5, "a dry run changes nothing");
     back(&[]).expect_code(0).prints(&[
-        "basket.js again",
-        "2 running instances of Basket took the new program",
+        "rolled Basket back to program",
+"from basket.js",
+        "migrated 2 running instances of Basket",
     ]);
     add("ann");
     assert_eq!(items("ann"), 6);
     let end = back(&[]).expect_code(1);
-    assert!(end.stderr.contains("no earlier program"), "{}", end.stderr);
+    assert!(end.stderr.contains("no previous program"), "{}", end.stderr);
 
     // The wait is another one, and nothing says which it stands for.
     let other =

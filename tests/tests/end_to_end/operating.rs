@@ -226,22 +226,22 @@ fn a_doctor_says_what_is_wrong_and_what_to_do() {
     let found = troupe(&fit).expect_code(0);
     found.prints(&[
         "disk flush",
-        "that of a node that runs",
-        "serves the cluster",
-        "all 16 are led",
+        "is in use by a running node",
+        "serving cluster",
+        "all 16 have a leader",
     ]);
     let bus = format!("nats://127.0.0.1:{}", tests::services::free_port());
     let ill = troupe(&["doctor", "--data", &data, "--http", &http, "--bus", &bus]).expect_code(1);
-    ill.prints(&["BAD", "start a NATS server", "give another --http"]);
+    ill.prints(&["BAD", "start `nats-server`", "choose another --http"]);
     let told = troupe(&[&fit[..], &["--output", "json"]].concat()).expect_code(0);
     assert!(told.json().as_array().unwrap().len() > 8);
     let far = troupe(&["doctor", "--url", &node.url()]).expect_code(0);
-    far.prints(&["serves the cluster", "all 16 are led", "clocks"]);
+    far.prints(&["serving cluster", "all 16 have a leader", "clocks"]);
     assert!(!far.stdout.contains("disk flush"), "{}", far.stdout);
     let mut named = std::process::Command::new(tests::cluster::troupe_binary());
     named.args(["doctor", "--data", &data, "--cluster", &cluster.name]);
     let named = run(named.env("TROUPE_URL", node.url())).expect_code(0);
-    named.prints(&["disk flush", "serves the cluster", "all 16 are led"]);
+    named.prints(&["disk flush", "serving cluster", "all 16 have a leader"]);
     let nowhere = format!("127.0.0.1:{}", tests::services::free_port());
     let none = troupe(&["doctor", "--url", &nowhere]).expect_code(1);
     none.prints(&["BAD", "--url"]);
@@ -273,7 +273,7 @@ fn a_node_without_its_quorum_says_what_it_waits_for() {
     let url = cluster.nodes[0].url();
     let status = troupe(&["cluster", "status", "--url", &url]).expect_code(0);
     status.prints(&[
-        "does not serve yet",
+        "this node is not ready",
         "no quorum",
         "node-3",
         "silent",

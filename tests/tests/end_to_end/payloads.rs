@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -69,7 +69,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     node.post(path, &json!({ "key": "a", "text": large }))
         .expect(202);
     cluster.nodes[leader].kill();
-    until("the message from the new leader", PATIENCE, || {
+    assert_eventually("the message from the new leader", PATIENCE, || {
         (kept(&node, "a")? == large).then_some(())
     });
     let logged = metric(&node, "troupe_log_bytes_total") - before;
@@ -84,7 +84,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
             .expect(202);
     }
     for key in ["b", "c"] {
-        until("what was brought", PATIENCE, || {
+        assert_eventually("what was brought", PATIENCE, || {
             (kept(&node, key)? == brought).then_some(())
         });
     }
@@ -92,7 +92,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     cluster.await_equal_replicas(PATIENCE);
     let back = cluster.nodes[leader].http();
     for (key, expected) in [("a", &large), ("c", &brought)] {
-        until("the same from the node that was away", PATIENCE, || {
+        assert_eventually("the same from the node that was away", PATIENCE, || {
             (kept(&back, key)? == *expected).then_some(())
         });
     }
@@ -127,7 +127,7 @@ fn what_is_too_large_is_refused_before_it_is_logged() {
     let message = json!({ "text": text(3, 3 << 19) });
     node.post("/v1/workers/Clerk/messages", &message)
         .expect(202);
-    let letter = until("the message to be given up", PATIENCE, || {
+    let letter = assert_eventually("the message to be given up", PATIENCE, || {
         let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
         letters.as_array().and_then(|all| all.first().cloned())
     });

@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -32,7 +32,7 @@ fn book(node: &HttpClient, account: &str, amount: i64) -> String {
 }
 
 fn exposure_of(node: &HttpClient, path: &str, value: &Value) -> Value {
-    until("the exposure", PATIENCE, || {
+    assert_eventually("the exposure", PATIENCE, || {
         let view = node.get(path).body;
         (view["value"] == *value).then_some(view)
     })
@@ -130,7 +130,7 @@ fn lose_leaders(cluster: &mut Cluster) {
 
 /// The desk was told twice, and the trace of the last booking leads through both functions to it.
 fn check_the_desk(node: &HttpClient, last: &str) {
-    let desk = until("what the desk said", PATIENCE, || {
+    let desk = assert_eventually("what the desk said", PATIENCE, || {
         let page = node.get("/v1/workers/Desk/instances/ann/outbox").body;
         (page["messages"].as_array()?.len() == 2).then_some(page)
     });
@@ -143,7 +143,7 @@ fn check_the_desk(node: &HttpClient, last: &str) {
     assert_eq!(said[0], &json!({ "type": "ABOVE", "exposure": 1220 }));
     assert_eq!(said[1], &json!({ "type": "BELOW", "exposure": 820 }));
 
-    let trace = until("the trace", PATIENCE, || {
+    let trace = assert_eventually("the trace", PATIENCE, || {
         let trace = node.get(&format!("/v1/messages/{last}/trace")).body;
         let text = trace.to_string();
         [

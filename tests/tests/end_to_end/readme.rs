@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::json;
 use tests::cluster::{HttpClient, Node, repository, run, troupe, troupe_binary};
 use tests::services::{Process, free_port};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -78,7 +78,7 @@ fn the_first_worker_compiles_and_does_what_is_said() {
         }
     }
     let sum = || node.get("/v1/workers/Counter/instances/apples").body["state"][0].clone();
-    until("the state that README speaks of", PATIENCE, || {
+    assert_eventually("the state that README speaks of", PATIENCE, || {
         (sum() == 3).then_some(())
     });
     assert!(

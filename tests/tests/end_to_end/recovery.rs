@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 use tests::cluster::{Cluster, Ended, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -114,7 +114,7 @@ fn await_ledger(cluster: &Cluster, said: &BTreeMap<u64, u64>) {
     let client = cluster.nodes[0].http();
     for (counter, expected) in said {
         let path = format!("/v1/workers/Ledger/instances/lk{counter}");
-        until("a ledger to have what was said", MOVES, || {
+        assert_eventually("a ledger to have what was said", MOVES, || {
             let answer = client.try_get(&path).ok()?;
             let total = answer.body["state"][0]["total"].as_u64()?;
             assert!(total <= *expected, "k{counter}: {total} of {expected}");
@@ -136,7 +136,7 @@ fn refuses_while_there_is_a_quorum(url: &str) {
     let other = refused(&["--system", "--from", "node-2", "--yes"]);
     assert!(other.contains("E-recover-source"), "{other}");
     let none = ask(url, &["--all", "--from", "node-1"]);
-    none.expect_code(0).prints(&["nothing is to be recovered"]);
+    none.expect_code(0).prints(&["nothing to recover"]);
     ask(url, &["--from", "node-1"]).expect_code(2);
 }
 
@@ -150,12 +150,12 @@ fn recover(url: &str) {
     let system = ask(url, &["--system", "--from", "node-1", "--yes"]);
     system
         .expect_code(0)
-        .prints(&["node-1 leads the system group"]);
+        .prints(&["node-1 now leads the system group"]);
     let from_lost = ask(url, &["--shard", "0", "--from", "node-2", "--yes"]);
     assert!(from_lost.expect_code(1).stderr.contains("E-recover-source"));
     let shown = ask(url, &["--all", "--from", "node-1"]).expect_code(1);
-    shown.prints(&["SHARD", "node-2:", "when last heard"]);
+    shown.prints(&["SHARD", "node-2:", "at last report"]);
     let done = ask(url, &["--all", "--from", "node-1", "--yes"]);
     done.expect_code(0)
-        .prints(&[&format!("{SHARDS} shards go on from node-1")]);
+        .prints(&[&format!("recovered {SHARDS} shards from node-1")]);
 }

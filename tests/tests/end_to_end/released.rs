@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::cluster::{HttpClient, Node, repository};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -72,7 +72,7 @@ fn what_earlier_versions_stored_opens_whole_and_goes_on() {
             &json!({ "amount": 1 }),
         );
         add.expect(200);
-        until("the counter to go on", PATIENCE, || {
+        assert_eventually("the counter to go on", PATIENCE, || {
             (counted() == Some(before + 1)).then_some(())
         });
     }

@@ -58,7 +58,7 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             (
                 "Prices",
                 json!({ "item": "lamp", "silent": true }),
-                "without a `reply`",
+                "without calling `reply`",
             ),
             ("Double", json!(-1), "too small"),
         ] {
@@ -152,17 +152,17 @@ fn the_command_line_prints_a_reply_and_nothing_else() {
     ];
     assert_eq!(troupe(&sent).expect_code(0).json(), json!({ "cents": 5 }));
     let nothing = troupe(&["call", "Nothing", "{}", "--url", &url]).expect_code(1);
-    let why = "without a `reply` and without a result";
+    let why = "without a `reply` or a result";
     assert!(nothing.stderr.contains(why), "{}", nothing.stderr);
     troupe(&["pause", "Prices/one", "--url", &url]).expect_code(0);
     let lamp = r#"{ "item": "lamp" }"#;
     let late = troupe(&["call", "Prices", lamp, "--timeout", "300ms", "--url", &url]);
     let late = late.expect_code(1).stderr;
-    assert!(late.contains("gave no reply in time"), "{late}");
+    assert!(late.contains("timed out waiting for a reply"), "{late}");
     troupe(&["resume", "Prices/one", "--url", &url]).expect_code(0);
     let refused = troupe(&["call", "Prices", "{}", "--url", &url]).expect_code(1);
     assert!(
-        refused.stderr.contains("gave no reply: dropped"),
+        refused.stderr.contains("did not reply: dropped"),
         "{}",
         refused.stderr
     );

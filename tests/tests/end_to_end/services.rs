@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
 use tests::services::{HttpAsked, HttpServer};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -44,7 +44,7 @@ fn ask(node: &HttpClient, to: &str, request: &Value) -> Value {
 
 /// The answers so far, once there are `count`.
 fn answers(node: &HttpClient, count: usize) -> Vec<Value> {
-    until("an answer of a service", PATIENCE, || {
+    assert_eventually("an answer of a service", PATIENCE, || {
         let view = node.get("/v1/workers/Gate/instances/a").expect(200).body;
         let list = view["state"][0].as_array().unwrap().clone();
         (list.len() >= count).then_some(list)
@@ -192,7 +192,7 @@ fn log_writes_a_record_that_names_its_turn() {
     let node = cluster.any().http();
     let record = json!({ "level": "warn", "message": "stock is low", "item": "apples", "left": 3 });
     let asked = ask(&node, "Log", &record);
-    let line = until("the record in the node's log", PATIENCE, || {
+    let line = assert_eventually("the record in the node's log", PATIENCE, || {
         let output = cluster.nodes[0].output();
         let line = output.lines().find(|line| line.contains("stock is low"))?;
         serde_json::from_str::<Value>(line).ok()
@@ -251,7 +251,7 @@ fn an_answer_is_posted_later_at_any_node() {
     let order = json!({ "id": 1, "url": format!("http://{}/links", server.host()) });
     let path = "/v1/workers/Order/messages?wait=turn";
     cluster.any().http().post(path, &order).expect(200);
-    let asked = until("the request", PATIENCE, || {
+    let asked = assert_eventually("the request", PATIENCE, || {
         server.asked().into_iter().next()
     });
     let body: Value = serde_json::from_str(&asked.body).unwrap();
@@ -263,7 +263,7 @@ fn an_answer_is_posted_later_at_any_node() {
         "{notify}"
     );
     let answers = &notify[at..];
-    until("the response", PATIENCE, || {
+    assert_eventually("the response", PATIENCE, || {
         let sent = cluster
             .any()
             .http()
@@ -295,7 +295,7 @@ fn an_answer_is_posted_later_at_any_node() {
     let other = json!({ "paid": false });
     node.post(answers, &other)
         .expect_problem(410, "E-late-answer");
-    let order = until("the end", PATIENCE, || {
+    let order = assert_eventually("the end", PATIENCE, || {
         let view = node.get("/v1/workers/Order/instances/1").expect(200).body;
         (view["status"] == "completed").then_some(view)
     });

@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -52,7 +52,7 @@ fn what_is_published_on_a_subject_reaches_the_worker_of_its_key_once() {
     }
     client.publish("orders", None, r#"{"customer":"ann","number":99}"#);
     client.publish("orders.text", None, "no JSON");
-    until("everything is heard", PATIENCE, || {
+    assert_eventually("everything is heard", PATIENCE, || {
         let all = heard(&node, "ann").len() >= 50 && !heard(&node, "unknown").is_empty();
         all.then_some(())
     });
@@ -61,7 +61,7 @@ fn what_is_published_on_a_subject_reaches_the_worker_of_its_key_once() {
     assert_eq!(heard(&node, "unknown"), ["no JSON"]);
     // Nobody would be told that `key` has no key for it: it is kept.
     client.publish("orders.none", None, "null");
-    let letter = until("the message without a key to be kept", PATIENCE, || {
+    let letter = assert_eventually("the message without a key to be kept", PATIENCE, || {
         let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
         letters.as_array().and_then(|all| all.first().cloned())
     });
@@ -120,12 +120,12 @@ fn a_stream_is_heard_once_through_the_death_of_each_node() {
         let before = killed * 200;
         publish(&mut client, before + 1..=before + 200);
         let other = cluster.nodes[(killed as usize + 1) % 3].http();
-        until("the first of them are heard", PATIENCE, || {
+        assert_eventually("the first of them are heard", PATIENCE, || {
             (all(&other).len() as u64 > before).then_some(())
         });
         cluster.nodes[killed as usize].kill();
         cluster.nodes[killed as usize].restart();
-        until("all orders so far are heard", 4 * PATIENCE, || {
+        assert_eventually("all orders so far are heard", 4 * PATIENCE, || {
             (all(&other).len() as u64 >= before + 200).then_some(())
         });
     }
@@ -164,7 +164,7 @@ fn order(client: &mut NatsClient, numbers: &[u64]) {
 }
 
 fn await_orders(node: &HttpClient, expected: &[u64]) {
-    until(&format!("the orders {expected:?}"), PATIENCE, || {
+    assert_eventually(&format!("the orders {expected:?}"), PATIENCE, || {
         (heard(node, "ann").len() >= expected.len()).then_some(())
     });
     assert_eq!(heard(node, "ann"), expected);
@@ -206,7 +206,7 @@ fn a_stream_that_was_made_anew_is_heard_from_its_beginning() {
     jetstream(&mut client, "STREAM.DELETE.ORDERS", &Value::Null);
     until("the lack of the stream to be told", PATIENCE, || {
         await_silence(&node)
-            .contains("there is no stream ORDERS")
+            .contains("stream ORDERS does not exist")
             .then_some(())
     });
     make_stream(&mut client);

@@ -103,7 +103,7 @@ test('a service is called as in the script', async () => {
   expect(asks.emittedMessages).toEqual([1.5]);
 });
 test('has one name', () => expect(() => TwiceWorker).toThrow(ReferenceError));
-test('says which sources are read', async () => {
+test('lists the sources being read', async () => {
   await new Limit().setSource(Twice('bolt'), 7);
 });
 ",
@@ -115,8 +115,8 @@ test('says which sources are read', async () => {
         "✓ is replaced",
         "✓ a service is called as in the script",
         "✓ has one name",
-        "✗ says which sources are read",
-        "nobody reads `Twice(\"bolt\")` now: what is read is `Twice(\"nut\")`, `stateOf(\"Part/nut\", \"count\")`",
+        "✗ lists the sources being read",
+        "`Twice(\"bolt\")` has no reader; the sources being read are `Twice(\"nut\")`, `stateOf(\"Part/nut\", \"count\")`",
         "at limit.test.js:18:31",
     ]);
 }
@@ -221,7 +221,7 @@ test('orders are priced', () => {
     folder
         .troupe(&["test", "own.test.js"])
         .expect_code(2)
-        .prints(&["a test makes no workers of its own"]);
+        .prints(&["a test file cannot define workers"]);
 }
 
 #[test]
@@ -240,10 +240,10 @@ test('fine', () => {});
     )]);
     let ended = folder.troupe(&["test", "--timeout", "2000"]).expect_code(1);
     ended.prints(&[
-        "did not end within 2000 ms",
+        "did not finish within 2000 ms",
         "RangeError: Maximum call stack size exceeded",
-        "waits for a promise that nothing settles",
-        "nobody awaited it",
+        "awaits a promise that will never settle",
+        "unhandled promise rejection",
         "Error: lost",
         "threw \"text\"",
         "✗ memory",
@@ -273,9 +273,9 @@ fn what_does_not_compile_is_shown_with_its_place() {
         "import x from './none.js';\nimport fs from 'fs';\n",
     )]);
     import.troupe(&["test"]).expect_code(2).prints(&[
-        "there is no file `none.js`",
+        "cannot find the file `none.js`",
         "a.test.js:1:15",
-        "`fs` is no local module",
+        "`fs` is not a local module",
     ]);
     let thrown = Folder::new(&[(
         "a.test.js",
@@ -289,12 +289,12 @@ fn what_does_not_compile_is_shown_with_its_place() {
     empty
         .troupe(&["test"])
         .expect_code(2)
-        .prints(&["`a.test.js` has no test"]);
+        .prints(&["`a.test.js` has no tests"]);
     let script = Folder::new(&[COUNTER]);
     script
         .troupe(&["test", "counter.js"])
         .expect_code(2)
-        .prints(&["it is a script with workers", "`.test.js`"]);
+        .prints(&["it defines workers", "`.test.js`"]);
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn no_test_is_an_error_that_says_where_it_looked() {
     let ended = folder.troupe(&["test"]).expect_code(2);
     assert!(
         ended.stderr.contains(
-            "found no test: looked for files named `*.test.js` and `*.test.ts` below `.`"
+            "no tests found: no `*.test.js` or `*.test.ts` files below `.`"
         ),
         "{}",
         ended.stderr
@@ -315,7 +315,7 @@ fn no_test_is_an_error_that_says_where_it_looked() {
     assert!(
         ended
             .stderr
-            .contains("no test has `subtracts` in its name: 1 test looked at"),
+            .contains("no test name contains `subtracts` (1 test found)"),
         "{}",
         ended.stderr
     );
@@ -473,7 +473,7 @@ fn scripts_are_told_from_tests_where_both_are_named() {
     );
     let alone = folder.troupe(&["check", "counter.test.js"]).expect_code(1);
     assert!(
-        alone.stderr.contains("`troupe test` runs them"),
+        alone.stderr.contains("run them with `troupe test`"),
         "{}",
         alone.stderr
     );
@@ -517,7 +517,7 @@ fn a_new_folder_is_green_from_the_start() {
     }
     let again = outer.troupe(&["new", "full"]).expect_code(1);
     assert!(
-        again.stderr.contains("`full` is there and not empty"),
+        again.stderr.contains("`full` already exists and is not empty"),
         "{}",
         again.stderr
     );
@@ -529,7 +529,7 @@ fn a_new_folder_may_be_in_typescript() {
     let made = outer
         .troupe(&["new", "shop", "--typescript"])
         .expect_code(0);
-    made.prints(&["runs counter.test.ts", "troupe dev counter.ts"]);
+    made.prints(&["run counter.test.ts", "troupe dev counter.ts"]);
     let shop = outer.0.path().join("shop");
     // The declarations of types beside it are no scripts.
     let files = ["check", "counter.ts", "troupe.d.ts", "troupe-testing.d.ts"];
@@ -595,7 +595,7 @@ test('there', async () => { const counter = new Counter(); await counter; expect
         "a worker under test has no `procesMessage`: did you mean `processMessage`?",
         "at names.test.js:2:",
         "`expect(…)` has no `toBee`: did you mean `toBe`?",
-        "a worker under test has no `state`: there are processMessage",
+        "a worker under test has no `state`: expected one of processMessage",
         "`own.plus` is not a function",
         "`Countr` is not defined: did you mean `Counter`?",
         "✓ there",
@@ -640,7 +640,7 @@ test('meant', async () => { const k = new Keyed({ key: 'a' }); await k.processMe
     ]);
     let ended = folder.troupe(&["test"]).expect_code(0);
     ended.prints(&[
-        "note: a message of the key \"b\" is given to Keyed/a: a cluster would give it to Keyed/b",
+        "note: a message with the key \"b\" was sent to Keyed/a, but a cluster would route it to Keyed/b",
     ]);
     assert_eq!(ended.stdout.matches("note:").count(), 1, "{}", ended.stdout);
 
@@ -654,14 +654,14 @@ test('meant', async () => { const k = new Keyed({ key: 'a' }); await k.processMe
     let (state, said) = run(&["both.jsonl"]);
     assert_eq!(state, 3);
     assert!(
-        said.contains("Keyed has a `key`") && said.contains("2 instances (a, b)"),
+        said.contains("a cluster would route these messages") && said.contains("2 instances of Keyed by `key` (a, b)"),
         "{said}"
     );
     let (state, said) = run(&["both.jsonl", "--key", "a"]);
     assert_eq!((state, said.as_str()), (serde_json::json!(3), ""));
     let (_, said) = run(&["none.jsonl"]);
     assert!(
-        said.contains("a cluster would refuse message 1 to Keyed"),
+        said.contains("a cluster would reject message 1 to Keyed"),
         "{said}"
     );
 }

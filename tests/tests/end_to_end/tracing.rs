@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
 use tests::services::{Jaeger, Trace};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -340,7 +340,7 @@ fn the_story_of_a_late_message_has_it_with_its_causes() {
     let order = json!({ "rounds": 2, "items": items });
     let sent = node.post("/v1/workers/Burst/messages?wait=turn", &order);
     let first = sent.expect(200).body["message"].clone();
-    let last = until("the last message", PATIENCE, || {
+    let last = assert_eventually("the last message", PATIENCE, || {
         let page = node.get("/v1/workers/Burst/instances/default/history");
         let events = page.expect(200).body["events"].as_array()?.clone();
         let last = events

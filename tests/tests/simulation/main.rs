@@ -102,7 +102,7 @@ fn run_or_say(seed: u64) -> Report {
         Ok(report) => report,
         Err(panic) => {
             eprintln!(
-                "seed {seed} failed; again, with its events:\n  TROUPE_SIMULATION_SEED={seed} \
+                "seed {seed} failed; again, with its events:\n  TROUPE_TEST_SEED={seed} \
                  TROUPE_SIMULATION_TRACE=1 cargo test -p troupe-tests --test simulation seeds -- --nocapture"
             );
             std::panic::resume_unwind(panic)
@@ -119,7 +119,7 @@ fn the_same_seed_twice_gives_the_same_trace() {
 
 #[test]
 fn seeds() {
-    let one = number("TROUPE_SIMULATION_SEED").map(|seed| seed..seed + 1);
+    let one = number("TROUPE_TEST_SEED").map(|seed| seed..seed + 1);
     let given = one.or_else(|| number("TROUPE_SIMULATION_SEEDS").map(|count| 0..count));
     let seeds: Box<dyn Iterator<Item = u64>> = match given {
         Some(seeds) => Box::new(seeds),

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::imports::{Import, imports};
-use crate::rooms::CIRCLES;
 use crate::sources::{report, rust};
 
 /// Which neighbours import which, with the names for each file.
@@ -14,7 +13,7 @@ type Edges = BTreeMap<(String, String), BTreeMap<String, Vec<String>>>;
 #[test]
 fn neighbours_do_not_import_each_other_in_a_circle() {
     let sources = rust();
-    let (mut new, mut gone) = (Vec::new(), Vec::new());
+    let mut cyclic = Vec::new();
     let mut seen = BTreeSet::new();
     for source in &sources {
         let root = ["/src/lib.rs", "/src/main.rs"]
@@ -26,21 +25,13 @@ fn neighbours_do_not_import_each_other_in_a_circle() {
         if !seen.insert(root.clone()) {
             continue;
         }
-        for (folder, edges) in folders(&root, &imports(&root, &sources)) {
-            compare(&folder, &edges, &mut new, &mut gone);
-            seen.insert(folder);
+        for edges in folders(&root, &imports(&root, &sources)).values() {
+            cyclic.extend(cyclic_imports(edges));
         }
     }
-    for (folder, members) in CIRCLES.iter().filter(|(folder, _)| !seen.contains(*folder)) {
-        gone.push(format!("{folder}: {members}"));
-    }
     report(
-        "imports that close a circle between neighbours (move what both need below them)",
-        &new,
-    );
-    report(
-        "circles in `rooms.rs` that are smaller now (write there what is left)",
-        &gone,
+        "import cycles between sibling modules (move the shared code into a module that both import)",
+        &cyclic,
     );
 }
 
@@ -73,32 +64,18 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
     found
 }
 
-/// Holds the circles of a folder against those on the list.
-fn compare(folder: &str, edges: &Edges, new: &mut Vec<String>, gone: &mut Vec<String>) {
-    let listed: Vec<BTreeSet<&str>> = CIRCLES
-        .iter()
-        .filter(|(listed, _)| *listed == folder)
-        .map(|(_, members)| members.split_whitespace().collect())
-        .collect();
-    let found = circles(edges);
+/// Describes every import that is part of a cycle.
+fn cyclic_imports(edges: &Edges) -> Vec<String> {
+    let cycles = circles(edges);
+    let mut lines = Vec::new();
     for ((from, to), files) in edges {
-        let ties = |circle: &BTreeSet<&str>| circle.contains(&**from) && circle.contains(&**to);
-        if found.iter().any(ties) && !listed.iter().any(ties) {
+        if cycles.iter().any(|cycle| cycle.contains(&**from) && cycle.contains(&**to)) {
             for (file, names) in files {
-                new.push(format!("{from} -> {to}: {file} names {}", names.join(", ")));
+                lines.push(format!("{from} -> {to}: {file} imports {}", names.join(", ")));
             }
         }
     }
-    for circle in listed.iter().filter(|circle| !found.contains(circle)) {
-        let left = found.iter().filter(|found| found.is_subset(circle));
-        let left: Vec<String> = left.map(|found| joined(found)).collect();
-        gone.push(format!("{folder}: {} -> {left:?}", joined(circle)));
-    }
-}
-
-fn joined(circle: &BTreeSet<&str>) -> String {
-    let members: Vec<&str> = circle.iter().copied().collect();
-    members.join(" ")
+    lines
 }
 
 /// The largest sets of neighbours in which each reaches each other one.
@@ -143,6 +120,6 @@ fn a_circle_has_all_that_reach_each_other_and_nobody_else() {
             )
         })
         .collect();
-    let found: Vec<String> = circles(&edges).iter().map(joined).collect();
-    assert_eq!(found, ["a b c", "d e"]);
+    let expected = [BTreeSet::from(["a", "b", "c"]), BTreeSet::from(["d", "e"])];
+    assert_eq!(circles(&edges), expected);
 }

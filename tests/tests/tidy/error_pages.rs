@@ -37,7 +37,7 @@ fn every_page_says_why_and_what_to_do() {
         let code = code_of_page(&source.path).unwrap();
         let parts = [
             &format!("# {code}: "),
-            "**What",
+            "**What happened.** ",
             "**Why.** ",
             "**What to do.** ",
         ];
@@ -46,6 +46,26 @@ fn every_page_says_why_and_what_to_do() {
         }
     }
     report("pages of errors that leave something out", &found);
+}
+
+#[test]
+fn the_index_lists_every_page_with_its_title() {
+    const INDEX: &str = "docs/errors/README.md";
+    let sources = all();
+    let index = sources.iter().find(|source| source.path == INDEX).unwrap();
+    let mut found = Vec::new();
+    for page in &sources {
+        if !page.path.starts_with("docs/errors/") || page.path == INDEX {
+            continue;
+        }
+        let heading = page.text.lines().next().unwrap().trim_start_matches("# ");
+        let (code, title) = heading.split_once(": ").unwrap();
+        let row = format!("| [{code}]({code}.md) | {title} |");
+        if !index.text.contains(&row) {
+            found.push(format!("add `{row}` to {INDEX}"));
+        }
+    }
+    report("error pages missing from the index", &found);
 }
 
 /// Each code of the products' sources, with the first place that names it.

@@ -10,7 +10,7 @@ mod error_pages;
 mod headers;
 mod imports;
 mod licences;
-mod rooms;
+mod links;
 mod scan;
 mod sizes;
 mod sources;

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::rooms::CROWDED;
 use crate::scan::scan;
 use crate::sources::{report, rust};
 
@@ -59,18 +58,9 @@ fn no_folder_has_too_many_files() {
             true => ROOT_FILES_MAX,
             false => FOLDER_FILES_MAX,
         };
-        let listed = CROWDED.iter().find(|(listed, _)| listed == folder);
-        let allowed = listed.map_or(most, |(_, count)| *count);
-        if *count > allowed {
-            found.push(format!("{folder}: {count} files, {allowed} at most"));
-        } else if listed.is_some() && *count < allowed {
-            found.push(format!(
-                "{folder}: only {count} now: lower it in `rooms.rs`"
-            ));
+        if *count > most {
+            found.push(format!("{folder}: {count} files, the limit is {most}"));
         }
-    }
-    for (folder, _) in CROWDED.iter().filter(|(one, _)| !files.contains_key(*one)) {
-        found.push(format!("{folder}: gone: take it out of `rooms.rs`"));
     }
     report(
         "folders with too many files (give those that belong together a folder)",

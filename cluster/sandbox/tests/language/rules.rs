@@ -1,7 +1,7 @@
 //! Checks that every rule of `docs/language.md` is covered by a case or a test.
 //!
 //! A rule is defined by its number in bold, in the section with that number. A case covers the rules in its `Rules:`
-//! line. The table in the last section names tests for the rules that a single script cannot cover.
+//! line. The table in `docs/language-tests.md` names tests for the rules that a single script cannot cover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -118,7 +118,8 @@ fn covered_by_cases() -> BTreeMap<String, String> {
 
 #[test]
 fn every_language_rule_is_covered() {
-    let manual = std::fs::read_to_string(root().join("docs/language.md")).unwrap();
+    let read = |page: &str| std::fs::read_to_string(root().join(page)).unwrap();
+    let manual = read("docs/language.md") + &read("docs/language-tests.md");
     let has = |(_, file, function): &RuleTest| {
         let text = std::fs::read_to_string(root().join(file)).unwrap_or_default();
         text.contains(&format!("fn {function}("))

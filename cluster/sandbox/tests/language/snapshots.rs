@@ -1,6 +1,6 @@
 //! Tests serialized workers and programs: a round trip between turns changes nothing, and corrupt bytes never panic.
 //!
-//! The scripts come from the language cases. `TROUPE_SEED` (default 0) seeds the random choices and is printed on
+//! The scripts come from the language cases. `TROUPE_TEST_SEED` (default 0) seeds the random choices and is printed on
 //! failure.
 
 use std::path::{Path, PathBuf};
@@ -65,11 +65,11 @@ struct Random(u64);
 
 impl Random {
     fn from_environment() -> Random {
-        let seed = std::env::var("TROUPE_SEED")
+        let seed = std::env::var("TROUPE_TEST_SEED")
             .ok()
             .and_then(|seed| seed.parse().ok())
             .unwrap_or(0);
-        println!("TROUPE_SEED={seed}");
+        println!("TROUPE_TEST_SEED={seed}");
         Random(seed)
     }
 

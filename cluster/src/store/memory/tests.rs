@@ -27,7 +27,7 @@ impl Subject for Memory {
     reason = "a seed from the environment reproduces a failure"
 )]
 fn seed() -> u64 {
-    let given = std::env::var("TROUPE_SEED").ok();
+    let given = std::env::var("TROUPE_TEST_SEED").ok();
     given.map_or(20_260, |seed| seed.parse().unwrap())
 }
 

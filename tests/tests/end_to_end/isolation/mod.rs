@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Ended, HttpClient, Options, troupe};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
@@ -60,7 +60,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let killed = run(&cluster, &["kill", "--all", "Tree", "-o", "json"]).expect_code(0);
     assert!(killed.json()["queued"].as_u64().unwrap() > 0);
     // A start that survived would multiply again, and its queue would never be empty.
-    until("no child is queued", PATIENCE, || {
+    assert_eventually("no child is queued", PATIENCE, || {
         backlog_of_tree(&http).filter(Value::is_null)
     });
     let unknown = http.post("/v1/workers/Trees/kill", &Value::Null);

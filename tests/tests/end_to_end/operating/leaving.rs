@@ -31,14 +31,14 @@ fn whoever_ends_a_run_hears_what_is_left() {
     cancelled.prints(&["killed    Slow/a"]);
     let what = "1 step of its saga not undone";
     assert!(cancelled.stderr.contains(what), "{}", cancelled.stderr);
-    let line = "shop.js:3 had not ended: compensate(noop(), delay('1h'))";
+    let line = "shop.js:3 had not finished: compensate(noop(), delay('1h'))";
     assert!(cancelled.stderr.contains(line), "{}", cancelled.stderr);
     let awaited = run(&["kill", "Parent/a"]).expect_code(0);
-    awaited.prints(&["is cancelled: its result was waited for"]);
-    assert!(!awaited.stdout.contains("go on"), "{}", awaited.stdout);
+    awaited.prints(&["was cancelled because the run was waiting for its result"]);
+    assert!(!awaited.stdout.contains("keep running") && !awaited.stdout.contains("keeps running"), "{}", awaited.stdout);
     run(&["kill", "Free/a"])
         .expect_code(0)
-        .prints(&["goes on: `troupe cancel Child/~"]);
+        .prints(&["keeps running; stop it with `troupe cancel Child/~"]);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_message_that_waits_or_finds_nobody_is_told() {
         let shown = ["a", "b"].map(|job| run(&["get", &format!("Job/{job}")]).stdout);
         let at_gate = shown
             .iter()
-            .filter(|one| one.contains("waits for its place"));
+            .filter(|one| one.contains("waits for a free slot"));
         (at_gate.count() == 1).then_some(())
     });
     // Their keys are in several shards.

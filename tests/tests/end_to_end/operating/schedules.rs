@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -39,7 +39,7 @@ fn an_operator_steers_a_schedule() {
         (got.code == 0).then(|| got.json()["status"].clone())
     };
     let is_done = |run: &str| status(run) == Some(json!("completed"));
-    until("the end of the run", PATIENCE, || {
+    assert_eventually("the end of the run", PATIENCE, || {
         is_done(run.as_str().unwrap()).then_some(())
     });
 }
@@ -65,18 +65,18 @@ fn runs_for_past_times_are_started_once() {
     let (from, to) = ("2026-01-01T00:00:00Z", "2026-03-01T06:00:00Z");
     let started = backfill("Report", from, to).expect_code(0);
     assert_eq!(started.stdout.lines().collect::<Vec<_>>(), expected);
-    until("a run for each time", PATIENCE, || {
+    assert_eventually("a run for each time", PATIENCE, || {
         (runs().len() == 3).then_some(())
     });
     let before = runs();
     let again = backfill("Report", from, to).expect_code(0);
     assert!(
-        again.stderr.contains("3 of 3 were there before"),
+        again.stderr.contains("3 of 3 runs already existed"),
         "{}",
         again.stderr
     );
     backfill("Report", "2026-04-01T00:00:00Z", "2026-04-01T06:00:00Z").expect_code(0);
-    until("a run for the next time", PATIENCE, || {
+    assert_eventually("a run for the next time", PATIENCE, || {
         (runs().len() == 4).then_some(())
     });
     assert!(before.iter().all(|run| runs().contains(run)));

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -58,7 +58,7 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
     }
     let last = transfer("ann", "carl", 40, "outcome").expect(200);
     let last = last.text_of("instance");
-    until("all money to arrive", PATIENCE, || {
+    assert_eventually("all money to arrive", PATIENCE, || {
         let page = node.get("/v1/workers/Account/instances").expect(200).body;
         let instances = page["instances"].as_array().unwrap().iter();
         let steps: u64 = instances.map(|one| one["step"].as_u64().unwrap()).sum();
@@ -146,12 +146,12 @@ export const Order = act(() => withState(() => 0, seen => sequence([
         &json!({ "key": "1" }),
     )
     .expect(200);
-    until("the first value", PATIENCE, || {
+    assert_eventually("the first value", PATIENCE, || {
         (node.get(order).body["step"] == 3).then_some(())
     });
     node.post("/v1/workers/Stock/messages?wait=turn", &json!({}))
         .expect(200);
-    until("the second value", PATIENCE, || {
+    assert_eventually("the second value", PATIENCE, || {
         (node.get(order).body["state"][0] == 1).then_some(())
     });
     node.delete(&format!("{order}?undo=true&wait=outcome"))

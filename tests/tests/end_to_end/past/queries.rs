@@ -108,9 +108,9 @@ fn is_said_on_the_command_line(cluster: &Cluster) {
     top.expect_code(0)
         .prints(&["Purse/p7  \"p7\"\nPurse/p40  \"p40\""]);
     for (arguments, says) in [
-        (["Purse", "--where", "s.a.b"], "throws"),
+        (["Purse", "--where", "s.a.b"], "threw for every instance"),
         (["Purse", "--where", "s.coins >"], "E-bad-request"),
-        (["Purse", "--at", "soon"], "time"),
+        (["Purse", "--at", "soon"], "invalid time"),
         (["Purze", "--limit", "3"], "did you mean `Purse`"),
     ] {
         let ended = troupe(cluster, &[&["query"], &arguments[..]].concat()).expect_code(1);

@@ -87,7 +87,7 @@ fn a_payment_that_went_wrong_becomes_a_test() {
     );
     let failed = troupe(&["test"]).expect_code(1);
     failed.prints(&[
-        "at step 2, bank.js:9 makes another call to Account/ann",
+        "at step 2, bank.js:9 produces a different call to Account/ann",
         "+   amount: 121",
     ]);
 
@@ -108,11 +108,11 @@ test('an account is not overdrawn', async () => {
     write("overdraft.story.json", &story.replace("120", "20"));
     troupe(&["test"])
         .expect_code(1)
-        .prints(&["E-recording", "was changed"]);
+        .prints(&["E-recording", "was modified"]);
     write("overdraft.story.json", &story[..story.len() / 2]);
     troupe(&["test"])
         .expect_code(2)
-        .prints(&["this is not JSON"]);
+        .prints(&["invalid JSON"]);
 }
 
 #[test]
@@ -148,9 +148,9 @@ fn the_cause_of_a_wrong_payment_is_found_in_another_worker() {
         ("frist s", "`first`"),
         ("first s.a.b", "throws"),
         ("first (() => { while (true) {} })()", "instructions"),
-        ("first s.balance > 1000", "no such step"),
+        ("first s.balance > 1000", "no matching step"),
         ("at 4; next", "last step"),
-        ("at soon", "no moment"),
+        ("at soon", "is not a step, time or message id"),
     ] {
         let ended = debug(words).expect_code(1);
         assert!(ended.stderr.contains(says), "{words}: {}", ended.stderr);
@@ -231,7 +231,7 @@ test('running orders take this script', () => expect(Order).toSurvive(story{word
     change("{ ship:", "{ pack: true, ship:");
     survives("").expect_code(0).prints(&[
         "1 passed",
-        "note: Order/17 at step 3, orders.js:4 makes another message to Stock",
+        "note: Order/17 at step 3, orders.js:4 produces a different message to Stock",
     ]);
     change("sum: m.sum", "sum: `${m.sum}`");
     survives("").expect_code(1).prints(&[
@@ -245,7 +245,7 @@ test('running orders take this script', () => expect(Order).toSurvive(story{word
         "'DELIVERED', () => complete(1)",
     );
     survives("").expect_code(1).prints(&[
-        "Order/17 would keep its script after step 3, where it waits at orders.js:5",
+        "Order/17 could not migrate after step 3, while waiting at orders.js:5",
         "waitFor(m => m.type === 'RECEIVED'",
         "--place 5=",
     ]);
@@ -257,5 +257,5 @@ test('running orders take this script', () => expect(Order).toSurvive(story{word
     survives(", { accept: 'shape' }").expect_code(0);
     survives(", { accept: 'all' }")
         .expect_code(1)
-        .prints(&["`all` accepts nothing"]);
+        .prints(&["invalid `accept` value `all`"]);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use super::forks::BANK;
 use crate::turn;
@@ -51,7 +51,7 @@ fn no_money_is_missing_or_there_twice_at_any_moment() {
             .body;
     }
     let instances = ACCOUNTS.map(|account| format!("Account/{account}"));
-    let steps = until("all money to arrive", PATIENCE, || {
+    let steps = assert_eventually("all money to arrive", PATIENCE, || {
         let page = node.get("/v1/workers/Account/instances").expect(200).body;
         let instances = page["instances"].as_array().unwrap().iter();
         let steps: Vec<u64> = instances.map(|one| one["step"].as_u64().unwrap()).collect();

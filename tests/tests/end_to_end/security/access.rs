@@ -58,14 +58,14 @@ fn every_call_is_refused_to_whom_it_is_not_allowed() {
     });
     let document = node.get("/openapi.json").expect(200).body;
     let mut wrong = Vec::new();
-    for (path, item) in document["paths"].as_object().unwrap() {
-        let is_whole = item["servers"][0]["url"] == "/";
-        let path = match is_whole {
-            true => path.clone(),
-            false => format!("/v1{path}"),
-        };
+    let paths = document["paths"].as_object().unwrap();
+    for prefix in ["/v1", "/v1/ns/{namespace}"] {
+        assert!(paths.contains_key(&format!("{prefix}/programs")), "{prefix}");
+    }
+    for (path, item) in paths {
         // No such thing is there, so that what is allowed changes nothing.
         let path = path
+            .replace("{namespace}", "shop")
             .replace("{shard}", "0")
             .replace("{number}", "77")
             .replace("{id}", "8b1000000001a302469f12212d7bad45");
@@ -139,7 +139,7 @@ fn rules_are_replaced_while_requests_go_on() {
     wait::until("the mistake to be told", wait::PATIENCE, || {
         cluster.nodes[0]
             .output()
-            .contains("the old ones hold")
+            .contains("keeping the previous ones")
             .then_some(())
     });
     assert_eq!(send(&second), 202, "a file with a mistake changes nothing");

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use tests::cluster::{Answer, Cluster};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually, until};
 
 use super::access::{closed, token};
 use crate::turn;
@@ -81,7 +81,7 @@ fn open_bank(admin: &Client<'_>) -> String {
     admin
         .post("/v1/workers/Payment/messages?wait=turn", &payment)
         .expect(200);
-    until("the payment to be booked", PATIENCE, || {
+    assert_eventually("the payment to be booked", PATIENCE, || {
         let payment = admin.get("/v1/workers/Payment/instances/1").body;
         (payment["step"] == 3).then_some(())
     });

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 use tests::cluster::{Cluster, Options, run, troupe_binary};
 use tests::services::{HttpAsked, HttpServer};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
@@ -76,7 +76,7 @@ fn a_secret_of_scripts_stands_in_no_state_log_or_backup() {
     node.post_with("/v1/workers/Pay/messages", &headers, &order.to_string())
         .expect(202);
 
-    let state = until("the server's answer in the state", PATIENCE, || {
+    let state = assert_eventually("the server's answer in the state", PATIENCE, || {
         let shown = node.call_with("GET", "/v1/workers/Pay/instances/a", &headers, "");
         let state = shown.body["state"][0].clone();
         state.is_string().then_some(state)

@@ -1,4 +1,4 @@
-// What a test can do with sources: states, reactive functions, effects, errors, and what is refused.
+// Tests `setSource` with states, reactive functions, effects, errors and invalid sources.
 
 import { Hourly, Limits, Price, Total } from "./limits.js";
 
@@ -9,7 +9,7 @@ const waiting = order => {
 };
 const TOTAL = { type: "TOTAL" };
 
-test("a worker waits for a state of a worker that the test plays", async () => {
+test("a worker waits for a state that the test sets", async () => {
   const limits = waiting({ type: "PHASE", job: "j1" });
   await limits.setSource(stateOf("Job/j1", "phase"), "runs");
   expect(limits.emittedMessages).toEqual([]);
@@ -35,7 +35,7 @@ test("a function that is set keeps its value for the next wait", async () => {
   expect(limits.emittedMessages).toEqual([11, 11]);
 });
 
-test("an effect is answered by the test, or by a service", async () => {
+test("an effect gets its value from the test or from a mock service", async () => {
   const limits = waiting(TOTAL);
   await limits.setSource(stateOf("Basket/all", "parts"), ["nut"]);
   await limits.setSource(stateOf("Part/nut", "stock"), { amount: 2 });
@@ -61,9 +61,9 @@ test("an error is thrown by `get`, and `waitForValue` fails with it", async () =
   expect(limits.failures).toEqual([]);
 });
 
-test("time passes only by `advance`, for clocks too", async () => {
+test("only `advance` moves a clock source", async () => {
   const limits = waiting({ type: "HOUR" });
-  expect(() => limits.setSource(clock(3_600_000), 0)).toThrow("time passes by `advance`");
+  expect(() => limits.setSource(clock(3_600_000), 0)).toThrow("move the clock with `advance`");
   await limits.advance(3_600_000);
   expect(limits.emittedMessages).toEqual(["an hour later"]);
   const late = waiting(TOTAL);
@@ -71,16 +71,16 @@ test("time passes only by `advance`, for clocks too", async () => {
   expect(late.emittedMessages).toEqual(["late"]);
 });
 
-test("what is no source, or read by nobody, is refused", () => {
+test("invalid sources and sources without a reader are rejected", () => {
   const limits = waiting(TOTAL);
-  const read = "what is read is `Total()`, `stateOf(\"Basket/all\", \"parts\")`";
+  const read = "the sources being read are `Total()`, `stateOf(\"Basket/all\", \"parts\")`";
   expect(() => limits.setSource(stateOf("Basket/other", "parts"), [])).toThrow(
-    `nobody reads \`stateOf("Basket/other", "parts")\` now: ${read}`,
+    `\`stateOf("Basket/other", "parts")\` has no reader; ${read}`,
   );
-  expect(() => limits.setSource(Hourly(), 1)).toThrow("nobody reads `Hourly()` now");
+  expect(() => limits.setSource(Hourly(), 1)).toThrow("`Hourly()` has no reader");
   expect(() => new Limits().setSource(Total(), 1)).toThrow("the worker reads no source");
-  expect(() => limits.setSource("Total", 1)).toThrow("is no source: write `stateOf(");
-  expect(() => limits.setSource(stateOf(5, "parts"), 1)).toThrow("is no address");
+  expect(() => limits.setSource("Total", 1)).toThrow("is not a source; expected `stateOf(");
+  expect(() => limits.setSource(stateOf(5, "parts"), 1)).toThrow("is not an address");
   expect(() => limits.setSource(stateOf("Basket/all"), 1)).toThrow("the name of a state");
   expect(() => limits.setSource(stateOf("Basket/all", "parts"), new Map())).toThrow("a value cannot hold a Map");
   expect(() => new Total()).toThrow("is a reactive function, not a worker");

@@ -1,6 +1,6 @@
-// The names of tests, tested by themselves: what each matcher takes, and what it says where it fails.
+// Tests the test API itself: the values that each matcher accepts, and its failure messages.
 
-const said = (fails, ...parts) => {
+const expectFailure = (fails, ...parts) => {
   let message = "nothing was thrown";
   try {
     fails();
@@ -14,9 +14,9 @@ describe("equality", () => {
   test("toBe is identity", () => {
     expect(NaN).toBe(NaN);
     expect(0).not.toBe(-0);
-    said(() => expect({}).toBe({}), "use `toEqual`");
-    said(() => expect(1).toBe(2), "expected: 2", "received: 1");
-    said(() => expect(1).not.toBe(1), "expect(received).not.toBe(expected)");
+    expectFailure(() => expect({}).toBe({}), "use `toEqual`");
+    expectFailure(() => expect(1).toBe(2), "expected: 2", "received: 1");
+    expectFailure(() => expect(1).not.toBe(1), "expect(received).not.toBe(expected)");
   });
 
   test("toEqual compares structure", () => {
@@ -34,33 +34,33 @@ describe("equality", () => {
     const other = { a: 1 };
     other.ring = other;
     expect(ring).toEqual(other);
-    said(() => expect(ring).toEqual({ a: 2 }), "[circular]", "- ", "+ ");
+    expectFailure(() => expect(ring).toEqual({ a: 2 }), "[circular]", "- ", "+ ");
   });
 
-  test("a diff shows what differs, line by line", () => {
-    said(
+  test("a diff shows the differences line by line", () => {
+    expectFailure(
       () => expect([{ type: "a", n: 1 }, { type: "b" }]).toEqual([{ type: "a", n: 2 }, { type: "b" }]),
       "- expected\n+ received\n\n  [\n    {\n      type: \"a\",\n-     n: 2,\n+     n: 1,\n    },\n    {\n      type: \"b\",\n    },\n  ]",
     );
   });
 
-  test("a long diff leaves out equal lines", () => {
+  test("a long diff omits equal lines", () => {
     const list = Array.from({ length: 100 }, (_, at) => at);
-    said(() => expect([...list, 1]).toEqual([...list, 2]), "… 98 equal lines …", "-   2,", "+   1,");
+    expectFailure(() => expect([...list, 1]).toEqual([...list, 2]), "… 98 equal lines …", "-   2,", "+   1,");
   });
 
-  test("toMatchObject and asymmetric values hold parts", () => {
+  test("toMatchObject and asymmetric values match partially", () => {
     expect({ a: { b: 1, c: 2 }, d: [1, { e: 2, f: 3 }] }).toMatchObject({ a: { b: 1 }, d: [1, { e: 2 }] });
     expect({ d: [1, 2] }).not.toMatchObject({ d: [1] });
     expect({ n: 5, s: "hello", l: [1, 2], f: 0.1 + 0.2 }).toEqual({
       n: expect.any(Number), s: expect.stringMatching(/^h/), l: expect.arrayContaining([2]), f: expect.closeTo(0.3),
     });
     expect([null]).not.toEqual([expect.anything()]);
-    said(() => expect({ a: 1, b: 2 }).toMatchObject({ a: 3 }), "-   a: 3", "+   a: 1");
+    expectFailure(() => expect({ a: 1, b: 2 }).toMatchObject({ a: 3 }), "-   a: 3", "+   a: 1");
   });
 });
 
-describe("the others", () => {
+describe("other matchers", () => {
   test("lists", () => {
     expect([1, 2]).toContain(2);
     expect("hello").toContain("ell");
@@ -68,11 +68,11 @@ describe("the others", () => {
     expect([{ type: "a", n: 1 }]).toContainMessage({ type: "a" });
     expect(new Set([1])).toContain(1);
     expect([1, 2]).toHaveLength(2);
-    said(() => expect([{ a: 1 }]).toContain({ a: 1 }), "use `toContainEqual`");
-    said(() => expect([{ type: "a", n: 1 }, { type: "b", n: 2 }]).toContainMessage({ type: "b", n: 3 }),
+    expectFailure(() => expect([{ a: 1 }]).toContain({ a: 1 }), "use `toContainEqual`");
+    expectFailure(() => expect([{ type: "a", n: 1 }, { type: "b", n: 2 }]).toContainMessage({ type: "b", n: 3 }),
       "the closest of 2 messages differs", "-   n: 3", "+   n: 2");
-    said(() => expect([]).toContainMessage({}), "received: no message");
-    said(() => expect(5).toContain(5), "needs a list");
+    expectFailure(() => expect([]).toContainMessage({}), "received: no message");
+    expectFailure(() => expect(5).toContain(5), "needs a list");
   });
 
   test("numbers", () => {
@@ -81,8 +81,8 @@ describe("the others", () => {
     expect(1).toBeLessThan(2);
     expect(2).toBeLessThanOrEqual(2);
     expect(0.1 + 0.2).toBeCloseTo(0.3);
-    said(() => expect(1).toBeGreaterThan(1), "expected: > 1", "received: 1");
-    said(() => expect(undefined).toBeGreaterThan(1), "received: undefined");
+    expectFailure(() => expect(1).toBeGreaterThan(1), "expected: > 1", "received: 1");
+    expectFailure(() => expect(undefined).toBeGreaterThan(1), "received: undefined");
   });
 
   test("kinds", () => {
@@ -107,13 +107,13 @@ describe("the others", () => {
     expect(fails).toThrow(/^no/);
     expect(fails).toThrow(TypeError);
     expect(() => {}).not.toThrow();
-    said(() => expect(fails).toThrow("other"), "an error whose message has \"other\"", "[TypeError: no such thing]");
-    said(() => expect(() => {}).toThrow(), "nothing was thrown");
-    said(() => expect(5).toThrow(), "needs a function");
+    expectFailure(() => expect(fails).toThrow("other"), "an error whose message has \"other\"", "[TypeError: no such thing]");
+    expectFailure(() => expect(() => {}).toThrow(), "nothing was thrown");
+    expectFailure(() => expect(5).toThrow(), "needs a function");
     await expect(Promise.resolve(5)).resolves.toBe(5);
     await expect(Promise.reject(new Error("late"))).rejects.toThrow("late");
     await expect(Promise.reject({ code: 5 })).rejects.toEqual({ code: 5 });
-    await expect((async () => said(() => {}))()).resolves.toBeUndefined().catch(() => {});
+    await expect((async () => expectFailure(() => {}))()).resolves.toBeUndefined().catch(() => {});
   });
 });
 
@@ -142,7 +142,7 @@ describe("hooks", () => {
   });
 });
 
-test("there are no timers, and it is said", () => {
+test("timers and nested tests throw helpful errors", () => {
   expect(() => setTimeout(() => {}, 5)).toThrow("worker.advance(ms)");
   expect(() => test("inner", () => {})).toThrow("inside another test");
 });

@@ -1,9 +1,9 @@
-// What services of a test say besides answers: errors, work in progress, nothing.
+// Tests mock services that return errors, report progress or do not respond.
 
 import { Payment } from "./payment.js";
 
 describe("services", () => {
-  test("an error that may pass is asked again, with the same key", async () => {
+  test("a retryable error is retried with the same key", async () => {
     const payment = new Payment();
     const seen = [];
     await payment.answer("Bank", (request, { attempt }) => {
@@ -26,7 +26,7 @@ describe("services", () => {
     expect(payment.result).toMatchObject({ status: 402, message: "no money", passing: false, body: { owed: 5 } });
   });
 
-  test("work in progress is not asked for again until its time is over", async () => {
+  test("work in progress is not retried before its deadline", async () => {
     const payment = new Payment();
     const seen = [];
     await payment.answer("Bank", (request, { attempt }) => {
@@ -41,7 +41,7 @@ describe("services", () => {
     expect(payment.status).toBe("waiting");
   });
 
-  test("a service tells how far it has come", async () => {
+  test("a service reports progress", async () => {
     const film = new Film();
     await film.answer("Encoder", (request, { attempt }) => (attempt < 3 ? working("30s", { percent: 40 * attempt }) : "done"));
     await film.processMessage({ name: "a" });
@@ -50,11 +50,11 @@ describe("services", () => {
     expect(film.result).toBe("done");
   });
 
-  test("a step that an attempt repeats has its key again", async () => {
+  test("a step that an attempt repeats reuses its key", async () => {
     const order = new PaymentTwice();
-    let asked = 0;
+    let requests = 0;
     await order.answer("Bank", () => ({ paid: true }));
-    await order.answer("Stock", () => ({ left: (asked += 1) > 2 }));
+    await order.answer("Stock", () => ({ left: (requests += 1) > 2 }));
     await order.processMessage({ cents: 100 });
     await order.advance(1000);
     expect(order.result).toBe("sent");
@@ -64,7 +64,7 @@ describe("services", () => {
     expect(keys("Stock")[0]).not.toBe(keys("Bank")[0]);
   });
 
-  test("only codes are refusals", () => {
+  test("`refuse` requires a status code", () => {
     expect(() => refuse("no")).toThrow("a code such as 404");
   });
 });

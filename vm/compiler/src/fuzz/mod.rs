@@ -1,7 +1,7 @@
 //! Fuzz tests for programs, source text, regular expressions and encoded values. Each input must be rejected or run
 //! within its limits, without a panic.
 //!
-//! `TROUPE_SEED` sets the random seed (default 0), which is printed. `TROUPE_FUZZ_ROUNDS` multiplies the number of
+//! `TROUPE_TEST_SEED` sets the random seed (default 0), which is printed. `TROUPE_FUZZ_ROUNDS` multiplies the number of
 //! iterations.
 
 mod patterns;

@@ -1,7 +1,7 @@
 //! Migrates random workers at random points. Migration to an equivalent script must nearly always succeed and preserve
 //! behavior; migration to a different script must be sound or rejected.
 //!
-//! `TROUPE_SEED` sets the random seed (default 0), which is printed on failure.
+//! `TROUPE_TEST_SEED` sets the random seed (default 0), which is printed on failure.
 
 use vm::data::{Address, Data};
 use vm::limits::{BuildLimits, Limits};

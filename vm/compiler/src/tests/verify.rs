@@ -57,11 +57,11 @@ fn random_instruction(state: &mut u64, known: &[Instruction]) -> Instruction {
     reason = "a randomised test takes its seed from the environment"
 )]
 fn accepted_code_never_panics() {
-    let seed = std::env::var("TROUPE_SEED")
+    let seed = std::env::var("TROUPE_TEST_SEED")
         .ok()
         .and_then(|seed| seed.parse().ok())
         .unwrap_or(20_261_123u64);
-    println!("TROUPE_SEED={seed}");
+    println!("TROUPE_TEST_SEED={seed}");
     let mut state = seed.max(1);
     let module = compile(VICTIM).unwrap();
     let known: Vec<Instruction> = module

@@ -2,7 +2,7 @@
 //! match the host's.
 //!
 //! The host delivers random inputs, arms timers, restarts failed runs and encodes the worker between turns.
-//! `TROUPE_SEED` sets the random seed (default 0), which is printed on failure. `TROUPE_SCRIPTS` sets the number of
+//! `TROUPE_TEST_SEED` sets the random seed (default 0), which is printed on failure. `TROUPE_SCRIPTS` sets the number of
 //! scripts.
 
 use std::collections::BTreeSet;

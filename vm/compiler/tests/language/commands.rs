@@ -7,15 +7,15 @@
 pub(crate) struct Random(u64);
 
 impl Random {
-    /// Creates a generator from `TROUPE_SEED` (default 0) and prints the seed.
+    /// Creates a generator from `TROUPE_TEST_SEED` (default 0) and prints the seed.
     #[expect(
         clippy::disallowed_methods,
         reason = "the seed of a test is configurable"
     )]
     pub(crate) fn from_environment() -> Random {
-        let seed = std::env::var("TROUPE_SEED").ok();
+        let seed = std::env::var("TROUPE_TEST_SEED").ok();
         let seed = seed.and_then(|seed| seed.parse().ok()).unwrap_or(0);
-        println!("TROUPE_SEED={seed}");
+        println!("TROUPE_TEST_SEED={seed}");
         Random(seed)
     }
 

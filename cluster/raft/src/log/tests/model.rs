@@ -1,7 +1,7 @@
 //! Checks the log against a model under random operations, I/O failures and crashes with torn writes.
 //!
 //! After each restart the log must equal the model after some prefix of the accepted records, and that prefix must
-//! include every acknowledged one. `TROUPE_SEED` runs one seed.
+//! include every acknowledged one. `TROUPE_TEST_SEED` runs one seed.
 
 use std::collections::BTreeMap;
 
@@ -318,14 +318,14 @@ fn run(seed: u64) -> (u64, u64, u64) {
 
 #[test]
 fn recovery_yields_a_prefix_with_all_acknowledged_records() {
-    if let Ok(seed) = std::env::var("TROUPE_SEED") {
-        run(seed.parse().expect("TROUPE_SEED is a number"));
+    if let Ok(seed) = std::env::var("TROUPE_TEST_SEED") {
+        run(seed.parse().expect("TROUPE_TEST_SEED is a number"));
         return;
     }
     let mut totals = (0, 0, 0);
     for seed in 0..60 {
         let one = std::panic::catch_unwind(|| run(seed))
-            .unwrap_or_else(|_| panic!("failed with TROUPE_SEED={seed}"));
+            .unwrap_or_else(|_| panic!("failed with TROUPE_TEST_SEED={seed}"));
         totals = (totals.0 + one.0, totals.1 + one.1, totals.2 + one.2);
     }
     let (moved, retired, lost) = totals;

@@ -1,6 +1,6 @@
 //! Generates random commands from a seed, for property tests.
 //!
-//! `TROUPE_SEED` runs a single seed, and a failure prints its seed.
+//! `TROUPE_TEST_SEED` runs a single seed, and a failure prints its seed.
 
 use super::*;
 use crate::entries::agreement::Verdict;
@@ -37,13 +37,13 @@ impl Random {
     }
 }
 
-/// Runs `property` for `count` seeds, or for the one that `TROUPE_SEED` names.
+/// Runs `property` for `count` seeds, or for the one that `TROUPE_TEST_SEED` names.
 #[expect(
     clippy::disallowed_methods,
     reason = "a test is given its seed by the environment"
 )]
 pub(super) fn for_seeds(count: u64, property: impl Fn(u64)) {
-    let one = std::env::var("TROUPE_SEED").ok();
+    let one = std::env::var("TROUPE_TEST_SEED").ok();
     let seeds = match one.and_then(|seed| seed.parse().ok()) {
         Some(seed) => seed..seed + 1,
         None => 0..count,
@@ -51,7 +51,7 @@ pub(super) fn for_seeds(count: u64, property: impl Fn(u64)) {
     for seed in seeds {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| property(seed)));
         if let Err(panic) = result {
-            eprintln!("failed with TROUPE_SEED={seed}");
+            eprintln!("failed with TROUPE_TEST_SEED={seed}");
             std::panic::resume_unwind(panic);
         }
     }
