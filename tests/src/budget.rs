@@ -1,9 +1,10 @@
-//! How long random tests work: for a time, not for a count, so that a slow machine ends as soon as a fast one. Each
-//! prints how much it did. `TROUPE_TEST_SECONDS` gives each of them another time; `./test --long` does.
+//! Time budgets for randomized tests, which run for a duration instead of a fixed number of cases.
+//!
+//! `TROUPE_TEST_SECONDS` overrides the duration; `./test --long` sets it.
 
 use std::time::{Duration, Instant};
 
-/// What is left of a test's time.
+/// The time that a randomized test may use.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     began: Instant,
@@ -11,13 +12,13 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// So many seconds, unless the environment says otherwise. Begins now.
+    /// Starts a budget of `default` seconds, unless `TROUPE_TEST_SECONDS` is set.
     #[must_use]
     pub fn seconds(usual: u64) -> Self {
         let given = std::env::var("TROUPE_TEST_SECONDS").ok();
         let given = given.map(|text| match text.parse() {
             Ok(seconds) => seconds,
-            Err(_) => panic!("TROUPE_TEST_SECONDS is `{text}`, which is no number of seconds"),
+            Err(_) => panic!("invalid TROUPE_TEST_SECONDS `{text}`; expected a number of seconds"),
         });
         Self {
             began: Instant::now(),
@@ -25,7 +26,7 @@ impl Budget {
         }
     }
 
-    /// Numbers from `first` on, until the time is over; at least one.
+    /// Yields consecutive numbers from `first` until the budget is spent. Always yields at least one.
     pub fn numbers(self, first: u64) -> impl Iterator<Item = u64> {
         (first..).take_while(move |number| *number == first || self.began.elapsed() < self.whole)
     }

@@ -1,5 +1,6 @@
-//! What tests of every crate share: real services to test against, and waiting for a condition. It depends on
-//! none of our crates but `namespaces`, which depends on none, so that any of them may use it from its tests.
+//! Shared test support: real services, clusters of processes, and waiting for conditions.
+//!
+//! It depends on no other workspace crate except `namespaces`, so the tests of any crate can use it.
 #![allow(clippy::unwrap_used)]
 
 pub mod budget;

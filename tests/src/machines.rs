@@ -1,6 +1,4 @@
-//! Where processes of a test run: on this machine, or each in a machine of its own (a network namespace), so that
-//! what one sends another can be cut. Clusters and services come after it. A machine that does not allow
-//! namespaces fails the test that needs them, as a missing service does.
+//! Runs test processes on the local host, or in network namespaces so that a test can partition them.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -10,35 +8,34 @@ use namespaces::Network;
 
 use crate::optional::allows_missing;
 
-/// Where a process runs: this machine by default.
+/// The place where a process runs. The default is the local host.
 #[derive(Clone, Debug, Default)]
 pub struct Host(Option<(Arc<Network>, u8)>);
 
 impl Host {
-    /// So many machines on a network of their own. `None`, with a line on standard error, only where the user allows
-    /// it to be missing; panics otherwise.
+    /// Creates a private network of `machines` namespaces. If that fails, panics, or returns `None` if
+    /// `TROUPE_TEST_ALLOW_MISSING` is set.
     #[must_use]
     pub fn network(machines: u8) -> Option<Arc<Network>> {
         match Network::new(machines) {
             Ok(network) => Some(Arc::new(network)),
             Err(error) if allows_missing() => {
-                eprintln!("not tested: a network that is cut: {error}");
+                eprintln!("not tested: network partitions: {error}");
                 None
             }
-            Err(error) => panic!(
-                "a network that is cut cannot be tested here: {error}. Run this as root on Linux; `./test` says \
-                 what was not tested"
-            ),
+            Err(error) => {
+                panic!("cannot create network namespaces: {error}; run this test as root on Linux")
+            }
         }
     }
 
-    /// A machine of a network.
+    /// Returns one machine of a network.
     #[must_use]
     pub fn of(network: &Arc<Network>, machine: u8) -> Self {
         Self(Some((Arc::clone(network), machine)))
     }
 
-    /// The address that processes there serve at.
+    /// Returns the address on which processes of this host listen.
     #[must_use]
     pub fn address(&self) -> Ipv4Addr {
         let network = self.0.as_ref();
@@ -47,7 +44,7 @@ impl Host {
         })
     }
 
-    /// The command as it runs there.
+    /// Wraps a command so that it runs on this host.
     #[must_use]
     pub fn command(&self, command: Command) -> Command {
         match &self.0 {

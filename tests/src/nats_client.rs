@@ -1,6 +1,5 @@
-//! A NATS client of a few lines, in the server's text protocol, as a stranger to the project would write one:
-//! tests use it to be an external service or a program that sends to workers. It waits with deadlines; it does
-//! not connect again.
+//! A minimal NATS client that shares no code with Troupe. Tests use it as an external service or client. It does not
+//! reconnect.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -11,14 +10,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use nkeys::KeyPair;
 
-/// A message that came.
+/// A received message.
 #[derive(Clone, Debug)]
 pub struct Message {
     /// Its subject.
     pub subject: String,
-    /// Where an answer goes.
+    /// The reply subject.
     pub reply: Option<String>,
-    /// Its headers, names as they were sent.
+    /// The headers, with names as they were sent.
     pub headers: Vec<(String, String)>,
     /// Its payload as text.
     pub payload: String,
@@ -33,7 +32,7 @@ pub struct NatsClient {
 }
 
 impl Message {
-    /// The header of this name.
+    /// Returns the value of a header, ignoring the case of its name.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         let found = self
@@ -45,13 +44,13 @@ impl Message {
 }
 
 impl NatsClient {
-    /// Connects to a server on loopback. Panics when it cannot.
+    /// Connects to a server on loopback. Panics on failure.
     #[must_use]
     pub fn connect(port: u16) -> Self {
         Self::open(port, |_| String::new())
     }
 
-    /// As [`NatsClient::connect`], with the seed of an NKey.
+    /// Like [`NatsClient::connect`], authenticating with an NKey seed.
     #[must_use]
     pub fn connect_as(port: u16, seed: &str) -> Self {
         let key = KeyPair::from_seed(seed).unwrap();
@@ -61,7 +60,7 @@ impl NatsClient {
         })
     }
 
-    /// `proof` gives what else the greeting says, for the server's nonce.
+    /// `proof` maps the server's nonce to extra fields of the `CONNECT` options.
     fn open(port: u16, proof: impl FnOnce(&str) -> String) -> Self {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
         let greeting = first_line(&mut stream);
@@ -84,7 +83,7 @@ impl NatsClient {
         }
     }
 
-    /// Subscribes to a subject, as a member of a queue group where one is given.
+    /// Subscribes to a subject, optionally in a queue group.
     pub fn subscribe(&mut self, subject: &str, queue_group: Option<&str>) {
         self.subscriptions += 1;
         let group = queue_group
@@ -121,17 +120,17 @@ impl NatsClient {
         ));
     }
 
-    /// Sends bytes of the protocol as they are, for messages that are not valid UTF-8.
+    /// Sends raw protocol bytes, for messages that are not valid UTF-8.
     pub fn write_raw(&mut self, bytes: &[u8]) {
         self.stream.write_all(bytes).unwrap();
     }
 
-    /// The next message of any subscription; none when `patience` has passed.
+    /// Returns the next message of any subscription, or `None` on timeout.
     pub fn next(&mut self, patience: Duration) -> Option<Message> {
         self.messages.recv_timeout(patience).ok()
     }
 
-    /// Asks and waits for the answer; none when `patience` has passed.
+    /// Sends a request and returns the reply, or `None` on timeout.
     pub fn request(&mut self, subject: &str, payload: &str, patience: Duration) -> Option<Message> {
         let inbox = format!("_INBOX.test.{}", self.subscriptions);
         self.subscribe(&inbox, None);
@@ -146,12 +145,12 @@ impl NatsClient {
 
 impl Drop for NatsClient {
     fn drop(&mut self) {
-        // Ends the thread that reads. The server may have gone already.
+        // Stops the reader thread. The server may already be gone.
         let _ = self.stream.shutdown(std::net::Shutdown::Both);
     }
 }
 
-/// The server's greeting, and nothing of what follows.
+/// Reads the server's `INFO` line and nothing after it.
 fn first_line(stream: &mut TcpStream) -> String {
     let mut line = Vec::new();
     let mut byte = [0];
@@ -234,7 +233,7 @@ mod tests {
         );
         serving.subscribe("prices", Some("workers"));
         serving.subscribe("ready", None);
-        // The server handles what one connection sends in order: after this the subscriptions are there.
+        // The server handles one connection's commands in order, so this round trip confirms the subscriptions.
         serving.publish("ready", None, "");
         assert_eq!(serving.next(PATIENCE).unwrap().subject, "ready");
         let answering = std::thread::spawn(move || {

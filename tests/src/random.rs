@@ -1,17 +1,17 @@
-//! Chance for tests, from a seed that is printed and can be given: `TROUPE_TEST_SEED=N`. Not for secrets.
+//! Seeded random numbers for tests. Not suitable for secrets.
 
 /// A generator (splitmix64, by Sebastiano Vigna).
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
-    /// From a seed; the same seed gives the same numbers.
+    /// Creates a generator. The same seed produces the same numbers.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 bits.
     pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -20,14 +20,14 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`, which is not zero.
+    /// Returns a number below `end`, which must not be zero.
     pub fn below(&mut self, end: usize) -> usize {
         let end = u64::try_from(end).expect("a count fits");
         usize::try_from(self.bits() % end).expect("it is below a count")
     }
 }
 
-/// The seed of this run: `TROUPE_TEST_SEED`, else from the clock. Prints it.
+/// Returns and prints the seed of this run: `TROUPE_TEST_SEED`, or one derived from the clock.
 #[must_use]
 pub fn seed() -> u64 {
     let given = std::env::var("TROUPE_TEST_SEED")

@@ -1,6 +1,6 @@
-//! Real services for tests: NATS and Jaeger, each a process of the test that started it, on free ports, killed
-//! when its value is dropped. The binaries are got by `./test` (or `tests/services/*.sh`); here they are only
-//! found. What a test does with a service is the test's own.
+//! Real services for tests. NATS and Jaeger run as child processes on free ports and are killed on drop.
+//!
+//! `./test` or `tests/services/*.sh` installs the binaries.
 
 mod binary;
 mod http_server;

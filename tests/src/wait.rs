@@ -1,26 +1,32 @@
-//! Waiting in tests: for a condition, never for a time. Everything that a test waits for goes through here, so
-//! that a wait always has a deadline and a failure says what was waited for.
+//! Waits for conditions with a deadline. Tests use these functions instead of sleeping.
 
 use std::time::{Duration, Instant};
 
-/// How long a test waits for something that should be there within a second, on a busy machine.
+/// The timeout for something that normally takes under a second. It allows for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
 const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 
-/// Tries until there is a value, and returns it. Panics with `what` when `patience` has passed; a try that has
-/// begun is not interrupted.
+/// Polls `attempt` until it returns a value. A running attempt is not interrupted.
+///
+/// After `timeout` it panics with the prefix `TIMEOUT: `, and `./test` retries the test once. If expiry could mean a
+/// lost message or a divergence, use [`assert_eventually`].
 pub fn until<T>(what: &str, patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
-    try_until(patience, &mut attempt).unwrap_or_else(|| panic!("TIMEOUT: waited {patience:?} for {what}"))
+    try_until(patience, &mut attempt)
+        .unwrap_or_else(|| panic!("TIMEOUT: waited {patience:?} for {what}"))
 }
 
 /// Like [`until`], for a condition that Troupe guarantees: an acknowledged message arrives, a total adds up, replicas
 /// agree. Expiry may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
-pub fn assert_eventually<T>(what: &str, timeout: Duration, attempt: impl FnMut() -> Option<T>) -> T {
+pub fn assert_eventually<T>(
+    what: &str,
+    timeout: Duration,
+    attempt: impl FnMut() -> Option<T>,
+) -> T {
     try_until(timeout, attempt).unwrap_or_else(|| panic!("expected {what} within {timeout:?}"))
 }
 
-/// As [`until`], for a caller that has more to say about a failure: `None` when `patience` has passed.
+/// Like [`until`], but returns `None` on timeout, so that the caller can report details.
 pub fn try_until<T>(patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
     let began = Instant::now();
     loop {

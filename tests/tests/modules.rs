@@ -1,5 +1,5 @@
-//! Scripts of several files against another engine: random files that import, re-export and change each other's
-//! variables run in our compiler and in QuickJS, in the same order and with the same values.
+//! Compares Troupe with QuickJS on random modules that import, re-export and mutate each other's variables. Evaluation
+//! order and values must match.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ const PROGRAMS: usize = 300;
 
 type Texts = BTreeMap<String, String>;
 
-/// What a name that a file exports is.
+/// The kind of an export.
 #[derive(Clone)]
 enum Kind {
     Number,
@@ -25,11 +25,11 @@ enum Kind {
     Namespace(usize),
 }
 
-/// A file that has been written.
+/// A generated file.
 #[derive(Clone, Default)]
 struct Written {
     exports: BTreeMap<String, Kind>,
-    /// Whether one of them is assigned later: then its namespace is no value.
+    /// Whether an export is reassigned, in which case the file's namespace cannot be used as a value.
     changes: bool,
 }
 
@@ -45,7 +45,7 @@ impl Writer {
         format!("x{}", self.names)
     }
 
-    /// The text of the next file; `last` is the entry.
+    /// Generates the next file. `last` is set for the entry.
     fn file(&mut self, last: bool) -> String {
         let own = self.files.len();
         let mut text = "import { note, trace } from './m0.js'\n".to_owned();
@@ -108,7 +108,7 @@ impl Writer {
         picked.collect::<Vec<_>>().join(" + ")
     }
 
-    /// One way in which a file refers to another.
+    /// Writes a random import or re-export.
     fn import(
         &mut self,
         from: usize,
@@ -147,7 +147,7 @@ impl Writer {
         }
     }
 
-    /// How an imported name is read.
+    /// Adds the expressions that read an imported name.
     fn use_value(
         &mut self,
         local: &str,
@@ -174,7 +174,7 @@ impl Writer {
     }
 }
 
-/// Random files, the entry last.
+/// Generates random files, and returns them with the name of the entry.
 fn program(seed: u64) -> (String, Texts) {
     let mut writer = Writer {
         random: Random::new(seed),
@@ -261,5 +261,5 @@ fn files_run_as_another_engine_runs_them() {
         }
         values += ours.len();
     }
-    assert!(values > 20 * PROGRAMS, "the programs do next to nothing");
+    assert!(values > 20 * PROGRAMS, "the programs are trivial");
 }

@@ -1,5 +1,4 @@
-//! The types of the language, checked by TypeScript itself: everything that is right compiles in strict mode, each
-//! mistake is refused, and the examples say what they mean. Needs `tsc`, which `./test` gets.
+//! Checks the type declarations with `tsc`: valid scripts and the examples compile in strict mode, and mistakes do not.
 #![allow(clippy::unwrap_used)]
 
 use std::path::Path;
@@ -8,7 +7,7 @@ use std::process::Command;
 use tests::cluster::{repository, troupe};
 use tests::services::typescript;
 
-/// What `tsc` says of a folder with a `tsconfig.json`, or of such a file; nothing where it is content.
+/// Returns the errors that `tsc` reports for a project directory or configuration file.
 fn complaints(tsc: &Path, folder: &str) -> String {
     let ended = Command::new(tsc)
         .args(["--pretty", "false", "-p", folder])
@@ -18,7 +17,7 @@ fn complaints(tsc: &Path, folder: &str) -> String {
     let text = String::from_utf8_lossy(&ended.stdout).into_owned();
     assert!(
         ended.status.success() || !text.is_empty(),
-        "tsc does not run: {}",
+        "cannot run tsc: {}",
         String::from_utf8_lossy(&ended.stderr)
     );
     text
@@ -27,7 +26,7 @@ fn complaints(tsc: &Path, folder: &str) -> String {
 #[test]
 fn scripts_and_mistakes_are_told_apart() {
     let Some(tsc) = typescript() else { return };
-    // A mistake that is not found is an unused `@ts-expect-error`, which is a complaint, too.
+    // An undetected mistake leaves an unused `@ts-expect-error`, which is also an error.
     assert_eq!(complaints(&tsc, "tests/types"), "");
 }
 
@@ -51,7 +50,7 @@ fn new_folders_have_their_types() {
     }
 }
 
-/// What is right for TypeScript is right for the compiler, too.
+/// Scripts that TypeScript accepts must also pass Troupe's compiler.
 #[test]
 fn typed_scripts_compile() {
     for name in ["commands.ts", "reactive.ts"] {
@@ -60,7 +59,7 @@ fn typed_scripts_compile() {
         let refused = compiler::compile(&source, &vm::BuildLimits::default())
             .err()
             .unwrap_or_default();
-        // A part of the language that this version does not have is declared all the same.
+        // Features that this version does not implement may still be declared.
         let refused = refused.iter().filter(|found| found.code.code != "E0208");
         let refused: Vec<String> = refused.map(|found| found.render(&source, false)).collect();
         assert!(refused.is_empty(), "{}", refused.join("\n"));

@@ -1,12 +1,11 @@
-//! A small HTTP client of tests: blocking, one node, JSON in and out, every status an answer. What an answer
-//! should be is the test's own. Errors are those of the connection only.
+//! A blocking JSON client for one node. Only connection failures are errors; every HTTP status is a response.
 
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use serde_json::Value;
 
-/// How long a call may take where the test says nothing else: longer than a node's own deadlines.
+/// The default request timeout. It exceeds the node's own deadlines.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(70);
 
 /// A client of one node.
@@ -16,7 +15,7 @@ pub struct HttpClient {
     url: String,
 }
 
-/// What a node answered.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct Answer {
     /// The HTTP status.
@@ -25,29 +24,29 @@ pub struct Answer {
     pub media_type: String,
     /// All headers, in lower case.
     pub headers: Vec<(String, String)>,
-    /// The body as it came.
+    /// The raw body.
     pub text: String,
-    /// The body as JSON; null where it is none.
+    /// The body as JSON, or null if it is not JSON.
     pub body: Value,
 }
 
-/// One event of a live stream.
+/// A server-sent event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// What `Last-Event-ID` would resume after.
+    /// The id to pass as `Last-Event-ID` to resume after this event.
     pub id: String,
-    /// Its data as JSON.
+    /// The data as JSON.
     pub data: Value,
 }
 
 impl HttpClient {
-    /// A client of the node at `url`.
+    /// Creates a client of the node at `url`.
     #[must_use]
     pub fn new(url: &str) -> Self {
         Self::with_deadline(url, CALL_DEADLINE)
     }
 
-    /// A client whose calls take no longer than `deadline`.
+    /// Creates a client whose requests time out after `deadline`.
     #[must_use]
     pub fn with_deadline(url: &str, deadline: Duration) -> Self {
         let config = ureq::Agent::config_builder()
@@ -61,35 +60,35 @@ impl HttpClient {
         }
     }
 
-    /// `GET`. Panics where no answer comes.
+    /// Sends a `GET`. Panics if there is no response.
     pub fn get(&self, path: &str) -> Answer {
         self.try_get(path)
             .unwrap_or_else(|error| panic!("GET {}{path}: {error}", self.url))
     }
 
-    /// `GET`.
+    /// Sends a `GET`.
     ///
     /// # Errors
-    /// No answer comes.
+    /// If there is no response.
     pub fn try_get(&self, path: &str) -> Result<Answer, ureq::Error> {
         read(self.agent.get(format!("{}{path}", self.url)).call()?)
     }
 
-    /// `POST` with a JSON body. Panics where no answer comes.
+    /// Sends a `POST` with a JSON body. Panics if there is no response.
     pub fn post(&self, path: &str, body: &Value) -> Answer {
         self.post_with(path, &[], &body.to_string())
     }
 
-    /// `POST` with headers and any body. Panics where no answer comes.
+    /// Sends a `POST` with headers and a raw body. Panics if there is no response.
     pub fn post_with(&self, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
         self.try_post(path, headers, body)
             .unwrap_or_else(|error| panic!("POST {}{path}: {error}", self.url))
     }
 
-    /// `POST` with headers and any body.
+    /// Sends a `POST` with headers and a raw body.
     ///
     /// # Errors
-    /// No answer comes.
+    /// If there is no response.
     pub fn try_post(
         &self,
         path: &str,
@@ -103,7 +102,7 @@ impl HttpClient {
         read(request.content_type("application/json").send(body)?)
     }
 
-    /// Any call with headers; a `POST` has the body. Panics where no answer comes.
+    /// Sends a request with any method. Only `POST` includes `body`. Panics if there is no response.
     pub fn call_with(
         &self,
         method: &str,
@@ -128,15 +127,14 @@ impl HttpClient {
             .unwrap_or_else(|error| panic!("{method} {}{path}: {error}", self.url))
     }
 
-    /// `DELETE`. Panics where no answer comes.
+    /// Sends a `DELETE`. Panics if there is no response.
     pub fn delete(&self, path: &str) -> Answer {
         let sent = self.agent.delete(format!("{}{path}", self.url)).call();
         sent.and_then(read)
             .unwrap_or_else(|error| panic!("DELETE {}{path}: {error}", self.url))
     }
 
-    /// Follows a live stream until it has `count` events, from the one after `last_event_id`. Panics where
-    /// they do not come within the client's deadline.
+    /// Reads `count` events of a stream, starting after `last_event_id`. Panics if the client's deadline expires first.
     pub fn follow(&self, path: &str, last_event_id: Option<&str>, count: usize) -> Vec<Event> {
         let mut request = self.agent.get(format!("{}{path}", self.url));
         request = request.header("Accept", "text/event-stream");
@@ -170,13 +168,17 @@ impl HttpClient {
 }
 
 impl Answer {
-    /// Itself where the status is the expected one; panics with the body where not.
+    /// Asserts the status, showing the body on failure.
     pub fn expect(self, status: u16) -> Self {
-        assert_eq!(self.status, status, "the status; body: {}", self.text);
+        assert_eq!(
+            self.status, status,
+            "unexpected status; body: {}",
+            self.text
+        );
         self
     }
 
-    /// Checks that it is a problem (RFC 9457) of this status and code, with a title and a detail.
+    /// Asserts that this is an RFC 9457 problem with the given status and code, and with a title and a detail.
     pub fn expect_problem(self, status: u16, code: &str) -> Self {
         let answer = self.expect(status);
         assert_eq!(
@@ -198,10 +200,10 @@ impl Answer {
         answer
     }
 
-    /// A field of the body as text. Panics where it is none.
+    /// Returns a string field of the body. Panics if there is none.
     pub fn text_of(&self, field: &str) -> String {
         let text = self.body[field].as_str();
-        text.unwrap_or_else(|| panic!("no text `{field}` in {}", self.text))
+        text.unwrap_or_else(|| panic!("no string `{field}` in {}", self.text))
             .to_owned()
     }
 }

@@ -1,6 +1,6 @@
-//! Clusters of real processes: nodes of `troupe node` on a NATS server of their own (or one node without),
-//! on free ports, with data in a temporary folder. A test comes after it: it deploys, sends, kills and looks.
-//! Everything ends with the value; where the test fails, the nodes' last lines are shown.
+//! Test clusters of `troupe node` processes, on free ports and with data in a temporary directory.
+//!
+//! Dropping a cluster kills its processes. If the test has failed, it also prints the end of each node's log.
 
 mod http;
 mod node;
@@ -23,33 +23,33 @@ use crate::machines::Host;
 use crate::services::NatsServer;
 use crate::wait::{PATIENCE, try_until, until};
 
-/// How a cluster is made.
+/// The configuration of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// Where the nodes send traces.
+    /// The OTLP endpoint for traces.
     pub otlp: Option<String>,
-    /// Further settings, as lines of a configuration file.
+    /// Extra settings, as lines of a configuration file.
     pub settings: String,
-    /// Whether the bus keeps streams.
+    /// Whether JetStream is enabled.
     pub jetstream: bool,
-    /// Further arguments of the server of the bus.
+    /// Extra arguments for `nats-server`.
     pub bus: Vec<String>,
     /// Whether nodes connect to each other directly.
     pub direct: bool,
-    /// Whether bus and nodes have machines of their own, whose network can be cut: the bus number 0, then the nodes.
+    /// Whether NATS and each node get their own network namespace, so that tests can partition them. NATS is machine 0.
     pub apart: bool,
 }
 
 /// A cluster of processes.
 #[derive(Debug)]
 pub struct Cluster {
-    /// Its nodes, in the order in which they were made.
+    /// The nodes, in order of creation.
     pub nodes: Vec<Node>,
-    /// Its bus; none for a single node with the embedded one.
+    /// The NATS server, or `None` for a single node with the embedded bus.
     pub nats: Option<NatsServer>,
-    /// Its name, part of its subjects.
+    /// The cluster name, which is part of its subjects.
     pub name: String,
-    /// The network of their machines, where they have some.
+    /// The network between the namespaces, if `Options::isolated` is set.
     pub network: Option<Arc<Network>>,
     arguments: Vec<String>,
     direct: bool,
@@ -57,7 +57,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// One node with the embedded bus, serving.
+    /// Starts one node with the embedded bus and waits until it is ready.
     #[must_use]
     pub fn single(options: &Options) -> Self {
         let mut cluster = Self::new(1, None, None, options);
@@ -65,8 +65,8 @@ impl Cluster {
         cluster
     }
 
-    /// Nodes (1, 3 or 5) on a NATS server, serving. `None` only where the user allows that server, or machines of
-    /// their own, to be missing.
+    /// Starts 1, 3 or 5 nodes on a NATS server and waits until they are ready. Returns `None` if NATS or network
+    /// namespaces are unavailable and `TROUPE_TEST_ALLOW_MISSING` is set.
     #[must_use]
     pub fn start(count: usize, options: &Options) -> Option<Self> {
         let mut arguments: Vec<&str> = options.bus.iter().map(String::as_str).collect();
@@ -121,7 +121,7 @@ impl Cluster {
         }
     }
 
-    /// Starts further nodes at the same time, and waits until they serve.
+    /// Starts `count` more nodes at once and waits until they are ready.
     pub fn grow(&mut self, count: usize) {
         let first = self.nodes.len();
         let names: Vec<String> = (first..first + count)
@@ -130,7 +130,7 @@ impl Cluster {
         self.grow_named(&names);
     }
 
-    /// As [`Cluster::grow`], with names for the nodes.
+    /// Like [`Cluster::grow`], with the given node names.
     pub fn grow_named(&mut self, names: &[impl AsRef<str>]) {
         let first = self.nodes.len();
         for name in names {
@@ -149,21 +149,18 @@ impl Cluster {
         }
     }
 
-    /// The addresses of all nodes.
+    /// Returns the URLs of all nodes.
     #[must_use]
     pub fn urls(&self) -> Vec<String> {
         self.nodes.iter().map(Node::url).collect()
     }
 
-    /// The server of its bus. Panics where it has none.
+    /// Returns the NATS server. Panics if the bus is embedded.
     pub fn bus(&mut self) -> &mut NatsServer {
-        self.nats
-            .as_mut()
-            .expect("the cluster has a server for its bus")
+        self.nats.as_mut().expect("the cluster has a NATS server")
     }
 
-    /// Deploys scripts, each a name and a source, through the first node that is up. Panics where the
-    /// cluster refuses.
+    /// Deploys scripts, given as name and source, through the first running node. Panics if the deploy is rejected.
     pub fn deploy(&self, files: &[(&str, &str)]) -> Value {
         let files: Vec<Value> = files
             .iter()
@@ -196,7 +193,7 @@ impl Cluster {
         self.deploy(&files)
     }
 
-    /// The first node that is up.
+    /// Returns the first running node.
     #[must_use]
     pub fn any(&self) -> &Node {
         self.nodes
@@ -205,8 +202,8 @@ impl Cluster {
             .expect("a node is up")
     }
 
-    /// The number of the node that leads the shard of an instance, once both are there: a random load may
-    /// make an instance late.
+    /// Returns the index of the node that leads an instance's shard. Waits for the instance, because a random load may
+    /// create it late.
     #[must_use]
     pub fn leader_of(&self, name: &str, key: &str) -> usize {
         let path = format!("/v1/workers/{name}/instances/{key}");
@@ -220,20 +217,20 @@ impl Cluster {
         self.leader_of_shard(shard.unwrap_or_else(|| panic!("no shard in {instance}")))
     }
 
-    /// The number of the node that leads a shard, once there is one.
+    /// Waits until a shard has a leader, and returns the index of that node.
     #[must_use]
     pub fn leader_of_shard(&self, shard: u32) -> usize {
-        until("a leader of a shard", PATIENCE, || {
+        until("a shard leader", PATIENCE, || {
             let view = view(self.any())?;
             let leader = view.leader_of(shard)?;
             self.nodes.iter().position(|node| node.name == leader)
         })
     }
 
-    /// Waits until all replicas of every shard have applied the same and hold equal state, and returns the
-    /// number of replicas compared. Panics with what differs when `patience` has passed.
+    /// Waits until the replicas of every shard have the same applied index and state hash, and returns how many were
+    /// compared. Expiry may mean a divergence, so it does not count as a retryable timeout.
     pub fn await_equal_replicas(&self, patience: Duration) -> usize {
-        // One difference that lasts is a replica that is stuck; ever new ones are shards that still move.
+        // A lasting difference means a stuck replica; changing differences mean that shards are still busy.
         let mut last = (String::new(), Instant::now());
         let equal = try_until(patience, || match self.compare_replicas() {
             Ok(compared) => Some(compared),
@@ -247,7 +244,7 @@ impl Cluster {
         equal.unwrap_or_else(|| {
             let (difference, since) = last;
             panic!(
-                "after {patience:?}, for {:?} now: {difference}",
+                "replicas differ after {patience:?} (unchanged for {:?}): {difference}",
                 since.elapsed()
             )
         })
@@ -260,7 +257,7 @@ impl Cluster {
             .filter(|node| node.is_started())
             .filter_map(view)
             .collect();
-        let first = views.first().ok_or("no node answers")?;
+        let first = views.first().ok_or("no node responds")?;
         let mut compared = 0;
         for shard in &first.shards {
             let mut seen: Vec<(u64, u64, &str)> = Vec::new();
@@ -273,7 +270,7 @@ impl Cluster {
                 };
                 let one = own.shards.iter().find(|one| one.id == shard.id);
                 let one =
-                    one.ok_or_else(|| format!("node {replica} knows no shard {}", shard.id))?;
+                    one.ok_or_else(|| format!("node {replica} does not list shard {}", shard.id))?;
                 seen.push((*replica, one.applied, one.state_hash.as_str()));
             }
             let equal = seen
@@ -291,12 +288,12 @@ impl Cluster {
     }
 }
 
-/// A machine of the network, or this one where there is none.
+/// Returns a machine of the network, or the local host if there is no network.
 fn host(network: Option<&Arc<Network>>, machine: u8) -> Host {
     network.map_or_else(Host::default, |network| Host::of(network, machine))
 }
 
-/// The cluster as a node sees it, where it answers.
+/// Returns the cluster status from one node, or `None` if it does not respond.
 #[must_use]
 pub fn view(node: &Node) -> Option<View> {
     let client = HttpClient::with_deadline(&node.url(), Duration::from_secs(3));
@@ -305,15 +302,14 @@ pub fn view(node: &Node) -> Option<View> {
         .ok()
         .filter(|answer| answer.status == 200)?;
     let read = serde_json::from_value(answer.body);
-    Some(read.unwrap_or_else(|error| {
-        panic!(
-            "GET /v1/cluster is not understood ({error}): {}",
-            answer.text
-        )
-    }))
+    Some(
+        read.unwrap_or_else(|error| {
+            panic!("cannot parse GET /v1/cluster ({error}): {}", answer.text)
+        }),
+    )
 }
 
-/// The scripts of all examples.
+/// Returns the paths of the example scripts.
 #[must_use]
 pub fn example_files() -> Vec<std::path::PathBuf> {
     let mut files = Vec::new();
@@ -334,7 +330,8 @@ impl Drop for Cluster {
         if std::thread::panicking() {
             for node in &self.nodes {
                 // `./test` must see these lines even if they are old, or it would retry the test.
-                let is_fatal = |line: &&str| line.contains("panicked") || line.contains("E-diverged");
+                let is_fatal =
+                    |line: &&str| line.contains("panicked") || line.contains("E-diverged");
                 for line in node.output().lines().filter(is_fatal) {
                     eprintln!("{}: {line}", node.name);
                 }

@@ -1,5 +1,4 @@
-//! One `troupe node` of a test: a process with a data folder and a port of its own, which it keeps through
-//! kills and restarts. Its log is one file over all its lives. The cluster that it belongs to is above it.
+//! One `troupe node` process. Its data directory, port and log file persist across restarts.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
@@ -11,15 +10,15 @@ use crate::machines::Host;
 use crate::services::{Process, free_port};
 use crate::wait::{PATIENCE, try_until};
 
-/// A deadline for looks that are repeated.
+/// The timeout of one polling request.
 const LOOK_DEADLINE: Duration = Duration::from_secs(2);
-/// What a node says whose port another process took first.
+/// The error that a node logs if another process has taken its port.
 const PORT_TAKEN: &str = "Address already in use";
 
 /// A node, running or not.
 #[derive(Debug)]
 pub struct Node {
-    /// Its name, `node-1` and so on.
+    /// The node's name, such as `node-1`.
     pub name: String,
     arguments: Vec<String>,
     folder: PathBuf,
@@ -29,13 +28,13 @@ pub struct Node {
 }
 
 impl Node {
-    /// A node with these further arguments, whose data and log are in `folder`. Does not start it.
+    /// Creates a node with extra arguments, whose data and log are in `directory`. Does not start it.
     #[must_use]
     pub fn new(name: &str, folder: &Path, arguments: &[String]) -> Self {
         Self::on(Host::default(), name, folder, arguments)
     }
 
-    /// As [`Node::new`], in a machine of its own.
+    /// Like [`Node::new`], on the given host.
     #[must_use]
     pub fn on(host: Host, name: &str, folder: &Path, arguments: &[String]) -> Self {
         std::fs::create_dir_all(folder).unwrap();
@@ -49,14 +48,14 @@ impl Node {
         }
     }
 
-    /// Starts the process, on its data and its port. Does not wait until it serves.
+    /// Starts the process without waiting until it is ready.
     pub fn start(&mut self) {
         self.start_with(&[]);
     }
 
-    /// As [`Node::start`], with further arguments for this one life.
+    /// Like [`Node::start`], with extra arguments for this start only.
     pub fn start_with(&mut self, arguments: &[&str]) {
-        assert!(self.process.is_none(), "{} runs already", self.name);
+        assert!(self.process.is_none(), "{} is already running", self.name);
         let mut command = Command::new(troupe_binary());
         command.arg("node").args(&self.arguments).args(arguments);
         command.arg("--data").arg(self.data());
@@ -74,13 +73,13 @@ impl Node {
         self.process = Some(Process::start(&mut command, &self.folder.join("log")));
     }
 
-    /// Waits until it answers `/readyz` with 200. Panics with its log when it ends or takes too long.
+    /// Waits until `/readyz` returns 200. Panics with the log if the node exits or takes too long.
     pub fn await_ready(&mut self) {
         let client = HttpClient::with_deadline(&self.url(), LOOK_DEADLINE);
         let ready = try_until(PATIENCE, || {
             self.start_again_where_its_port_was_taken();
             if let Some(status) = self.process.as_mut().and_then(Process::ended) {
-                panic!("{} ended ({status}):\n{}", self.name, self.last_output());
+                panic!("{} exited ({status}):\n{}", self.name, self.last_output());
             }
             client
                 .try_get("/readyz")
@@ -95,8 +94,7 @@ impl Node {
         );
     }
 
-    /// A port that is free while the node is down may be taken by any connection of this machine; it is
-    /// given back soon.
+    /// While the node is down, any outgoing connection on this machine may briefly take its port.
     fn start_again_where_its_port_was_taken(&mut self) {
         let ended = self
             .process
@@ -114,38 +112,50 @@ impl Node {
         }
     }
 
-    /// Ends it at once (`SIGKILL`).
+    /// Kills the process with `SIGKILL`.
     pub fn kill(&mut self) {
         self.process.take().expect("the node runs").kill();
     }
 
-    /// Removes its data, as a disk that is gone does. The node must not run.
+    /// Deletes the data directory, to simulate a lost disk. The node must be stopped.
     pub fn lose_data(&self) {
-        assert!(self.process.is_none(), "{} runs", self.name);
+        assert!(self.process.is_none(), "{} is still running", self.name);
         std::fs::remove_dir_all(self.data()).unwrap();
     }
 
-    /// Starts it again on its data and port, and waits until it serves.
+    /// Starts the node again and waits until it is ready.
     pub fn restart(&mut self) {
         self.start();
         self.await_ready();
     }
 
-    /// Asks it to leave (`SIGTERM`) and waits for its end. Panics with its log when it does not end.
+    /// Sends `SIGTERM` and waits for the exit. Panics with the log on timeout.
     pub fn stop(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
         let ended = process.terminate(PATIENCE);
-        ended.unwrap_or_else(|| panic!("TIMEOUT: {} did not exit after SIGTERM:\n{}", self.name, self.last_output()))
+        ended.unwrap_or_else(|| {
+            panic!(
+                "TIMEOUT: {} did not exit after SIGTERM:\n{}",
+                self.name,
+                self.last_output()
+            )
+        })
     }
 
-    /// Waits until it ends by itself. Panics when it does not.
+    /// Waits until the process exits on its own. Panics on timeout.
     pub fn await_end(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
         let ended = try_until(PATIENCE, || process.ended());
-        ended.unwrap_or_else(|| panic!("TIMEOUT: {} did not exit:\n{}", self.name, self.last_output()))
+        ended.unwrap_or_else(|| {
+            panic!(
+                "TIMEOUT: {} did not exit:\n{}",
+                self.name,
+                self.last_output()
+            )
+        })
     }
 
-    /// The memory that its process has resident, in bytes.
+    /// Returns the resident memory of the process, in bytes.
     #[must_use]
     pub fn resident_bytes(&self) -> u64 {
         let id = self.process.as_ref().expect("the node runs").id();
@@ -155,48 +165,48 @@ impl Node {
         kibibytes.unwrap().parse::<u64>().unwrap() << 10
     }
 
-    /// Holds it still (`SIGSTOP`), with its connections open.
+    /// Suspends the process with `SIGSTOP`. Its connections stay open.
     pub fn pause(&mut self) {
         self.process.as_mut().expect("the node runs").pause();
     }
 
-    /// Lets it go on after [`Node::pause`].
+    /// Resumes the process after [`Node::pause`].
     pub fn resume(&mut self) {
         self.process.as_mut().expect("the node runs").resume();
     }
 
-    /// Whether its process was started and has not been ended by the test.
+    /// Returns whether the test has started the process and not stopped it.
     #[must_use]
     pub fn is_started(&self) -> bool {
         self.process.is_some()
     }
 
-    /// Its address, `http://HOST:PORT`.
+    /// Returns `http://HOST:PORT`.
     #[must_use]
     pub fn url(&self) -> String {
         format!("http://{}:{}", self.host.address(), self.port)
     }
 
-    /// A client of its HTTP interface.
+    /// Returns an HTTP client of this node.
     #[must_use]
     pub fn http(&self) -> HttpClient {
         HttpClient::new(&self.url())
     }
 
-    /// Its data folder.
+    /// Returns the data directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
 
-    /// Everything that it wrote, over all its lives.
+    /// Returns the whole log, across restarts.
     #[must_use]
     pub fn output(&self) -> String {
         let bytes = std::fs::read(self.folder.join("log")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// The last lines that it wrote.
+    /// Returns the last lines of the log.
     #[must_use]
     pub fn last_output(&self) -> String {
         let text = self.output();

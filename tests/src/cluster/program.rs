@@ -1,5 +1,4 @@
-//! The binary `troupe` as a test sees it: found beside the test's own target folder (built where it is
-//! missing), and run to its end with its output kept. What its output should be is the test's own.
+//! Locates the `troupe` binary, runs commands to completion and captures their output.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -8,13 +7,13 @@ use std::time::Duration;
 
 use crate::wait::try_until;
 
-/// Names another binary to test.
+/// The environment variable that selects a different binary to test.
 const VARIABLE: &str = "TROUPE_TEST_BINARY";
 /// How long one command may take.
 const DEADLINE: Duration = Duration::from_secs(180);
 
-/// The path of `troupe`: the one that `TROUPE_TEST_BINARY` names, else the one of the same build as the
-/// test, which is made first where there is none. Panics when there is none then.
+/// Returns the path of `troupe`: `TROUPE_TEST_BINARY` if set, otherwise the binary in the test's own build profile,
+/// which is built if it is missing.
 #[must_use]
 pub fn troupe_binary() -> PathBuf {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
@@ -26,7 +25,7 @@ fn find() -> PathBuf {
         let path = PathBuf::from(path);
         assert!(
             path.is_file(),
-            "{VARIABLE}: there is no file {}",
+            "{VARIABLE}: {} does not exist",
             path.display()
         );
         return path;
@@ -36,21 +35,21 @@ fn find() -> PathBuf {
     let profile = test
         .parent()
         .and_then(Path::parent)
-        .expect("a test is two folders deep");
+        .expect("a test binary is in PROFILE/deps");
     let binary = profile.join("troupe");
     if !binary.is_file() {
         build(profile);
     }
     assert!(
         binary.is_file(),
-        "`cargo build` made no {}",
+        "`cargo build` did not produce {}",
         binary.display()
     );
     binary
 }
 
 fn build(profile: &Path) {
-    eprintln!("building troupe, which the tests run");
+    eprintln!("building troupe for the tests");
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command
@@ -61,42 +60,42 @@ fn build(profile: &Path) {
     }
     let target = profile
         .parent()
-        .expect("a profile is a folder of the target folder");
+        .expect("a profile is inside the target directory");
     let status = command.arg("--target-dir").arg(target).status().unwrap();
-    assert!(status.success(), "troupe does not build");
+    assert!(status.success(), "cannot build troupe");
 }
 
-/// The folder of the repository.
+/// Returns the root of the repository.
 #[must_use]
 pub fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
-        .expect("this package is a folder of the repository")
+        .expect("this package is inside the repository")
 }
 
-/// How a command ended.
+/// The result of a finished command.
 #[derive(Clone, Debug)]
 pub struct Ended {
-    /// Its exit code; -1 where a signal ended it.
+    /// The exit code, or -1 if a signal killed the process.
     pub code: i32,
-    /// What it wrote to standard output.
+    /// The standard output.
     pub stdout: String,
-    /// What it wrote to standard error.
+    /// The standard error.
     pub stderr: String,
 }
 
 impl Ended {
-    /// Itself where the exit code is the expected one; panics with both outputs where not.
+    /// Asserts the exit code, showing both outputs on failure.
     pub fn expect_code(self, code: i32) -> Self {
         let Self { stdout, stderr, .. } = &self;
         assert_eq!(
             self.code, code,
-            "the exit code; standard output:\n{stdout}\nstandard error:\n{stderr}"
+            "unexpected exit code; standard output:\n{stdout}\nstandard error:\n{stderr}"
         );
         self
     }
 
-    /// Checks that standard output has each of these words.
+    /// Asserts that standard output contains each of these strings.
     pub fn prints(&self, words: &[&str]) {
         for word in words {
             assert!(
@@ -107,7 +106,7 @@ impl Ended {
         }
     }
 
-    /// Standard output as one JSON value. Panics where it is none.
+    /// Parses standard output as one JSON value. Panics if it is invalid.
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.stdout).unwrap_or_else(|error| {
             panic!("no JSON on standard output ({error}):\n{}", self.stdout)
@@ -115,12 +114,12 @@ impl Ended {
     }
 }
 
-/// Runs `troupe` with these arguments, without input, and waits for its end.
+/// Runs `troupe` with these arguments and waits for it to exit.
 pub fn troupe(arguments: &[&str]) -> Ended {
     run(Command::new(troupe_binary()).args(arguments))
 }
 
-/// Runs a command without input and waits for its end. Panics when it takes more than a minute.
+/// Runs a command without input and waits for it to exit. Panics after three minutes.
 pub fn run(command: &mut Command) -> Ended {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| std::fs::File::create(folder.path().join(name)).unwrap();
@@ -134,7 +133,7 @@ pub fn run(command: &mut Command) -> Ended {
         .stdout(file("stdout"))
         .stderr(file("stderr"))
         .spawn()
-        .unwrap_or_else(|error| panic!("{command:?} does not start: {error}"));
+        .unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
     let Some(status) = end(&mut child) else {
         panic!(
             "TIMEOUT: {command:?} ran for more than {DEADLINE:?}:\n{}{}",

@@ -1,11 +1,11 @@
-//! What `GET /v1/cluster` says, as tests want to see it. Fields that no test reads are left out.
+//! The fields of `GET /v1/cluster` that tests read.
 
 use serde::Deserialize;
 
 /// The cluster as one node sees it.
 #[derive(Clone, Debug, Deserialize)]
 pub struct View {
-    /// The id of the node that answered.
+    /// The id of the node that responded.
     pub answered_by: u64,
     /// All members.
     pub nodes: Vec<MemberView>,
@@ -22,11 +22,11 @@ pub struct MemberView {
     pub name: String,
     /// `live`, `silent` or `leaving`.
     pub state: String,
-    /// Shards that it leads.
+    /// The number of shards that it leads.
     pub leads: u32,
-    /// Shards of which it holds a replica.
+    /// The number of replicas that it holds.
     pub replicas: u32,
-    /// Messages and other commands in a second, of the shards that it leads.
+    /// Commands per second on the shards that it leads.
     pub load: u64,
 }
 
@@ -37,16 +37,16 @@ pub struct ShardView {
     pub id: u32,
     /// The id of the node that leads it.
     pub leader: Option<u64>,
-    /// The ids of the nodes that hold it.
+    /// The ids of the nodes with a replica.
     pub replicas: Vec<u64>,
-    /// The last index applied, on the node that answered where it holds a replica.
+    /// The last applied index on the responding node, if it holds a replica.
     pub applied: u64,
-    /// The hash of its state there.
+    /// The state hash of that replica.
     pub state_hash: String,
 }
 
 impl View {
-    /// The name of the node that leads a shard.
+    /// Returns the name of a shard's leader.
     #[must_use]
     pub fn leader_of(&self, shard: u32) -> Option<&str> {
         let leader = self.shards.iter().find(|one| one.id == shard)?.leader?;
@@ -56,7 +56,7 @@ impl View {
             .map(|node| node.name.as_str())
     }
 
-    /// The member of that name.
+    /// Returns the member with this name.
     #[must_use]
     pub fn member(&self, name: &str) -> Option<&MemberView> {
         self.nodes.iter().find(|node| node.name == name)

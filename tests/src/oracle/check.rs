@@ -1,5 +1,4 @@
-//! Compares what the clients were told with what the counters hold. Comes after all faults are over; reads
-//! each counter with a linearisable read.
+//! Compares the outcomes that clients saw with the final counters, using linearisable reads.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,30 +8,30 @@ use super::{Add, Outcome, Shared};
 use crate::cluster::HttpClient;
 use crate::wait::{PATIENCE, until};
 
-/// Violations that are printed.
+/// The maximum number of violations to print.
 const SHOWN_MAX: usize = 20;
 
-/// What the comparison gave.
+/// The result of the comparison.
 #[derive(Clone, Debug)]
 pub struct Verdict {
     /// Adds that were acknowledged.
     pub acknowledged: usize,
-    /// Adds that were refused.
+    /// Adds that were rejected.
     pub refused: usize,
-    /// Adds of which nothing is known.
+    /// Adds with an unknown outcome.
     pub unknown: usize,
-    /// Of these, adds that were applied.
+    /// Adds with an unknown outcome that were applied.
     pub unknown_applied: usize,
     /// Adds that took more than one attempt.
     pub tried_again: usize,
     /// The longest wait for an acknowledgement.
     pub longest_wait: Duration,
-    /// What should not be.
+    /// Descriptions of violated guarantees.
     pub violations: Vec<String>,
 }
 
 impl Verdict {
-    /// Panics where anything was not as promised, or where nothing was acknowledged.
+    /// Panics if a guarantee was violated or nothing was acknowledged.
     pub fn assert_holds(&self) {
         assert!(self.violations.is_empty(), "{self}");
         assert!(self.acknowledged > 0, "nothing was acknowledged");
@@ -43,8 +42,8 @@ impl fmt::Display for Verdict {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             out,
-            "{} adds acknowledged, each applied once; {} refused, {} unknown ({} of them applied); {} tried \
-             again; longest wait {} ms",
+            "{} adds acknowledged, each applied once; {} rejected, {} unknown ({} of them applied); {} retried; \
+             longest wait {} ms",
             self.acknowledged,
             self.refused,
             self.unknown,
@@ -90,8 +89,8 @@ pub(super) fn check(shared: &Shared, adds: &[Add], violations: Vec<String>) -> V
     verdict
 }
 
-/// The counter's total and ids. A message to a bare name is acknowledged before it is routed, so what was
-/// acknowledged may take a moment; what is missing then is missing.
+/// Returns a counter's total and ids. A message to a bare name is acknowledged before it is routed, so this waits up to
+/// ten seconds for acknowledged adds.
 fn settled(shared: &Shared, counter: usize, own: &BTreeMap<u64, &Add>) -> (u64, Vec<u64>) {
     let node = HttpClient::with_deadline(&shared.urls[counter % shared.urls.len()], PATIENCE);
     let path = format!("/v1/workers/Tally/instances/c{counter}");
@@ -102,7 +101,7 @@ fn settled(shared: &Shared, counter: usize, own: &BTreeMap<u64, &Add>) -> (u64, 
         .collect();
     let mut last = (0, Vec::new());
     let complete = crate::wait::try_until(Duration::from_secs(10), || {
-        let answer = until("an answer to a read", PATIENCE, || {
+        let answer = until("a response to a read", PATIENCE, || {
             let answer = node.try_get(&path).ok();
             answer.filter(|answer| matches!(answer.status, 200 | 404))
         });
@@ -131,7 +130,7 @@ fn compare(
     for (id, applied) in &times {
         let Some(add) = own.get(id) else {
             verdict.violations.push(format!(
-                "counter {counter} holds {id}, which nobody added to it"
+                "counter {counter} holds {id}, which no client added"
             ));
             continue;
         };
@@ -143,7 +142,7 @@ fn compare(
             (Outcome::Refused, _) => {
                 verdict
                     .violations
-                    .push(format!("add {id} was refused and yet applied: {add:?}"));
+                    .push(format!("add {id} was rejected but applied: {add:?}"));
             }
             (Outcome::Unknown, _) => verdict.unknown_applied += 1,
             (Outcome::Acknowledged, _) => {}
@@ -159,7 +158,7 @@ fn compare(
     }
     if sum != total {
         verdict.violations.push(format!(
-            "counter {counter} says {total}; its adds give {sum}"
+            "counter {counter} has the total {total}, but its adds sum to {sum}"
         ));
     }
 }
@@ -216,8 +215,8 @@ mod tests {
         assert!(found(&[(1, Acknowledged)], 0, &[]).contains("is lost"));
         assert!(found(&[(1, Acknowledged)], 10, &[1, 1]).contains("2 times"));
         assert!(found(&[(1, Unknown)], 10, &[1, 1]).contains("2 times"));
-        assert!(found(&[(1, Refused)], 10, &[1]).contains("refused and yet applied"));
-        assert!(found(&[], 10, &[1]).contains("nobody added"));
-        assert!(found(&[(1, Acknowledged)], 20, &[1]).contains("says 20"));
+        assert!(found(&[(1, Refused)], 10, &[1]).contains("rejected but applied"));
+        assert!(found(&[], 10, &[1]).contains("no client added"));
+        assert!(found(&[(1, Acknowledged)], 20, &[1]).contains("has the total 20"));
     }
 }

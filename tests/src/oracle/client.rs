@@ -1,5 +1,5 @@
-//! One client of the oracle: adds, tries again at another node with the same idempotency key where an answer
-//! is missing, and now and then reads what it wrote. Each of its adds is noted with what is known of it.
+//! One client of the oracle. It records the outcome of each add, retries on random nodes with the same idempotency key,
+//! and sometimes reads its own write.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,13 +11,12 @@ use super::{Add, Outcome, Shared};
 use crate::cluster::{Answer, HttpClient};
 use crate::random::Random;
 
-/// How long a client tries to have one add acknowledged.
+/// How long a client retries one add.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Between two attempts.
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(20);
-/// One in so many adds that were not answered is left as it is, not tried again.
+/// One in this many adds without a response is not retried.
 const LEFT_UNKNOWN_ONE_IN: usize = 4;
-/// One in so many adds waits for its turn and is then read back.
+/// One in this many adds waits for its turn and is then read back.
 const READ_BACK_ONE_IN: usize = 6;
 
 pub(super) struct Client {
@@ -28,11 +27,11 @@ pub(super) struct Client {
     adds: Vec<Add>,
 }
 
-/// What one attempt told.
+/// The result of one attempt.
 enum Told {
-    /// Taken by the counter, which was waited for.
+    /// The counter has processed the add.
     Applied,
-    /// Committed; its turn comes.
+    /// The add is committed, but its turn may still be pending.
     Acknowledged,
     Refused,
     Nothing,
@@ -51,7 +50,7 @@ impl Client {
         }
     }
 
-    /// Adds until it is told to stop; returns everything that it tried.
+    /// Sends adds until the oracle stops, and returns all of them.
     pub(super) fn work(mut self) -> Vec<Add> {
         while !self.shared.stop.load(Ordering::Relaxed) {
             let read_back = self.random.below(READ_BACK_ONE_IN) == 0;
@@ -68,7 +67,7 @@ impl Client {
         self.adds
     }
 
-    /// Makes one add; also says whether its turn is known to be over.
+    /// Sends one add. Also returns whether its turn is known to have finished.
     fn add(&mut self, wait_for_turn: bool) -> (Add, bool) {
         let id = (self.number as u64) * 1_000_000 + self.adds.len() as u64;
         let counter = self.random.below(self.shared.load.counters);
@@ -120,7 +119,7 @@ impl Client {
         let headers = [("Idempotency-Key", key)];
         match self.nodes[node].try_post(path, &headers, body) {
             Ok(answer) => self.judge(&answer),
-            // Nobody listened, so nothing was sent.
+            // The connection was refused, so nothing was sent.
             Err(ureq::Error::Io(error))
                 if error.kind() == std::io::ErrorKind::ConnectionRefused =>
             {
@@ -134,13 +133,13 @@ impl Client {
         let code = answer.body["code"].as_str().unwrap_or_default();
         match (answer.status, code) {
             (200, _) => Told::Applied,
-            // Also where the turn was waited for and the wait was given up.
+            // Also returned if the wait for the turn timed out.
             (202, _) => Told::Acknowledged,
             (503, "E-unavailable" | "E-not-ready") | (429, _) => Told::Refused,
             (503, "E-outcome-unknown") => Told::Nothing,
             _ => {
                 self.violation(format!(
-                    "an add was answered {}: {}",
+                    "an add returned status {}: {}",
                     answer.status, answer.text
                 ));
                 Told::Nothing
@@ -148,8 +147,7 @@ impl Client {
         }
     }
 
-    /// What was acknowledged after its turn is seen by every later read, at any node, and no read shows
-    /// less than one before it.
+    /// Checks that a read on any node sees a processed add, and that totals never decrease.
     fn read_back(&mut self, add: &Add) {
         let known = &self.shared.totals[add.counter];
         let before = known.load(Ordering::SeqCst);

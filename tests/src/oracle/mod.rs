@@ -1,7 +1,7 @@
-//! A client oracle: many clients add to counters at random nodes while a test does harm to the cluster, and
-//! every attempt is noted as acknowledged, refused or unknown. Afterwards the counters must hold every
-//! acknowledged add once, no refused one, and any unknown one at most once. The nodes come before it; the
-//! test decides on the faults and marks them, so that the longest wait is known for each.
+//! A client oracle: concurrent clients add to counters through random nodes while a test injects faults.
+//!
+//! Afterwards the counters must contain every acknowledged add exactly once, no rejected add, and each add with an
+//! unknown outcome at most once.
 
 mod check;
 mod client;
@@ -20,7 +20,7 @@ use client::Client;
 /// The file name of [`WORKER`].
 pub const FILE: &str = "tally.js";
 
-/// The worker that keeps each add by its id, so that each can be looked for.
+/// A counter that stores the id of every add.
 pub const WORKER: &str = r#"
 export const Tally = act(() =>
   withState(() => ({ total: 0, ids: [] }), tally =>
@@ -35,23 +35,23 @@ export const Tally = act(() =>
   ), { daemon: true, key: m => m.counter });
 "#;
 
-/// What the clients do.
+/// The parameters of the load.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
-    /// Clients at a time.
+    /// The number of concurrent clients.
     pub clients: usize,
-    /// Counters that they add to.
+    /// The number of counters.
     pub counters: usize,
-    /// Pause of a client between two adds.
+    /// The pause between two adds of a client.
     pub pause: Duration,
-    /// How long one attempt may take: a node that is paused or cut off does not answer.
+    /// The timeout of one attempt. A suspended or partitioned node never responds.
     pub attempt: Duration,
-    /// Where chance comes from.
+    /// The random seed.
     pub seed: u64,
 }
 
 impl Load {
-    /// The usual load, from the seed of this run.
+    /// Returns the default load with the seed of this test run.
     #[must_use]
     pub fn seeded() -> Self {
         Self {
@@ -73,14 +73,14 @@ impl Default for Load {
     }
 }
 
-/// What became of one add, over all attempts with its idempotency key.
+/// The outcome of one add, across all its attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was acknowledged: it must be there.
+    /// Acknowledged, so it must have been applied.
     Acknowledged,
-    /// It was refused each time: it must not be there.
+    /// Rejected every time, so it must not have been applied.
     Refused,
-    /// An attempt was not answered: it may be there, once.
+    /// An attempt got no response, so it may have been applied once.
     Unknown,
 }
 
@@ -91,31 +91,30 @@ pub struct Add {
     pub id: u64,
     /// The counter.
     pub counter: usize,
-    /// What was added.
+    /// The amount added.
     pub amount: u64,
-    /// What became of it.
+    /// The outcome.
     pub outcome: Outcome,
-    /// Attempts until then.
+    /// The number of attempts.
     pub attempts: u32,
-    /// From the first attempt on.
+    /// The time since the first attempt.
     pub waited: Duration,
-    /// When it was over.
+    /// The end of the last attempt.
     pub ended: Instant,
 }
 
-/// What the clients share.
 #[derive(Debug)]
 struct Shared {
     urls: Vec<String>,
     load: Load,
     stop: AtomicBool,
-    /// For each counter a total that was read and must never be undercut by a later read.
+    /// The highest total read from each counter. No later read may return less.
     totals: Vec<AtomicU64>,
     acknowledged: AtomicU64,
     violations: Mutex<Vec<String>>,
 }
 
-/// Clients at work.
+/// A set of running clients.
 #[derive(Debug)]
 pub struct Oracle {
     shared: Arc<Shared>,
@@ -149,28 +148,28 @@ impl Oracle {
         }
     }
 
-    /// Says what happens from now on: longest waits are told apart by it.
+    /// Starts a named phase. The longest wait is reported for each phase.
     pub fn mark(&mut self, what: &str) {
         self.marks.push((what.to_owned(), Instant::now()));
     }
 
-    /// How many adds were acknowledged so far.
+    /// Returns the number of adds acknowledged so far.
     #[must_use]
     pub fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Waits until so many more adds were acknowledged: the cluster does its work. Panics when it takes
-    /// longer than `patience`.
+    /// Waits until `adds` more adds have been acknowledged. A cluster that makes no progress is a failure, not a
+    /// retryable timeout.
     pub fn await_progress(&self, adds: u64, patience: Duration) {
         let goal = self.acknowledged() + adds;
         let what = format!("{adds} more adds to be acknowledged");
-        crate::wait::until(&what, patience, || {
+        crate::wait::assert_eventually(&what, patience, || {
             (self.acknowledged() >= goal).then_some(())
         });
     }
 
-    /// Stops the clients, reads all counters and compares; prints what was seen.
+    /// Stops the clients, checks all counters, and prints a summary.
     pub fn finish(self) -> Verdict {
         self.shared.stop.store(true, Ordering::Relaxed);
         let mut adds: Vec<Add> = Vec::new();
@@ -191,7 +190,7 @@ impl Oracle {
     }
 }
 
-/// For each mark the adds that ended from it to the next, and the longest wait among them.
+/// Returns, for each phase, how many adds ended in it and their longest wait.
 fn waits(adds: &[Add], marks: &[(String, Instant)]) -> Vec<(String, usize, Duration)> {
     let mut found: BTreeMap<usize, (usize, Duration)> = BTreeMap::new();
     for add in adds {

@@ -1,27 +1,25 @@
-//! Finds the binaries of services: a variable that `./test` exports, else the folder that its scripts fill.
-//! A missing binary fails the test that needs it, so that nothing passes by not running; a user who cannot
-//! have it says so with a variable, and the test names itself as not tested.
+//! Locates service binaries through the variables that `./test` exports, or in `tests/.cache`.
+//!
+//! A missing binary causes a panic, so that no test passes by not running. With `TROUPE_TEST_ALLOW_MISSING=1`, these
+//! functions print "not tested" and return `None` instead.
 
 use std::path::{Path, PathBuf};
 
 use crate::optional::{ALLOW_MISSING, allows_missing};
 
-/// The path of `nats-server`. `None`, with a line on standard error, only where the user allows it to be
-/// missing; panics otherwise.
+/// Returns the path of `nats-server`.
 #[must_use]
 pub fn nats_server() -> Option<PathBuf> {
     find("TROUPE_TEST_NATS_SERVER", "nats-server")
 }
 
-/// The path of `jaeger`. `None`, with a line on standard error, only where the user allows it to be missing;
-/// panics otherwise.
+/// Returns the path of `jaeger`.
 #[must_use]
 pub fn jaeger_server() -> Option<PathBuf> {
     find("TROUPE_TEST_JAEGER", "jaeger")
 }
 
-/// The path of `tsc`, the compiler of TypeScript, which needs Node.js. `None`, with a line on standard error, only
-/// where the user allows it to be missing; panics otherwise.
+/// Returns the path of the TypeScript compiler, which needs Node.js.
 #[must_use]
 pub fn typescript() -> Option<PathBuf> {
     find("TROUPE_TEST_TSC", "tsc")
@@ -42,19 +40,19 @@ fn find(variable: &str, name: &str) -> Option<PathBuf> {
             None
         }
         Err(reason) => panic!(
-            "{reason}. Run `./test`, which gets it, or set {variable} to its path; \
-             with {ALLOW_MISSING}=1 the tests that need it are left out"
+            "{reason}. Run `./test` to install it, set {variable} to its path, or set {ALLOW_MISSING}=1 to skip \
+             the tests that need it"
         ),
     }
 }
 
-/// The given path, else the cached one, where there is such a file.
+/// Returns the configured path if there is one, otherwise the cached one. The file must exist.
 fn choose(given: Option<PathBuf>, cached: &Path) -> Result<PathBuf, String> {
     match given {
         Some(path) if path.is_file() => Ok(path),
-        Some(path) => Err(format!("there is no file {}", path.display())),
+        Some(path) => Err(format!("{} does not exist", path.display())),
         None if cached.is_file() => Ok(cached.to_path_buf()),
-        None => Err(format!("there is no {}", cached.display())),
+        None => Err(format!("{} does not exist", cached.display())),
     }
 }
 

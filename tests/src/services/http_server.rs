@@ -1,25 +1,24 @@
-//! An HTTP server of a test, in threads of the test's own process: answers as the test says, and keeps what it
-//! was asked. One request a connection.
+//! An in-process HTTP server that records requests. It serves one request per connection.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// One request, as it came.
+/// A received request.
 #[derive(Clone, Debug)]
 pub struct HttpAsked {
     /// Its method.
     pub method: String,
     /// Its path with its query.
     pub path: String,
-    /// Names in small letters, and values.
+    /// Lower-case names and their values.
     pub headers: Vec<(String, String)>,
     /// Its body.
     pub body: String,
 }
 
 impl HttpAsked {
-    /// The value of a header.
+    /// Returns the value of a header.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.headers.iter();
@@ -37,8 +36,7 @@ pub struct HttpServer {
 }
 
 impl HttpServer {
-    /// A server whose answers `answer` makes: a whole response, head and body; nothing to close the connection
-    /// without one.
+    /// Starts a server. `handler` returns the complete raw response, or `None` to close the connection without one.
     pub fn start(answer: impl Fn(&HttpAsked) -> Option<String> + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -53,13 +51,13 @@ impl HttpServer {
         Self { address, asked }
     }
 
-    /// Its host and port.
+    /// Returns `HOST:PORT`.
     #[must_use]
     pub fn host(&self) -> String {
         self.address.to_string()
     }
 
-    /// What it was asked so far.
+    /// Returns the requests received so far.
     #[must_use]
     pub fn asked(&self) -> Vec<HttpAsked> {
         lock(&self.asked).clone()
@@ -75,7 +73,7 @@ fn serve(
     kept: &Mutex<Vec<HttpAsked>>,
     answer: &(impl Fn(&HttpAsked) -> Option<String> + ?Sized),
 ) {
-    // A client that goes away is no matter of the server's.
+    // Clients may disconnect early.
     let Ok(asked) = read(stream) else { return };
     lock(kept).push(asked.clone());
     if let Some(response) = answer(&asked) {

@@ -1,5 +1,4 @@
-//! A Jaeger server of one test: takes OTLP, keeps traces in memory, answers the query API. Nodes that export
-//! come before it; the test reads back what arrived. Telemetry is asynchronous: ask with a deadline.
+//! A Jaeger server with in-memory storage. Spans arrive asynchronously, so query it with a deadline.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +11,7 @@ use super::process::{Process, free_port};
 use super::traces::{Trace, encode, from_json};
 use crate::wait::{PATIENCE, try_until, until};
 
-/// How often a server is started anew when another process took one of its ports in between.
+/// The number of start attempts, because another process may take one of the ports first.
 const STARTS: usize = 5;
 
 /// A running server. Dropping it kills it.
@@ -32,8 +31,8 @@ struct Ports {
 }
 
 impl Jaeger {
-    /// Starts a server on free ports of loopback and returns once its query API answers. `None` only where
-    /// the user allows the binary to be missing; panics when the server does not come up.
+    /// Starts a server on free loopback ports and waits for its query API. Returns `None` if the binary is missing and
+    /// that is allowed.
     #[must_use]
     pub fn start() -> Option<Self> {
         let binary = jaeger_server()?;
@@ -42,7 +41,7 @@ impl Jaeger {
                 return Some(server);
             }
         }
-        panic!("jaeger ended {STARTS} times at its start");
+        panic!("jaeger exited at startup {STARTS} times");
     }
 
     fn try_start(binary: &Path) -> Option<Self> {
@@ -72,34 +71,36 @@ impl Jaeger {
             Some(true) => Some(server),
             Some(false) => {
                 eprintln!(
-                    "jaeger ended at its start:\n{}",
+                    "jaeger exited at startup:\n{}",
                     server.process.last_output()
                 );
                 None
             }
-            None => panic!("TIMEOUT: jaeger does not respond:\n{}", server.process.last_output()),
+            None => panic!(
+                "TIMEOUT: jaeger does not respond:\n{}",
+                server.process.last_output()
+            ),
         }
     }
 
-    /// Where nodes send spans: OTLP over gRPC, `http://127.0.0.1:PORT`.
+    /// Returns the endpoint for OTLP over gRPC, `http://127.0.0.1:PORT`.
     pub fn otlp_url(&self) -> String {
         format!("http://127.0.0.1:{}", self.ports.otlp_grpc)
     }
 
-    /// Where other programs send spans: OTLP over HTTP, without the path `/v1/traces`.
+    /// Returns the endpoint for OTLP over HTTP, without the path `/v1/traces`.
     pub fn otlp_http_url(&self) -> String {
         format!("http://127.0.0.1:{}", self.ports.otlp_http)
     }
 
-    /// The trace with this id (32 hex digits), as far as its spans have arrived.
+    /// Returns the spans received so far for a trace id (32 hex digits).
     #[must_use]
     pub fn trace(&self, id: &str) -> Option<Trace> {
         let answer = self.get(&format!("/api/traces/{id}")).ok()?;
         from_json(&answer).into_iter().next()
     }
 
-    /// Waits until the trace with this id is as `complete` says. Panics with what has arrived when `patience`
-    /// has passed.
+    /// Waits until `complete` accepts the trace. On timeout, panics with the spans received.
     pub fn wait_for_trace(
         &self,
         id: &str,
@@ -115,7 +116,7 @@ impl Jaeger {
         })
     }
 
-    /// Traces of the last hour in which a span of `service` has all of `tags`; the newest 200 at most.
+    /// Returns up to 200 traces of the last hour in which a span of `service` has all of `tags`.
     #[must_use]
     pub fn find(&self, service: &str, tags: &[(&str, &str)]) -> Vec<Trace> {
         let tags: serde_json::Map<String, serde_json::Value> = tags
@@ -125,16 +126,16 @@ impl Jaeger {
         let tags = serde_json::Value::Object(tags).to_string();
         let (service, tags) = (encode(service), encode(&tags));
         let path = format!("/api/traces?service={service}&tags={tags}&lookback=1h&limit=200");
-        let answer = until("an answer to a search for traces", PATIENCE, || {
+        let answer = until("a response to a trace search", PATIENCE, || {
             self.get(&path).ok()
         });
         from_json(&answer)
     }
 
-    /// The names of the services that sent spans.
+    /// Returns the names of the services that have sent spans.
     #[must_use]
     pub fn services(&self) -> Vec<String> {
-        let answer = until("an answer to the list of services", PATIENCE, || {
+        let answer = until("the list of services", PATIENCE, || {
             self.get("/api/services").ok()
         });
         let names = answer["data"].as_array().cloned().unwrap_or_default();

@@ -1,5 +1,4 @@
-//! A NATS server of one test: real, on a free port, ended and started again on the same port at will. Clients
-//! come after it and use its URL; what a server outage does to them is the subject of their tests.
+//! A NATS server for one test, which can be stopped and restarted on the same port.
 
 use std::io::Read;
 use std::net::TcpStream;
@@ -25,28 +24,32 @@ pub struct NatsServer {
 }
 
 impl NatsServer {
-    /// Starts a server on a free port of loopback and returns once it greets clients. `None` only where the
-    /// user allows the binary to be missing; panics when the server does not come up.
+    /// Starts a server on a free loopback port and waits until it accepts clients. Returns `None` if the binary is
+    /// missing and that is allowed.
     #[must_use]
     pub fn start() -> Option<Self> {
         Self::start_with(&[])
     }
 
-    /// As [`NatsServer::start`], with further arguments of `nats-server`, such as `--auth TOKEN`.
+    /// Like [`NatsServer::start`], with extra arguments such as `--auth TOKEN`.
     #[must_use]
     pub fn start_with(arguments: &[&str]) -> Option<Self> {
         Self::start_at(Host::default(), arguments)
     }
 
-    /// As [`NatsServer::start_with`], in a machine of its own.
+    /// Like [`NatsServer::start_with`], on the given host.
     #[must_use]
     pub fn start_at(host: Host, arguments: &[&str]) -> Option<Self> {
         nats_server()?;
         let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
         let folder = tempfile::tempdir().unwrap();
         let mut process = spawn(&host, &folder, -1, &arguments);
-        let port = try_until(PATIENCE, || reported_port(&folder, &process))
-            .unwrap_or_else(|| panic!("TIMEOUT: nats-server reported no port:\n{}", process.last_output()));
+        let port = try_until(PATIENCE, || reported_port(&folder, &process)).unwrap_or_else(|| {
+            panic!(
+                "TIMEOUT: nats-server reported no port:\n{}",
+                process.last_output()
+            )
+        });
         await_greeting(&mut process, &host, port);
         Some(Self {
             process,
@@ -57,22 +60,22 @@ impl NatsServer {
         })
     }
 
-    /// Its address, `nats://127.0.0.1:PORT`; the same after [`NatsServer::restart`].
+    /// Returns `nats://HOST:PORT`, which is stable across restarts.
     pub fn url(&self) -> String {
         format!("nats://{}:{}", self.host.address(), self.port)
     }
 
-    /// Its port; the same after [`NatsServer::restart`].
+    /// Returns the port, which is stable across restarts.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Ends it at once, as a crash would.
+    /// Kills the server, to simulate a crash.
     pub fn kill(&mut self) {
         self.process.kill();
     }
 
-    /// Asks it to end; it closes its connections first. Panics when it does not.
+    /// Shuts the server down gracefully. Panics if it does not exit.
     pub fn stop(&mut self) {
         let ended = self.process.terminate(PATIENCE);
         assert!(
@@ -82,7 +85,7 @@ impl NatsServer {
         );
     }
 
-    /// Starts it again on its port, after ending it where it still runs, and returns once it greets clients.
+    /// Kills the server if it is running, starts it on the same port, and waits until it accepts clients.
     pub fn restart(&mut self) {
         self.process.kill();
         let port = i32::from(self.port);
@@ -90,38 +93,37 @@ impl NatsServer {
         await_greeting(&mut self.process, &self.host, self.port);
     }
 
-    /// Forgets what it keeps, and starts it again: a server without a volume.
+    /// Restarts the server without its JetStream data.
     pub fn restart_empty(&mut self) {
         self.process.kill();
-        // Where `--jetstream` keeps its streams; not there where it kept none.
+        // The directory exists only if JetStream was used.
         let _ = std::fs::remove_dir_all(self.folder.path().join("jetstream"));
         self.restart();
     }
 
-    /// Holds it still with its connections open: a server that is dead and does not say so.
+    /// Suspends the server with its connections open, so that it appears to hang.
     pub fn pause(&mut self) {
         self.process.pause();
     }
 
-    /// Makes it read its configuration again.
+    /// Makes the server reload its configuration.
     pub fn reload(&mut self) {
         self.process.signal("HUP");
     }
 
-    /// Lets it go on after [`NatsServer::pause`].
+    /// Resumes the server after [`NatsServer::pause`].
     pub fn resume(&mut self) {
         self.process.resume();
     }
 }
 
-/// Port -1 lets the server choose, and it writes its choice into the folder.
+/// With port -1 the server picks a port and writes it to a file in `directory`.
 fn spawn(host: &Host, folder: &TempDir, port: i32, arguments: &[String]) -> Process {
     let binary = nats_server().expect("the binary was there when the server was first started");
     let mut command = Command::new(binary);
     command.args(["--addr", &host.address().to_string()]);
     command.args(["--port", &port.to_string()]);
     command.arg("--ports_file_dir").arg(folder.path());
-    // Where `--jetstream` keeps its streams.
     command.arg("--store_dir").arg(folder.path());
     command.args(arguments);
     Process::start(&mut host.command(command), &folder.path().join("log"))
@@ -143,7 +145,7 @@ fn await_greeting(process: &mut Process, host: &Host, port: u16) {
     let greets = try_until(PATIENCE, || {
         assert!(
             process.ended().is_none(),
-            "nats-server ended:\n{}",
+            "nats-server exited:\n{}",
             process.last_output()
         );
         greeting(host, port).filter(|greeting| greeting == b"INFO ")
@@ -155,7 +157,7 @@ fn await_greeting(process: &mut Process, host: &Host, port: u16) {
     );
 }
 
-/// The first five bytes that the server sends.
+/// Returns the first five bytes that the server sends.
 fn greeting(host: &Host, port: u16) -> Option<[u8; 5]> {
     let mut stream = TcpStream::connect((host.address(), port)).ok()?;
     stream.set_read_timeout(Some(Duration::from_secs(2))).ok()?;

@@ -1,5 +1,4 @@
-//! A process of a test: started with its output in a file, signalled, and killed when dropped, so that nothing
-//! outlives the test that started it. Knows nothing of what the process serves.
+//! A child process whose output goes to a file. It is killed on drop, so it cannot outlive its test.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
@@ -9,7 +8,7 @@ use std::time::Duration;
 
 use crate::wait::try_until;
 
-/// A running or ended process.
+/// A running or exited process.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
@@ -17,7 +16,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `command` without input, with both outputs appended to the file `log`. Panics when it cannot.
+    /// Starts `command` without input, appending both outputs to `log`. Panics on failure.
     pub fn start(command: &mut Command, log: &Path) -> Self {
         let output = File::options().create(true).append(true).open(log).unwrap();
         let child = command
@@ -25,46 +24,46 @@ impl Process {
             .stdout(output.try_clone().unwrap())
             .stderr(output)
             .spawn()
-            .unwrap_or_else(|error| panic!("{command:?} does not start: {error}"));
+            .unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
         Self {
             child,
             log: log.to_path_buf(),
         }
     }
 
-    /// The id that the system gave it.
+    /// Returns the process id.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// How it ended; `None` while it runs.
+    /// Returns the exit status, or `None` while the process runs.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().unwrap()
     }
 
-    /// Ends it at once, as a crash would (`SIGKILL`), and waits for that.
+    /// Sends `SIGKILL` and waits for the exit.
     pub fn kill(&mut self) {
-        let _ = self.child.kill(); // It may have ended by itself.
+        let _ = self.child.kill(); // It may have exited already.
         self.child.wait().unwrap();
     }
 
-    /// Asks it to end (`SIGTERM`) and waits; `None`, and it runs on, when `patience` has passed.
+    /// Sends `SIGTERM` and waits. Returns `None` if the process is still running after `timeout`.
     pub fn terminate(&mut self, patience: Duration) -> Option<ExitStatus> {
         self.signal("TERM");
         try_until(patience, || self.ended())
     }
 
-    /// Stops it in its tracks (`SIGSTOP`), with its connections open, until [`Process::resume`].
+    /// Suspends the process with `SIGSTOP`. Its connections stay open.
     pub fn pause(&mut self) {
         self.signal("STOP");
     }
 
-    /// Lets it go on after [`Process::pause`].
+    /// Resumes the process after [`Process::pause`].
     pub fn resume(&mut self) {
         self.signal("CONT");
     }
 
-    /// The last lines that it wrote, for the message of a failure.
+    /// Returns the last lines of the output, for failure messages.
     pub fn last_output(&self) -> String {
         let bytes = std::fs::read(&self.log).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
@@ -74,7 +73,7 @@ impl Process {
 
     pub(super) fn signal(&mut self, name: &str) {
         if self.ended().is_some() {
-            return; // Its id may be another process's by now.
+            return; // Its id may have been reused.
         }
         let script = format!("kill -s {name} {}", self.id());
         let status = Command::new("sh").args(["-c", &script]).status().unwrap();
@@ -88,8 +87,7 @@ impl Drop for Process {
     }
 }
 
-/// A TCP port on loopback that was free a moment ago. Another process may take it first: whoever starts a
-/// server on it tries again with another when the server ends at once.
+/// Returns a loopback port that was just free. Another process may take it first, so retry if a server exits at once.
 pub fn free_port() -> u16 {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     listener.local_addr().unwrap().port()

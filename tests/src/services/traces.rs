@@ -1,5 +1,4 @@
-//! Traces as tests want to see them, made from what Jaeger's query API answers. Keeps every tag as text;
-//! what is not understood is left out, never guessed.
+//! Parses traces from Jaeger's query API. All tags become strings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +10,7 @@ use serde_json::Value;
 pub struct Trace {
     /// 32 hex digits.
     pub id: String,
-    /// In the order of their start.
+    /// Sorted by start time.
     pub spans: Vec<Span>,
 }
 
@@ -20,15 +19,15 @@ pub struct Trace {
 pub struct Span {
     /// 16 hex digits.
     pub id: String,
-    /// The id of its parent, where it has one.
+    /// The id of the parent span, if any.
     pub parent: Option<String>,
-    /// Ids of trace and span of the causes that it is linked to without being their child.
+    /// The trace and span ids of linked spans, other than the parent.
     pub links: Vec<(String, String)>,
     /// Its name, such as `turn`.
     pub name: String,
     /// The resource attribute `service.name` of its process.
     pub service: String,
-    /// The resource attribute `service.instance.id` of its process; empty where it has none.
+    /// The resource attribute `service.instance.id` of its process, or empty.
     pub instance: String,
     /// Microseconds since 1970.
     pub start_us: u64,
@@ -39,13 +38,13 @@ pub struct Span {
 }
 
 impl Trace {
-    /// The spans of this name, in the order of their start.
+    /// Returns the spans with this name, sorted by start time.
     #[must_use]
     pub fn named(&self, name: &str) -> Vec<&Span> {
         self.spans.iter().filter(|span| span.name == name).collect()
     }
 
-    /// The instances (nodes) that sent spans of it, each once, sorted.
+    /// Returns the distinct instances (nodes) that sent spans, sorted.
     #[must_use]
     pub fn instances(&self) -> Vec<&str> {
         let instances: BTreeSet<&str> = self.spans.iter().map(|s| s.instance.as_str()).collect();
@@ -54,17 +53,17 @@ impl Trace {
 }
 
 impl Span {
-    /// The attribute of this name, as text.
+    /// Returns an attribute as a string.
     #[must_use]
     pub fn tag(&self, name: &str) -> Option<&str> {
         self.tags.get(name).map(String::as_str)
     }
 }
 
-/// What `/api/traces` answers, without the fields that nothing here reads.
+/// The fields of an `/api/traces` response that tests read.
 #[derive(Deserialize)]
 struct Answer {
-    /// Null where nothing was found.
+    /// Null if nothing was found.
     data: Option<Vec<RawTrace>>,
 }
 
@@ -117,10 +116,10 @@ struct RawProcess {
     tags: Vec<RawTag>,
 }
 
-/// The traces of an answer; panics when it is none, since then Jaeger is not the version expected.
+/// Parses the traces of a response. Panics on an unexpected format, which suggests a different Jaeger version.
 pub(super) fn from_json(answer: &Value) -> Vec<Trace> {
     let answer: Answer = serde_json::from_value(answer.clone())
-        .unwrap_or_else(|error| panic!("Jaeger's answer is not understood ({error}): {answer}"));
+        .unwrap_or_else(|error| panic!("cannot parse Jaeger's response ({error}): {answer}"));
     answer
         .data
         .unwrap_or_default()

@@ -1,6 +1,6 @@
-//! The port of apply threads as tasks of the machine's one thread, and the log's writer as one more. The groups of
-//! a node come before it. Guarantees: jobs of a lane run one after the other; the seed decides how late; a disk
-//! that is slow holds up the writer. Left to others: how slow it is (`faults`).
+//! Runs the apply threads and the log writer as tasks on the machine's single thread.
+//!
+//! Jobs of one lane run in order, with delays chosen by the seed. A slow disk delays the log writer.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,7 +14,7 @@ use cluster_raft::state_machine::apply_threads::{ApplyThreads, Job};
 use tests::random::Random;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-/// One of so many jobs waits for a while before it runs.
+/// One in this many jobs is delayed.
 const LATE_ONE_IN: usize = 8;
 const LATE_MS_MAX: usize = 4;
 
@@ -42,7 +42,7 @@ impl ApplyTasks {
                 if late_ms > 0 {
                     tokio::time::sleep(Duration::from_millis(late_ms)).await;
                 }
-                // A job that panics takes nothing else with it; the hook has noted it.
+                // The panic hook has recorded the panic; the lane continues.
                 let _ = catch_unwind(AssertUnwindSafe(job));
             }
         });

@@ -1,7 +1,7 @@
-//! Backups that are made while all else goes wrong, and what a cluster comes to that is restored from one. The world
-//! steps it; the groups of a node come after it, asked as a door asks them. Guarantees: what was acknowledged before
-//! a backup began is in it once, with the message that it sends on; of the rest nothing more than once. Left to
-//! others: the checks themselves (`checks`).
+//! Takes backups during faults, then restores and checks each one.
+//!
+//! An add acknowledged before a backup started must be in it exactly once, with the message that it sends. Any other
+//! add may be in it at most once.
 
 use std::collections::BTreeSet;
 
@@ -16,28 +16,28 @@ use crate::machine::Machine;
 use crate::trace::{Trace, digest};
 use crate::world::World;
 
-/// One backup in about so many milliseconds, while none is made.
+/// The mean time between backups, in milliseconds.
 const BACKUP_EVERY_MS: usize = 900;
-/// Backups of a run that are kept.
+/// The maximum number of backups in a run.
 const BACKUPS_MAX: usize = 2;
 
-/// One that a node makes.
+/// A backup in progress.
 struct UnderWay {
     before: BTreeSet<u64>,
     file: oneshot::Receiver<Option<Vec<u8>>>,
 }
 
-/// One that is whole.
+/// A finished backup.
 struct Taken {
     file: Vec<u8>,
-    /// Ids of the adds that were acknowledged before it began.
+    /// The ids of the adds that were acknowledged before it started.
     before: BTreeSet<u64>,
 }
 
 pub(crate) struct Backups {
     random: Random,
     trace: Trace,
-    /// Whether any are made in this run.
+    /// Whether this run takes backups.
     works: bool,
     under_way: Option<UnderWay>,
     taken: Vec<Taken>,
@@ -62,7 +62,7 @@ impl Backups {
                     return;
                 }
                 Ok(file) => file,
-                // The node that made it is gone.
+                // The node has crashed.
                 Err(oneshot::error::TryRecvError::Closed) => None,
             };
             let file_is = file.as_deref().map(digest);
@@ -81,7 +81,7 @@ impl Backups {
         };
         let (sender, file) = oneshot::channel();
         life.runtime.spawn(async move {
-            // The world may have come to its end.
+            // The run may have ended.
             let _ = sender.send(read(&groups).await);
         });
         let finished = clients.iter().flat_map(|client| &client.finished);
@@ -91,7 +91,7 @@ impl Backups {
         self.trace.say(format_args!("begin a backup at {at}"));
     }
 
-    /// Restores each, and compares what it comes to. Gives how many there were.
+    /// Restores and checks each backup. Returns how many there were.
     pub(crate) fn check(&self, adds: &[Add]) -> usize {
         for taken in &self.taken {
             let mut world = World::restored(&taken.file);
@@ -109,9 +109,9 @@ impl Backups {
     }
 }
 
-/// The whole file; nothing where it does not come to its end, which is part of the trouble.
+/// Reads a whole backup. Returns `None` if a fault interrupts it.
 async fn read(groups: &Groups) -> Option<Vec<u8>> {
-    // Boxed: these futures are large, and stand in others.
+    // Boxed, because this large future is nested in others.
     let mut backup = groups.begin_backup("simulated").boxed().await.ok()?;
     let mut file = Vec::new();
     while let Some(bytes) = backup.read().await.ok()? {

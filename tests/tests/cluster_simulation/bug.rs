@@ -1,35 +1,34 @@
-//! Seeded bugs: proof that the simulation is not blind. A run is given one by name; disks, stores and shards come
-//! after it. Guarantees: without one, nothing is changed. Left to others: finding them (`main`).
+//! Seeded bugs, which prove that the simulation detects violations.
 
 use cluster::Shard;
 use cluster::shard::Mutant;
 
 use crate::disk::Lie;
 
-/// A bug that a run is seeded with.
+/// A bug injected into a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     None,
-    /// The log reports what it did not flush.
+    /// The log reports unflushed writes as flushed.
     SkippedFlush,
-    /// The log reports a vote without its flush; the next flush may make up for it.
+    /// The log reports a vote before flushing it. A later flush may still persist it.
     EarlyVote,
     /// A crash loses a unit of a store, and keeps later ones.
     StoreDisorder,
-    /// A node that is given a shard again takes part under the id that its earlier replica had.
+    /// A node that gets a shard again reuses the id of its earlier replica.
     ReusedIds,
-    /// Nodes that are far from each other wait no longer than near ones.
+    /// Distant nodes use the timeouts of nearby ones.
     ShortTimes,
-    /// A follower that starts again votes at once, though its leader may rely on it for a lease.
+    /// A restarted follower votes at once, although its leader's lease may depend on it.
     ForgottenPledge,
     /// A leader sends queued requests whose calls have ended.
     SendsWithdrawn,
-    /// In the shards.
+    /// A mutation of the shard logic.
     Core(Mutant),
 }
 
 impl Bug {
-    /// Each with the seed that is tried first, which showed it last time: a run takes long.
+    /// Every bug with the first seed to try. Runs are slow, so this is the seed that last exposed it.
     pub(crate) const ALL: [(Self, u64); 13] = [
         (Self::SkippedFlush, 0),
         (Self::EarlyVote, 0),
@@ -46,7 +45,7 @@ impl Bug {
         (Self::Core(Mutant::ForeignEntropy(0)), 0),
     ];
 
-    /// The bug of that name; none for any other.
+    /// Returns the bug with this name, or `Bug::None`.
     pub(crate) fn named(name: &str) -> Self {
         let mut all = Self::ALL.into_iter().map(|(bug, _)| bug);
         all.find(|bug| format!("{bug:?}") == name)
@@ -66,7 +65,7 @@ impl Bug {
         }
     }
 
-    /// Seeds the shards that this machine opens in its next step.
+    /// Injects the bug into the shards that this machine opens in its next step.
     pub(crate) fn apply(self, machine: usize) {
         let mutant = match self {
             Self::Core(Mutant::ForeignEntropy(_)) => Mutant::ForeignEntropy(machine as u8),

@@ -1,6 +1,4 @@
-//! A machine's end of the simulated network: the port `Bus`. Raft's network and the remote requests of a node
-//! come before it, `network` after it. Guarantees: what the port says, but for what the weather does; nothing
-//! passes once the machine's life has ended. Left to others: the fate of a packet.
+//! Implements `Bus` on the simulated network. Nothing is sent or received after the machine's incarnation ends.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -18,13 +16,13 @@ use crate::network::{Life, Network, Route};
 
 const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 
-/// The bus of one life of a machine.
+/// The bus of one incarnation of a machine.
 pub(crate) struct SimulatedBus {
     pub(crate) network: Network,
     pub(crate) life: Life,
 }
 
-/// Takes a subscription off the network when it is dropped.
+/// Unsubscribes on drop.
 struct Listening {
     network: Network,
     route: u64,
@@ -37,7 +35,7 @@ impl Drop for Listening {
     }
 }
 
-/// Closes a request when nobody waits for its answer any more.
+/// Cancels a pending request on drop.
 struct Ticket<'n>(&'n Network, u64);
 
 impl Drop for Ticket<'_> {
@@ -118,7 +116,7 @@ impl Bus for SimulatedBus {
                 payload,
             };
             match self.network.send(self.life, message) {
-                // Nobody is told where nobody listens.
+                // Publishing without subscribers is not an error.
                 Ok(()) | Err(BusError::NoResponders { .. }) => Ok(()),
                 Err(error) => Err(error),
             }
@@ -194,7 +192,7 @@ impl Bus for SimulatedBus {
     }
 }
 
-/// The three connections of a node: one network carries them all.
+/// Returns a node's three bus connections, which share one network.
 pub(crate) fn buses(network: &Network, life: Life) -> cluster_raft::rpc::Buses {
     cluster_raft::rpc::Buses::shared(Arc::new(SimulatedBus {
         network: network.clone(),

@@ -1,15 +1,13 @@
-//! Chance of the whole process, from the seed: what the standard library and tokio draw for the order of their
-//! maps, `select!` and wake-ups comes from here. The system library asks `getrandom`; this is that function, for
-//! this test binary alone. Guarantees: a process that runs one seed draws the same numbers each time. Left to
-//! others: chance that goes through a port (`machine`).
+//! Overrides `getrandom` in this test binary, so that the seed also determines the randomness of the standard library
+//! and tokio: hash map order, `select!` and wake-ups.
 
 use std::sync::OnceLock;
 
-/// Answers every request for entropy of this process with the same bytes, by the seed.
+/// Fills every entropy request of this process with the same bytes, derived from the seed.
 ///
 /// # Safety
 ///
-/// As of the function of that name in the C library: `buffer` has `length` writable bytes.
+/// As for the C function: `buffer` must have `length` writable bytes.
 #[cfg(target_os = "linux")]
 #[unsafe(no_mangle)]
 pub(crate) unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: u32) -> isize {

@@ -1,6 +1,7 @@
-//! What must hold once the healed cluster has come to rest. A run comes before it; after it a verdict. Guarantees:
-//! every acknowledged add is applied exactly once, no refused one, an unknown one at most once, each with the
-//! message that it sends on, in order; all replicas hold equal state. Left to others: reads that go back (`client`).
+//! The invariants of a healed, idle cluster.
+//!
+//! Every acknowledged add is applied exactly once, no rejected add is applied, and an add with an unknown outcome is
+//! applied at most once. The messages that adds send arrive in order, and all replicas have equal state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use crate::client::{Add, COUNTERS, LEDGERS, Verdict};
 use crate::program::{self, Kept, address};
 use crate::world::World;
 
-/// Everything that is kept, in all shards.
+/// The state of all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct All {
     tallies: BTreeMap<u64, Kept>,
@@ -22,7 +23,7 @@ struct All {
     dead: Vec<u64>,
 }
 
-/// Checks the cluster, and what its backups come to. Gives how many of these there were.
+/// Checks the cluster and its restored backups. Returns the number of backups.
 pub(crate) fn check(world: &mut World) -> usize {
     let adds: Vec<Add> = world
         .clients
@@ -34,7 +35,7 @@ pub(crate) fn check(world: &mut World) -> usize {
     world.backups.check(&adds)
 }
 
-/// Checks what a world that rests has of these adds.
+/// Checks the effects of these adds, once the cluster is idle.
 pub(crate) fn all_of(world: &mut World, adds: &[Add]) {
     let all = settled(world);
     exactly_once(adds, &all);
@@ -42,8 +43,8 @@ pub(crate) fn all_of(world: &mut World, adds: &[Add]) {
     order(adds, &all);
 }
 
-/// Reads everything until nothing is under way any more: all that tallies sent has arrived. Shards are read one after
-/// another, so that what goes from one to the next meanwhile may be seen at its end only.
+/// Reads all shards until two readings agree and every message from a tally has arrived. Shards are read one at a time,
+/// so a single reading may be inconsistent.
 fn settled(world: &mut World) -> All {
     let mut before = All::default();
     for _ in 0..60 {
@@ -60,7 +61,7 @@ fn settled(world: &mut World) -> All {
             left == 0
         });
     }
-    panic!("what was sent never arrives: {before:?}");
+    panic!("sent messages never arrived: {before:?}");
 }
 
 fn read_all(world: &mut World) -> All {
@@ -104,7 +105,7 @@ fn read_shard(world: &mut World, shard: ShardId) -> All {
             return part;
         }
     }
-    panic!("shard {shard} is never read");
+    panic!("cannot read shard {shard}");
 }
 
 fn exactly_once(adds: &[Add], all: &All) {
@@ -127,13 +128,13 @@ fn exactly_once(adds: &[Add], all: &All) {
         };
         assert!(
             is_right && other == 0 && noted == taken,
-            "{add:?} was taken {taken} times, noted {noted} times, and is {dead} dead letters"
+            "{add:?} was applied {taken} times, forwarded {noted} times and dead-lettered {dead} times"
         );
     }
     let known: BTreeSet<u64> = adds.iter().map(|add| add.id).collect();
     let kept = all.tallies.values().chain(all.ledgers.values());
     for id in kept.flat_map(|kept| &kept.ids).chain(&all.dead) {
-        assert!(known.contains(id), "nobody added {id}");
+        assert!(known.contains(id), "no client added {id}");
     }
 }
 
@@ -141,11 +142,11 @@ fn totals(adds: &[Add], all: &All) {
     let amounts: BTreeMap<u64, u64> = adds.iter().map(|add| (add.id, add.amount)).collect();
     for kept in all.tallies.values().chain(all.ledgers.values()) {
         let sum: u64 = kept.ids.iter().map(|id| amounts[id]).sum();
-        assert_eq!(kept.total, sum, "a total is the sum of what was kept");
+        assert_eq!(kept.total, sum, "a total is the sum of its adds");
     }
 }
 
-/// What one tally sent to one ledger arrived in the order in which it was sent.
+/// Checks that messages from one tally to one ledger arrived in the order sent.
 fn order(adds: &[Add], all: &All) {
     let ledger_of: BTreeMap<u64, u64> = adds.iter().map(|add| (add.id, add.ledger)).collect();
     for (counter, tally) in &all.tallies {
@@ -200,5 +201,5 @@ pub(crate) fn equal_replicas(world: &mut World) {
             left == 0
         });
     }
-    panic!("the replicas never come to the same entry: {found:?}");
+    panic!("the replicas never reached the same entry: {found:?}");
 }

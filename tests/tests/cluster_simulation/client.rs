@@ -1,7 +1,7 @@
-//! Clients that add to tallies at whatever machine is up, and what they know of each add: acknowledged, refused
-//! each time, or unknown; and what they read of it, which must never go back. The world steps them; the groups of
-//! a node come after them, entered as a door enters them. Guarantees: an add whose outcome is unknown is tried again
-//! under its idempotency key only. Left to others: judging what became of it all (`checks`).
+//! Clients that add to tallies through random machines, record each outcome, and check that reads never go back in
+//! time.
+//!
+//! An add with an unknown outcome is retried only if it has an idempotency key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,12 +26,12 @@ pub(crate) const COUNTERS: u64 = 8;
 pub(crate) const LEDGERS: u64 = 5;
 /// How long a client waits for one attempt.
 const ATTEMPT_MS: u64 = 3_000;
-/// Attempts after which an add that nobody answers is left unknown.
+/// The number of attempts after which an add's outcome stays unknown.
 const ATTEMPTS_MAX: u64 = 40;
-/// One of so many adds that were not answered is left as it is.
+/// One in this many adds without a response is not retried.
 const LEFT_UNKNOWN_ONE_IN: usize = 4;
 
-/// What is known of an add.
+/// The outcome of an add, as the client knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Acknowledged,
@@ -50,12 +50,12 @@ pub(crate) struct Add {
     delay_ms: u64,
     /// Sent to the name instead of the instance.
     bare: bool,
-    /// With an idempotency key, so that it is tried again where its outcome is unknown.
+    /// Whether it has an idempotency key, which allows retries after an unknown outcome.
     keyed: bool,
     pub(crate) verdict: Verdict,
 }
 
-/// What is known of a tally: no later read may show less.
+/// The latest reading of each tally. No later read may return less.
 #[derive(Default)]
 pub(crate) struct Known(BTreeMap<u64, (u64, Vec<u64>)>);
 
@@ -71,9 +71,9 @@ enum Doing {
     Read {
         until_ms: u64,
         counter: u64,
-        /// What must be seen: steps, and ids at the front.
+        /// The minimum step, and the prefix of ids, that the read must return.
         least: (u64, Vec<u64>),
-        /// An add whose turn was over before the read began.
+        /// An add whose turn finished before the read started.
         added: Option<u64>,
         seen: oneshot::Receiver<Seen>,
     },
@@ -146,7 +146,7 @@ impl Client {
         self.doing = Doing::Rest(now_ms + pause_ms);
     }
 
-    /// Begins an add, or tries again.
+    /// Starts or retries an add.
     fn go_on(&mut self, now_ms: u64, machines: &mut [Machine]) {
         if self.current.is_none() {
             if self.left == 0 {
@@ -191,7 +191,7 @@ impl Client {
         }
     }
 
-    /// A machine whose node runs.
+    /// Picks a machine whose node is running.
     fn choose(&mut self, machines: &[Machine]) -> Option<usize> {
         let up = |machine: &&Machine| machine.groups().is_some();
         let up: Vec<usize> = machines
@@ -212,7 +212,7 @@ impl Client {
         machines: &[Machine],
         known: &Known,
     ) {
-        let (mut add, attempts) = self.current.take().expect("an answer to an add");
+        let (mut add, attempts) = self.current.take().expect("an add is in progress");
         let is_applied = judge(&mut add, answer);
         let left = add.verdict == Verdict::Unknown
             && (!add.keyed
@@ -244,7 +244,7 @@ impl Client {
     }
 }
 
-/// Notes what an answer says. True where the turn is over and stands.
+/// Updates the add's verdict from a response. Returns true if its turn has finished successfully.
 fn judge(add: &mut Add, answer: Option<&Answer>) -> bool {
     match answer {
         Some(Ok(outcomes)) => match outcomes.first() {
@@ -256,9 +256,9 @@ fn judge(add: &mut Add, answer: Option<&Answer>) -> bool {
                 add.verdict = Verdict::Unknown;
                 false
             }
-            other => panic!("an add was answered {other:?}"),
+            other => panic!("unexpected outcome of an add: {other:?}"),
         },
-        // It certainly had no effect, but an earlier attempt may have had.
+        // This attempt had no effect, but an earlier one may have.
         Some(Err(error)) if error.is_unsent() => false,
         Some(Err(_)) | None => {
             add.verdict = Verdict::Unknown;
@@ -267,18 +267,21 @@ fn judge(add: &mut Add, answer: Option<&Answer>) -> bool {
     }
 }
 
-/// Proposes an add as the door of that machine's node does.
+/// Proposes an add, as the machine's gateway would.
 fn send(add: &Add, machine: &mut Machine, now_ms: u64) -> oneshot::Receiver<Answer> {
     let (sender, answer) = oneshot::channel();
-    let groups = machine.groups().expect("it was chosen for its groups");
-    let life = machine.life.as_mut().expect("groups run in a life");
+    let groups = machine.groups().expect("the chosen machine is running");
+    let life = machine
+        .life
+        .as_mut()
+        .expect("running groups have an incarnation");
     life.next_sequence += 1;
     let command = command(add, &groups, life.next_sequence, now_ms);
     let to = target(add);
     life.runtime.spawn(async move {
         let shard = shard_of(&to, SHARDS);
         let done = groups.submit(shard, vec![command], Duration::from_millis(ATTEMPT_MS));
-        // The client may have given up.
+        // The client may have timed out.
         let _ = sender.send(done.await);
     });
     answer
@@ -333,8 +336,11 @@ fn command(add: &Add, groups: &Arc<Groups>, sequence: u64, now_ms: u64) -> Comma
 /// Reads a tally linearisably at that machine.
 fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
     let (sender, seen) = oneshot::channel();
-    let groups = machine.groups().expect("it was chosen for its groups");
-    let life = machine.life.as_ref().expect("groups run in a life");
+    let groups = machine.groups().expect("the chosen machine is running");
+    let life = machine
+        .life
+        .as_ref()
+        .expect("running groups have an incarnation");
     life.runtime.spawn(async move {
         let address = program::address(&format!("Tally/c{counter}"));
         let reader = groups.read(shard_of(&address, SHARDS), true).await;

@@ -1,6 +1,5 @@
-//! The simulated disk of a machine: the memory disk of the log, with a machine that may stop at any operation, and
-//! with the lies of a seeded bug. The log and the identity come before it. Guarantees: what was flushed is there
-//! after a crash; of the rest the seed decides. Left to others: when a machine is doomed (`faults`).
+//! A simulated disk on which the machine can crash at any operation. Flushed data survives a crash; the seed decides
+//! the fate of the rest.
 
 use std::io;
 use std::sync::Arc;
@@ -10,26 +9,26 @@ use cluster_raft::ports::disk::{Disk, DiskFile, Fill, MemoryDisk};
 
 use crate::trace::{Trace, digest};
 
-/// Kinds of records in the log's format.
+/// The record kind of a vote in the log format.
 const VOTE: u8 = 6;
 /// Length and checksum of a record.
 const FRAME_BYTES: usize = 8;
 
-/// What a disk says that is not so.
+/// A seeded bug that skips flushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lie {
     /// No fault.
     None,
-    /// Every third flush of the log is not made.
+    /// Every third flush of the log is skipped.
     SkippedFlush,
-    /// A vote is reported without its flush, which the next one may make up for.
+    /// The flush of a vote is skipped. A later flush may still persist it.
     EarlyVote,
 }
 
-/// When one life of a machine ends by itself.
+/// Crashes a machine after a given number of disk operations.
 pub(crate) struct Fate {
     doomed: AtomicBool,
-    /// Operations on its disks until then.
+    /// The disk operations that remain before the crash.
     operations_left: AtomicU64,
     flushes: AtomicU64,
 }
@@ -47,12 +46,12 @@ impl Fate {
         self.doomed.load(Ordering::Relaxed)
     }
 
-    /// The machine stops at the operation after so many more.
+    /// Makes the machine crash after this many more operations.
     pub(crate) fn doom_after(&self, operations: u64) {
         self.operations_left.store(operations, Ordering::Relaxed);
     }
 
-    /// Fails once the machine has stopped.
+    /// Counts one operation, and fails if the machine has crashed.
     fn pass(&self) -> io::Result<()> {
         if self.operations_left.fetch_sub(1, Ordering::Relaxed) == 0 {
             self.doomed.store(true, Ordering::Relaxed);
@@ -64,7 +63,7 @@ impl Fate {
     }
 }
 
-/// One disk of a machine, in one life.
+/// One disk during one incarnation of a machine.
 #[derive(Clone)]
 pub(crate) struct SimulatedDisk {
     pub(crate) inner: MemoryDisk,
@@ -142,7 +141,7 @@ impl DiskFile for SimulatedFile {
         trace.say(format_args!(
             "write {label} {name} {offset}+{length} {digest}"
         ));
-        // Even the write at which the machine stops may be on the disk, in part.
+        // Even the write that triggers the crash may be partly persisted.
         self.inner.write_at(offset, bytes)?;
         self.voted.store(holds_vote(bytes), Ordering::Relaxed);
         self.disk.fate.pass()
@@ -173,7 +172,7 @@ impl DiskFile for SimulatedFile {
     }
 }
 
-/// Whether a batch of the log holds a vote: records follow each other without gaps.
+/// Returns whether a batch of contiguous log records contains a vote.
 fn holds_vote(bytes: &[u8]) -> bool {
     let mut rest = bytes;
     while let Some((length, body)) = rest.split_first_chunk::<4>() {

@@ -1,6 +1,5 @@
-//! What goes wrong, and when: crashes, machines that stop in the middle of a write, pauses, partitions, slow disks,
-//! clocks that are set, bad weather, and machines that are back before anybody missed them. The world steps it; machines and network come after it. Guarantees: the seed
-//! decides everything; `heal` ends all of it. Left to others: what a fault does.
+//! Injects faults chosen by the seed: crashes (also during writes), quick restarts, pauses, partitions, slow disks,
+//! clock skew and packet loss.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -12,14 +11,14 @@ use crate::network::{Network, Weather};
 use crate::shape::Shape;
 use crate::trace::Trace;
 
-/// One fault in about so many milliseconds, while none takes its course.
+/// The mean time between faults, in milliseconds.
 const FAULT_EVERY_MS: usize = 180;
-/// In so long a machine is back, and others have elected it.
+/// Enough time for a machine to restart and for an election.
 const ELECTION_MS: u64 = 250;
-/// One flush of a store in about so many milliseconds.
+/// The mean time between store flushes, in milliseconds.
 const STORE_FLUSH_EVERY_MS: usize = 25;
 
-/// A machine that will be started again at once, and the leader that is alone from then on.
+/// A planned quick restart of a follower, after which its leader is isolated.
 struct Blink {
     machine: usize,
     leader: usize,
@@ -30,18 +29,18 @@ pub(crate) struct Faults {
     random: Random,
     network: Network,
     trace: Trace,
-    /// When a machine that stopped is started again.
+    /// When each crashed machine restarts.
     restart_ms: Vec<u64>,
-    /// When links, disks and weather are well again.
+    /// When links, disks and network conditions return to normal.
     links_ms: u64,
     disks_ms: u64,
     weather: Weather,
     weather_ms: u64,
     blink: Option<Blink>,
-    /// A follower's, for the leader that it heard last.
+    /// How long a follower honours the lease of its last leader.
     lease_ms: u64,
     all_is_well: bool,
-    /// Until then a fault takes its course, and no other is added.
+    /// No new fault starts before this time.
     quiet_ms: u64,
     /// A seeded bug: stores lose a unit in the middle when they crash.
     disorder: bool,
@@ -80,7 +79,7 @@ impl Faults {
         }
     }
 
-    /// The weather of the run sets in.
+    /// Applies the run's baseline network conditions.
     pub(crate) fn begin(&mut self) {
         self.network.set_weather(self.weather);
     }
@@ -89,7 +88,7 @@ impl Faults {
         (least + self.random.below(most - least + 1)) as u64
     }
 
-    /// A millisecond of the troubled time.
+    /// Advances the fault phase by one millisecond.
     pub(crate) fn step(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.flush_stores(machines);
         if let Some(blink) = self.blink.take_if(|blink| blink.at_ms <= now_ms) {
@@ -101,13 +100,13 @@ impl Faults {
         }
         let at = self.random.below(machines.len());
         if std::mem::take(&mut self.all_is_well) {
-            // It needs three machines that are up.
+            // Goes first, because it needs three running machines.
             return self.blink(now_ms, at, machines);
         }
         self.cause(now_ms, at, machines);
     }
 
-    /// Something goes wrong, mostly at that machine.
+    /// Injects a random fault, usually on machine `at`.
     fn cause(&mut self, now_ms: u64, at: usize, machines: &mut [Machine]) {
         let machine = &mut machines[at];
         match self.random.below(13) {
@@ -167,14 +166,14 @@ impl Faults {
         }
     }
 
-    /// Cuts one machine off from the others; in one case of three it hears or is heard.
+    /// Isolates a machine. In one case of three, only one direction is blocked.
     fn partition(&mut self, now_ms: u64, at: usize, machines: usize) {
         let way = self.random.below(6);
         self.cut_off(at, machines, (way != 0, way != 1));
         self.links_ms = now_ms + self.between(100, 2_000);
     }
 
-    /// Blocks the links from a machine to all others, and those to it.
+    /// Blocks the links from a machine, to it, or both.
     fn cut_off(&self, at: usize, machines: usize, (from, to): (bool, bool)) {
         let others = (0..machines).filter(|other| *other != at);
         let links = others.flat_map(|other| {
@@ -186,9 +185,11 @@ impl Faults {
         self.network.block(blocked);
     }
 
-    /// Cuts a leader off from one follower until that one would vote for another. Then the second, whose answers the leader
-    /// still relies on, is started again, and the leader alone. A node opens its shards when it hears the leader of the
-    /// system group, so that is the first follower: the second is back within the lease.
+    /// Tests leases across a quick restart. Partitions a leader from one follower until that follower would vote for
+    /// another node. Then restarts the second follower, on which the lease depends, and isolates the leader.
+    ///
+    /// A node opens its shards once it reaches the system group's leader, so that node is chosen as the first follower.
+    /// This lets the second one return within the lease.
     fn blink(&mut self, now_ms: u64, at: usize, machines: &[Machine]) {
         let mut awake: Vec<&Machine> = machines.iter().filter(|one| one.is_awake()).collect();
         awake.sort_by_key(|one| (one.number < at, one.number));
@@ -214,7 +215,7 @@ impl Faults {
     }
 
     fn start_again(&mut self, now_ms: u64, blink: &Blink, machines: &mut [Machine]) {
-        // Nobody tells it of a later leader.
+        // The old leader must not learn of its successor.
         self.cut_off(blink.leader, machines.len(), (true, true));
         self.links_ms = now_ms + self.between(200, 700);
         machines[blink.machine].crash(self.disorder);
@@ -232,7 +233,7 @@ impl Faults {
         self.weather_ms = now_ms + self.between(100, 1_000);
     }
 
-    /// Stores make durable what they hold whenever it suits them.
+    /// Flushes stores at random times.
     fn flush_stores(&mut self, machines: &[Machine]) {
         if self.random.below(STORE_FLUSH_EVERY_MS) > 0 {
             return;
@@ -243,7 +244,7 @@ impl Faults {
         stores.flush_up_to(cluster::store::GroupId(group), u64::MAX);
     }
 
-    /// All is well from now on.
+    /// Ends all faults.
     pub(crate) fn heal(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.trace.say(format_args!("heal"));
         self.weather = Weather {
@@ -261,13 +262,13 @@ impl Faults {
         self.recover(now_ms, machines);
     }
 
-    /// A millisecond of the time after that.
+    /// Advances the healed phase by one millisecond.
     pub(crate) fn step_healed(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.flush_stores(machines);
         self.recover(now_ms, machines);
     }
 
-    /// A machine that stopped by itself is crashed for good, and started again later.
+    /// Completes the crash of a machine whose crash trigger has fired.
     pub(crate) fn bury(&mut self, machine: &mut Machine) {
         machine.crash(self.disorder);
     }

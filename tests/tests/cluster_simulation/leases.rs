@@ -1,6 +1,4 @@
-//! Who answers reads of a shard by its lease, without asking the others. The world steps it; the groups of the machines
-//! are asked. Guarantees: a run fails where a leader does so after a later one did: what it answers may be old. Left to
-//! others: what clients read (`client`).
+//! Checks that no leader serves lease reads after a leader of a later term has, because such reads could be stale.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,10 +8,9 @@ use transport::ShardId;
 use crate::SHARDS;
 use crate::machine::Machine;
 
-/// Between two looks, in milliseconds.
 const LOOK_EVERY_MS: u64 = 3;
 
-/// A shard, and the term in which a machine would have answered.
+/// A shard, and the term in which a machine held its lease.
 type Seen = (ShardId, u64);
 
 #[derive(Default)]
@@ -24,13 +21,13 @@ pub(crate) struct Leases {
 }
 
 impl Leases {
-    /// A millisecond in which no shard begins a new incarnation.
+    /// Checks the samples so far and takes new ones. Must not be called while shards change incarnation.
     pub(crate) fn step(&mut self, now_ms: u64, machines: &[Machine]) {
         for (shard, term) in std::mem::take(&mut *self.seen.lock().unwrap()) {
             let latest = self.latest.entry(shard).or_default();
             assert!(
                 term >= *latest,
-                "the leader of term {term} of shard {shard} answers reads after that of term {latest}"
+                "the leader of term {term} of shard {shard} serves reads after the leader of term {latest}"
             );
             *latest = term;
         }

@@ -1,7 +1,7 @@
-//! A machine: its disks and stores, which outlive a crash, and its life, which does not: a runtime of one thread
-//! whose time stands still between two steps, with the real groups of a node on it. The world comes before it,
-//! `Groups::start` after it. Guarantees: nothing of a life runs once it has ended; everything it draws or reads of
-//! time comes from the seed and the world. Left to others: when it starts and ends (`faults`).
+//! A simulated machine. Its disks and stores survive a crash. Each incarnation runs a node's real groups on a
+//! single-threaded runtime whose clock advances only in `step`.
+//!
+//! Nothing of an incarnation runs after it ends, and all its time and randomness come from the simulation.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -32,17 +32,17 @@ use crate::stores::TracedStores;
 use crate::trace::Trace;
 use crate::{NODES, SHARDS};
 
-/// When the run begins, in nanoseconds since 1970.
+/// The start of the run, in nanoseconds since 1970.
 const EPOCH_NANOS: u64 = 1_800_000_000_000_000_000;
 
-/// What stays of a machine when it stops.
+/// The state of a machine that survives crashes.
 pub(crate) struct Machine {
     pub(crate) number: usize,
     pub(crate) life: Option<Life>,
     /// How often it was started.
     pub(crate) lives: u64,
     pub(crate) stores: MemoryStores,
-    /// Its clock beyond the world's.
+    /// How far its clock is ahead of the simulation's.
     pub(crate) ahead_ms: Arc<AtomicU64>,
     pub(crate) http: Arc<dyn HttpClient>,
     identity: MemoryDisk,
@@ -57,13 +57,13 @@ pub(crate) struct Machine {
     trace: Trace,
 }
 
-/// One life of a machine.
+/// A machine from one start to the next crash.
 pub(crate) struct Life {
     pub(crate) name: network::Life,
     pub(crate) fate: Arc<Fate>,
     /// Longest wait before a batch of the log is written, in milliseconds.
     pub(crate) slow_ms: Arc<AtomicU64>,
-    /// Stands still until then.
+    /// The end of the current pause.
     pub(crate) paused_until_ms: Option<u64>,
     pub(crate) next_sequence: u64,
     started: Arc<OnceLock<Result<Arc<Groups>, String>>>,
@@ -98,12 +98,9 @@ impl Machine {
         }
     }
 
-    /// Starts the node anew on what its disks hold.
+    /// Starts the node from the contents of its disks.
     pub(crate) fn start(&mut self) {
-        assert!(
-            self.life.is_none(),
-            "a machine is started where it is not up"
-        );
+        assert!(self.life.is_none(), "the machine is already running");
         self.lives += 1;
         let name = network::Life {
             machine: self.number,
@@ -126,7 +123,10 @@ impl Machine {
         runtime.spawn(async move {
             let groups = Groups::start(config, ports).await;
             let groups = groups.map(Arc::new).map_err(|error| error.to_string());
-            assert!(slot.set(groups).is_ok(), "a node starts once in its life");
+            assert!(
+                slot.set(groups).is_ok(),
+                "a node starts once per incarnation"
+            );
         });
         self.life = Some(Life {
             name,
@@ -181,10 +181,10 @@ impl Machine {
         }
     }
 
-    /// Makes it the first of a new cluster, from a backup; it was never started. The log's writer is a thread of its
-    /// own meanwhile, so the events of what it comes to may differ.
+    /// Restores a backup onto a machine that has never started. The log writer is a real thread during the restore, so
+    /// the resulting trace is not deterministic.
     pub(crate) fn restore(&mut self, file: &[u8]) {
-        assert_eq!(self.lives, 0, "a fresh machine is restored onto");
+        assert_eq!(self.lives, 0, "only a fresh machine can be restored onto");
         self.discovery = Discovery::Alone;
         let new = NewCluster {
             name: None,
@@ -206,16 +206,16 @@ impl Machine {
         };
         let runtime = Builder::new_current_thread().build().unwrap();
         let restored = runtime.block_on(restore(file, new, ports, |_| {}));
-        restored.expect("a backup that is whole is restored");
+        restored.expect("a complete backup can be restored");
     }
 
-    /// Stops at once: what was not flushed is lost, by the seed. `disorder` is a seeded bug of the store.
+    /// Crashes the machine. The seed decides which unflushed data is lost. `disorder` is a seeded bug of the store.
     pub(crate) fn crash(&mut self, disorder: bool) {
         let Some(life) = self.life.take() else { return };
         let name = life.name;
         self.trace
             .say(format_args!("crash {} {}", name.machine, name.count));
-        // First the fences, so that nothing that is dropped can still write or send.
+        // Disconnect first, so that no destructor can still write or send.
         self.network.end(name);
         self.identity = self.identity.crash(self.random.bits());
         self.log = self.log.crash(self.random.bits());
@@ -234,7 +234,7 @@ impl Machine {
         files.iter().any(|name| name == "repairs")
     }
 
-    /// The groups, once they have started.
+    /// Returns the groups, once they have started.
     pub(crate) fn groups(&self) -> Option<Arc<Groups>> {
         let life = self.life.as_ref()?;
         match life.started.get()? {
@@ -260,7 +260,7 @@ impl Machine {
         life.is_some_and(|life| life.paused_until_ms.is_none())
     }
 
-    /// A millisecond passes on the machine.
+    /// Advances the machine by one millisecond.
     pub(crate) fn step(&mut self, now_ms: u64) {
         let Some(life) = &mut self.life else { return };
         if let Some(until_ms) = life.paused_until_ms {
@@ -274,13 +274,13 @@ impl Machine {
         life.pass(Duration::from_millis(1));
     }
 
-    /// Stands still from now on; its clock does not.
+    /// Suspends the machine. Its clock keeps running.
     pub(crate) fn pause(&mut self, now_ms: u64, for_ms: u64) {
         let Some(life) = &mut self.life else { return };
         self.trace
             .say(format_args!("pause {} {for_ms}", self.number));
         life.paused_until_ms = Some(now_ms + for_ms);
-        // When it goes on, all that was due meanwhile is due at once.
+        // On resumption, all timers that expired meanwhile fire at once.
         let time = Duration::from_millis(for_ms);
         life.runtime
             .block_on(async { tokio::time::advance(time).await });
@@ -289,7 +289,7 @@ impl Machine {
 
 impl Life {
     fn pass(&self, time: Duration) {
-        // Made inside, where the machine's own time is.
+        // The timer must be created inside the runtime to use its clock.
         self.runtime
             .block_on(async { tokio::time::sleep(time).await });
     }
@@ -305,7 +305,7 @@ impl Life {
     }
 }
 
-/// Settings for a run: short times and small files, so that all that happens rarely happens often.
+/// Returns settings with short intervals and small files, so that rare events happen often.
 fn config(number: usize, discovery: Discovery) -> Config {
     let info = NodeInfo {
         name: format!("node-{number}"),
@@ -318,19 +318,19 @@ fn config(number: usize, discovery: Discovery) -> Config {
     config.log_limits.write_bytes_max = 16 << 10;
     config.log_limits.free_bytes_reserve = 1 << 20;
     config.log_limits.segments_pinned_max = 4;
-    // So few that a replica gets the log in many appends.
+    // Small, so that a replica receives the log in many appends.
     config.log_limits.read_bytes_max = 1 << 10;
     config.driver_limits.checkpoint_ms = 1_000;
-    // Some commands are longer, programs and batches of parcels among them, and most are not.
+    // Programs and some batches of parcels exceed this; most commands do not.
     config.proposer_limits.payload_bytes_min = 600;
     config.payload_limits.grace_ms = 4_000;
     config.payload_limits.collect_interval_ms = 500;
-    // Logs are cut early, so that those who were away get snapshots and payloads in every order.
+    // Compact early, so that lagging replicas receive snapshots and payloads in any order.
     config.payload_limits.referenced_bytes_max = 4 << 10;
     config
 }
 
-/// Logs are cut early, and snapshots come in many chunks.
+/// Compacts logs early and splits snapshots into many chunks.
 fn small(timing: &mut Timing) {
     timing.snapshot_entries = 60;
     timing.keep_entries = 20;

@@ -41,7 +41,7 @@ const RESPONSE_MS: u64 = 350;
 /// Between two reads of the replicas, in milliseconds.
 const LOOK_EVERY_MS: u64 = 20;
 /// A leader confirms its leadership and then waits for its own replica before it sends. Another replica may apply the
-/// end of the call in between, so an end that only others know of counts after this time.
+/// end of the call in between, so an end seen only on other machines counts after this grace period.
 const GRACE_MS: u64 = 1_000;
 
 /// A mailer and one of its rounds.
@@ -59,7 +59,7 @@ struct Ledger {
     violations: Vec<String>,
 }
 
-/// The server, and what is known about the ends of rounds.
+/// The mock server, and the observed ends of rounds.
 #[derive(Clone)]
 pub(crate) struct Mail {
     ledger: Arc<Mutex<Ledger>>,

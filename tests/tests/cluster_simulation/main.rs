@@ -1,9 +1,9 @@
-//! Simulation of the real node library: the groups of three or four nodes with openraft, the segmented log,
-//! channels, driver and real scripts, on a simulated network, clock, disks and stores, in one thread, from one seed.
+//! Deterministic simulation of whole nodes: openraft, the segmented log, channels, the driver and real scripts run in
+//! one thread on a simulated network, clock, disks and stores.
 //!
-//! Each seed runs in a process of its own, so that also what the standard library and tokio draw comes from it.
-//! Seeds are tried for a time (`tests::budget`). `TROUPE_TEST_SEED=N` runs one, `TROUPE_SIMULATION_SEEDS=N` so many, and `TROUPE_SIMULATION_TRACE=FILE` with
-//! the test `one_seed` writes its events.
+//! Each seed runs in its own process, so that it also controls the randomness of the standard library and tokio. Seeds
+//! are tried for a time budget. `TROUPE_TEST_SEED=N` runs one seed and `TROUPE_SIMULATION_SEEDS=N` runs N seeds. With
+//! the test `one_seed`, `TROUPE_SIMULATION_TRACE=FILE` writes all events.
 #![allow(clippy::unwrap_used)]
 
 mod apply;
@@ -37,27 +37,27 @@ use tests::budget::Budget;
 use tracing::level_filters::LevelFilter;
 use world::World;
 
-/// Founders of the cluster.
+/// The number of founding nodes.
 pub(crate) const NODES: usize = 3;
 pub(crate) const SHARDS: u32 = 3;
 pub(crate) const CLIENTS: u64 = 5;
 
 /// How long seeds are tried.
 const SECONDS: u64 = 45;
-/// Seeds within which each seeded bug must show.
+/// Each seeded bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 20;
-/// Processes at a time.
+/// Concurrent processes.
 const PROCESSES: usize = 2;
-/// A run takes seconds.
+/// A run normally takes seconds.
 const PROCESS_PATIENCE: Duration = Duration::from_secs(240);
 
-/// What the line begins with that a run ends with.
+/// The prefix of the line that a successful run prints.
 const REPORT: &str = "report: ";
 
 /// Set in a process that runs one seed; the name of a seeded bug, or empty.
 const PROCESS: &str = "TROUPE_SIMULATION_PROCESS";
 
-/// Runs `TROUPE_TEST_SEED`, and shows all that it says.
+/// Runs `TROUPE_TEST_SEED` and prints all its output.
 #[test]
 fn one_seed() {
     let seed = number("TROUPE_TEST_SEED").unwrap_or(1);
@@ -71,7 +71,7 @@ fn one_seed() {
     println!("{}", run.report.unwrap_or_default());
 }
 
-/// One seed, in this process.
+/// Runs one seed in this process.
 fn run(seed: u64, bug: Bug) {
     let level = std::env::var("RUST_LOG").ok();
     let level = level.and_then(|level| level.parse().ok());
@@ -96,8 +96,8 @@ fn run(seed: u64, bug: Bug) {
     let lives: u64 = world.machines.iter().map(|machine| machine.lives).sum();
     let (lines, hash) = world.trace.sum();
     println!(
-        "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {lives} lives, {backups} backups, {lines} events, \
-         trace {hash}",
+        "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {lives} incarnations, {backups} backups, {lines} \
+         events, trace {hash}",
         known.count()
     );
 }
@@ -106,11 +106,10 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// What a process came to.
+/// The result of one child process.
 struct Run {
-    /// The line that a run ends with, where it passed.
+    /// The report line, if the run passed.
     report: Option<String>,
-    /// What it said of its failure.
     said: String,
 }
 
@@ -137,15 +136,15 @@ fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
     let mut late = "";
     while child.try_wait().unwrap().is_none() {
         if began.elapsed() > PROCESS_PATIENCE {
-            // Time stands still for a node that never rests: a loop, not a slow machine.
-            late = "\nit does not come to an end";
+            // Simulated time advances only when a node is idle, so this indicates a busy loop.
+            late = "\nthe run did not finish";
             child.kill().unwrap();
         }
         std::thread::sleep(Duration::from_millis(10));
     }
     let text = |file: &NamedTempFile| std::fs::read_to_string(file.path()).unwrap();
     Run {
-        // It may stand behind the name of the test, which the test's runner has written before.
+        // The test runner may have printed the test's name on the same line.
         report: text(stdout)
             .lines()
             .find_map(|line| line.find(REPORT).map(|at| line[at..].to_owned())),
@@ -183,7 +182,7 @@ fn the_same_seed_twice_gives_the_same_trace() {
     }
 }
 
-/// Works on as many things at a time as there are cores.
+/// Maps `work` over the items on `PROCESSES` threads.
 fn at_once<T: Send, R: Send>(
     things: impl Iterator<Item = T> + Send,
     work: impl Fn(T) -> R + Sync,
@@ -198,7 +197,7 @@ fn at_once<T: Send, R: Send>(
     })
 }
 
-/// Runs seeds; gives those that fail.
+/// Runs seeds and returns their failure messages.
 fn failures(seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
     let failure = |seed| {
         let run = process(seed, Bug::None, None);

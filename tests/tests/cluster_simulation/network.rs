@@ -1,7 +1,7 @@
-//! The simulated network: packets between machines that are lost, late, repeated, overtaken, or held up by a
-//! partition. A machine's end of it (`bus`) comes before and after it. Guarantees: the seed decides the fate of
-//! each packet; packets of one subject on one link are not overtaken by each other, as the port of the bus promises
-//! and raft's appends rely on (repeated ones come again later); a dead machine neither sends nor receives. Left to others: the weather (`faults`).
+//! A simulated network in which the seed decides whether each packet is lost, delayed, duplicated or reordered.
+//!
+//! Packets with the same subject on one link stay in order, as `Bus` guarantees and raft's appends require; only
+//! duplicates arrive later. A crashed machine neither sends nor receives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,20 +12,20 @@ use transport::{BusError, BusMessage, DropCounter, Pattern, Subject};
 
 use crate::trace::{Trace, digest};
 
-/// What reply subjects begin with; the rest is the request's number.
+/// The prefix of reply subjects, followed by the request's number.
 const INBOX: &str = "_INBOX.";
 
-/// How bad the network is.
+/// The fault rates of the network.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Weather {
     pub(crate) lost_per_thousand: u64,
     pub(crate) repeated_per_thousand: u64,
-    /// Packets that overtake others of their link, on other subjects.
+    /// Packets that may overtake packets with other subjects on their link.
     pub(crate) loose_per_thousand: u64,
     pub(crate) delay_ms_max: u64,
 }
 
-/// A life of a machine: its number and how often it was started.
+/// Identifies an incarnation by machine number and start count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Life {
     pub(crate) machine: usize,
@@ -53,10 +53,10 @@ struct State {
     now_ms: u64,
     sent: u64,
     in_flight: BTreeMap<(u64, u64), (usize, BusMessage)>,
-    /// When the last packet of a link arrives, and the last one of a subject on it.
+    /// The latest arrival time on each link, and for each subject on it.
     link_due_ms: BTreeMap<(usize, usize), u64>,
     subject_due_ms: BTreeMap<(usize, usize, String), u64>,
-    /// Links that lose everything.
+    /// Links that drop all packets.
     blocked: BTreeSet<(usize, usize)>,
     lives: BTreeMap<usize, Life>,
     routes: Vec<Route>,
@@ -96,7 +96,7 @@ impl Network {
         self.lock().now_ms = now_ms;
     }
 
-    /// Every packet between two machines takes at least so long from now on.
+    /// Sets the minimum latency between two machines.
     pub(crate) fn set_distance_ms(&self, distance_ms: u64) {
         self.lock().distance_ms = distance_ms;
     }
@@ -110,12 +110,12 @@ impl Network {
         self.lock().blocked = links;
     }
 
-    /// A machine begins another life on the network.
+    /// Connects a new incarnation of a machine.
     pub(crate) fn begin(&self, life: Life) {
         self.lock().lives.insert(life.machine, life);
     }
 
-    /// A machine is gone, with all that listened or waited on it.
+    /// Disconnects a machine, dropping its subscriptions and pending requests.
     pub(crate) fn end(&self, life: Life) {
         let mut state = self.lock();
         state.lives.remove(&life.machine);
@@ -125,7 +125,7 @@ impl Network {
         let waited = state.open.extract_if(.., |_, open| open.life == life);
         let waited: Vec<(u64, Open)> = waited.collect();
         drop(state);
-        // Dropped without the lock: whoever waited is woken.
+        // Drop without the lock, because this wakes waiting tasks.
         drop::<(Vec<Route>, _)>((gone, waited));
     }
 
@@ -151,7 +151,7 @@ impl Network {
         drop(gone);
     }
 
-    /// Opens a request; gives its number, where its answer goes, and the answer.
+    /// Registers a request. Returns its number, its reply subject and a receiver for the reply.
     pub(crate) fn ask(&self, life: Life) -> (u64, Subject, oneshot::Receiver<BusMessage>) {
         let (answer, answered) = oneshot::channel();
         let id = self.next_id();
@@ -165,7 +165,7 @@ impl Network {
         drop(gone);
     }
 
-    /// Sends to every machine that listens.
+    /// Sends a message to every subscribed machine.
     pub(crate) fn send(&self, from: Life, message: BusMessage) -> Result<(), BusError> {
         let mut state = self.lock();
         if state.lives.get(&from.machine) != Some(&from) {
@@ -182,7 +182,7 @@ impl Network {
         Ok(())
     }
 
-    /// Hands over what has arrived at a machine.
+    /// Delivers the packets that have arrived at a machine.
     pub(crate) fn deliver(&self, machine: usize) {
         loop {
             let mut state = self.lock();
@@ -190,7 +190,7 @@ impl Network {
             let Some(message) = due else { return };
             if let Some(open) = state.opened(&message.subject) {
                 drop(state);
-                // Whoever asked may have given up.
+                // The requester may have timed out.
                 let _ = open.answer.send(message);
                 continue;
             }

@@ -1,7 +1,5 @@
-//! An operator who asks for things while all else goes wrong: leads elsewhere, leads evenly, nodes that drain and
-//! take work again, replicas elsewhere and back; and at the end, in some runs, that shards go on from one node in a
-//! new incarnation. The world steps it; the system group comes after it. Guarantees: the seed decides what is asked; `calm`
-//! takes all of it back. Left to others: whether it harms (`checks`).
+//! A simulated operator who transfers leadership, rebalances, drains nodes and moves replicas during faults. In some
+//! runs, the operator finally recovers all shards from one node.
 
 use std::time::Duration;
 
@@ -16,17 +14,17 @@ use crate::NODES;
 use crate::machine::Machine;
 use crate::trace::Trace;
 
-/// One wish in about so many milliseconds.
+/// The mean time between requests, in milliseconds.
 const WISH_EVERY_MS: usize = 300;
-/// How long the system group may take for one.
+/// The timeout of a request to the system group.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
 
 pub(crate) struct Operator {
     random: Random,
     trace: Trace,
-    /// Whether there is one in this run.
+    /// Whether this run has an operator.
     works: bool,
-    /// Whether shards go on in a new incarnation at the end.
+    /// Whether the run ends with a recovery.
     pub(crate) recovers: bool,
     /// Replicas of a shard.
     replicas: usize,
@@ -35,7 +33,7 @@ pub(crate) struct Operator {
 impl Operator {
     pub(crate) fn new(mut random: Random, trace: Trace, replicas: usize) -> Self {
         Self {
-            // Where shards have few replicas, somebody has to move them.
+            // With fewer replicas than nodes, only the operator moves them.
             works: random.below(3) > 0 || replicas < NODES,
             recovers: random.below(3) == 0,
             random,
@@ -44,7 +42,7 @@ impl Operator {
         }
     }
 
-    /// A millisecond of the troubled time.
+    /// Advances the fault phase by one millisecond.
     pub(crate) fn step(&mut self, machines: &[Machine]) {
         if !self.works || self.random.below(WISH_EVERY_MS) > 0 {
             return;
@@ -53,7 +51,7 @@ impl Operator {
         let (Some(groups), Some(life)) = (machines[at].groups(), &machines[at].life) else {
             return;
         };
-        // Loads are counted over time, which is the machine's only inside its runtime.
+        // Load is measured with the machine's clock, which is available only inside its runtime.
         let entered = life.runtime.enter();
         let wish = self.wish(&groups);
         drop(entered);
@@ -62,7 +60,7 @@ impl Operator {
         };
         self.trace.say(format_args!("asks {at} for {command:?}"));
         life.runtime.spawn(async move {
-            // Whether it is taken is part of the trouble.
+            // Faults may make the request fail.
             let _ = groups.propose_system(vec![command], PATIENCE).await;
         });
     }
@@ -105,7 +103,7 @@ impl Operator {
         })
     }
 
-    /// Other nodes for the replicas of a shard, among them such as had it before.
+    /// Returns a command that moves a shard's replicas to random nodes, possibly former holders.
     fn elsewhere(&mut self, mut nodes: Vec<NodeId>, shards: &[ShardId]) -> Option<SystemCommand> {
         while nodes.len() > self.replicas {
             nodes.remove(self.random.below(nodes.len()));
@@ -120,7 +118,7 @@ impl Operator {
     }
 }
 
-/// What takes back all that was asked for.
+/// Returns the commands that revert all of the operator's requests.
 pub(crate) fn calm(state: &SystemState) -> Vec<SystemCommand> {
     let draining = |member: &&Member| member.state == MemberState::Draining;
     let members = state.members.values().filter(draining);
@@ -137,7 +135,7 @@ pub(crate) fn calm(state: &SystemState) -> Vec<SystemCommand> {
     back.chain(forget).collect()
 }
 
-/// What lets every shard that a node holds go on from it.
+/// Returns the commands that recover every shard of a node from that node.
 pub(crate) fn recover(state: &SystemState, from: NodeId) -> Vec<SystemCommand> {
     let held = state.shards.iter();
     let held = held.filter(|(_, one)| one.replicas.contains(&from));

@@ -1,6 +1,5 @@
-//! The script that runs in the simulated cluster, and what is read of it. Clients and checks come after it.
-//! Guarantees: every message is kept by its id where it took effect, in the order in which it did, so that each
-//! can be looked for. Left to others: who sends what.
+//! The script of the simulated cluster. It stores the id of every applied message in order, so that checks can find
+//! each one.
 
 use bytes::Bytes;
 use cluster::SystemCommand;
@@ -13,7 +12,7 @@ use cluster::system::ActivateNames;
 use serde::Deserialize;
 use transport::{Address, Namespace};
 
-/// A tally keeps what was added and tells a ledger, at once or after a delay; some messages trap it.
+/// A tally stores each add and notifies a ledger, at once or after a delay. Some messages make it throw.
 const SCRIPT: &str = r#"
 export const Tally = act(() => withState(() => ({ total: 0, ids: [] }), tally => whileLoop(() =>
   waitFor(m => m.type === "add", add => sequence(() => [
@@ -35,7 +34,7 @@ export const Ledger = act(() => withState(() => ({ total: 0, ids: [], chance: 0 
     })))))), { daemon: true, key: m => m.ledger });
 "#;
 
-/// The script and `more` of it, compiled, and the names that it serves.
+/// Compiles the script with `more` appended. Returns the program and its exported names.
 fn compiled(more: &str) -> (Bytes, Vec<(String, ProgramId)>) {
     let source = vm::Source::new("tally.js", [SCRIPT, more].concat());
     let compiled = compiler::compile(&source, &vm::BuildLimits::default());
@@ -46,7 +45,8 @@ fn compiled(more: &str) -> (Bytes, Vec<(String, ProgramId)>) {
     (program.encode().into(), names)
 }
 
-/// The commands with which the system group knows of the script: a restore takes from shards what it does not know.
+/// Returns the commands that register the script with the system group. A restore removes unregistered programs from
+/// shards.
 pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
     let (program, names) = compiled(more);
     vec![
@@ -59,10 +59,10 @@ pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
     ]
 }
 
-/// The commands that bring the script into a shard.
+/// Returns the commands that deploy the script to a shard.
 pub(crate) fn deploy(more: &str) -> Vec<Command> {
     let (program, names) = compiled(more);
-    // So few that most commands leave some of the run queue to the next one.
+    // Small, so that most commands leave part of the run queue to the next one.
     let limits = ShardLimits {
         command_instructions: 100,
         ..ShardLimits::default()
@@ -84,7 +84,7 @@ pub(crate) fn body(json: &serde_json::Value) -> Body {
     Body::from_data(data.expect("a message is small"))
 }
 
-/// An address by its text.
+/// Parses an address in the default namespace.
 pub(crate) fn address(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
@@ -96,7 +96,7 @@ pub(crate) struct Kept {
     pub(crate) ids: Vec<u64>,
 }
 
-/// The state of an instance, where it is there.
+/// Returns an instance and its state, if it exists.
 pub(crate) fn kept(reader: &dyn StateRead, address: &Address) -> Option<(InstanceView, Kept)> {
     let view = query::instance(reader, address).unwrap()?;
     let program = query::decoded_program(reader, view.program).unwrap();

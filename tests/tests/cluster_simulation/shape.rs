@@ -1,6 +1,5 @@
-//! What the cluster of a run is like: how far its nodes are from each other, and how many replicas a shard has. The seed
-//! decides it before the run; machines and network are made by it. Guarantees: the nodes' times allow for their distance,
-//! unless a seeded bug has it otherwise. Left to others: what goes wrong (`faults`).
+//! The topology of a run, chosen by the seed: the latency between nodes and the number of replicas. Timeouts allow for
+//! the latency, unless a seeded bug shortens them.
 
 use std::time::Duration;
 
@@ -12,19 +11,18 @@ use tests::random::Random;
 use crate::NODES;
 use crate::bug::Bug;
 
-/// What the times of near nodes allow for, in milliseconds: half of what they do by default, so that more happens.
+/// The round-trip time configured for nearby nodes, in milliseconds. It is half the default, so that more happens.
 const NEAR_MS: u64 = 20;
-/// How long a packet between distant nodes takes, beyond the weather.
+/// The base latency between distant nodes.
 const DISTANCE_MS: u64 = 40;
-/// What their times allow for: there and back, with the weather.
+/// The round-trip time configured for distant nodes, including jitter.
 const DISTANT_MS: u64 = 2 * DISTANCE_MS + NEAR_MS;
 
-/// A cluster to be.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
-    /// Of each shard. Fewer than nodes, so that replicas go and come back.
+    /// Replicas per shard. With fewer replicas than nodes, they move away and back.
     pub(crate) replicas: usize,
-    /// How long every packet between two machines takes at least.
+    /// The minimum latency between two machines.
     pub(crate) distance_ms: u64,
     bug: Bug,
 }
@@ -32,7 +30,7 @@ pub(crate) struct Shape {
 impl Shape {
     pub(crate) fn new(random: &mut Random, bug: Bug) -> Self {
         let (are_distant, replicas) = (random.below(5) == 0, random.below(5));
-        // Each of these bugs shows in some clusters only.
+        // Each of these bugs shows only in some topologies.
         let are_distant = match bug {
             Bug::ShortTimes => true,
             Bug::ForgottenPledge => false,
@@ -51,7 +49,7 @@ impl Shape {
         }
     }
 
-    /// One node, for itself.
+    /// Returns the topology of a single node.
     pub(crate) fn alone() -> Self {
         Self {
             replicas: NODES,
@@ -73,20 +71,20 @@ impl Shape {
         }
     }
 
-    /// For so long a follower lets nobody replace the leader that it heard.
+    /// Returns how long a follower refuses to vote after its last contact with a leader.
     pub(crate) fn lease_ms(self) -> u64 {
         self.timing().election_timeout_max_ms
     }
 
-    /// Settings of a node of it.
+    /// Applies the topology to a node's settings.
     pub(crate) fn apply(self, config: &mut Config) {
         config.founding.settings.replicas = self.replicas as u32;
         config.timing = self.timing();
-        // So few that most requests wait in the leader's queue.
+        // Small, so that most requests wait in the leader's queue.
         config.driver_limits.service_calls_max = 2;
         config.driver_limits.sends_withdrawn = self.bug == Bug::SendsWithdrawn;
         if self.bug == Bug::ReusedIds {
-            // From before replicas had numbers.
+            // The semantics version before replicas had their own ids.
             config.founding.semantics = Semantics {
                 oldest: 1,
                 latest: 1,

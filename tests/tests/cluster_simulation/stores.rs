@@ -1,6 +1,4 @@
-//! The simulated state stores of a machine: the memory stores, with a trace of what is applied. The groups of a
-//! node come before it; `cluster::store::memory` keeps the units, and a crash loses those that were not flushed.
-//! Guarantees: what that store guarantees. Left to others: when it flushes (`world`).
+//! Wraps the in-memory state stores to trace every commit. A crash loses unflushed commits.
 
 use std::sync::Arc;
 
@@ -12,7 +10,7 @@ use cluster::store::{
 
 use crate::trace::Trace;
 
-/// The stores of one life of a machine.
+/// The stores of one incarnation of a machine.
 pub(crate) struct TracedStores {
     pub(crate) inner: MemoryStores,
     pub(crate) machine: usize,

@@ -1,6 +1,5 @@
-//! The trace of a run: one line for each send, delivery, write, flush, apply, lead and fault, with its time.
-//! Everything simulated comes before it; the comparison of two runs comes after it. Guarantees: lines stand in
-//! the order in which things happened. Left to others: what a line says.
+//! The ordered, timestamped events of a run: sends, writes, flushes, applies, leader changes and faults. Equal seeds
+//! must produce equal traces.
 
 use std::fmt::Arguments;
 use std::fs::File;
@@ -19,13 +18,13 @@ struct Inner {
 }
 
 impl Trace {
-    /// Writes the lines to `TROUPE_SIMULATION_TRACE`, where that names a file, and hashes them.
+    /// Creates a trace that hashes its lines, and writes them to `TROUPE_SIMULATION_TRACE` if that is set.
     pub(crate) fn new() -> Self {
         let path = std::env::var_os("TROUPE_SIMULATION_TRACE");
         Self::to(path.map(|path| BufWriter::new(File::create(path).unwrap())))
     }
 
-    /// Of a world whose events nobody compares.
+    /// Creates a trace that is never written to a file.
     pub(crate) fn apart() -> Self {
         Self::to(None)
     }
@@ -61,7 +60,7 @@ impl Trace {
         self.lock().now_ms
     }
 
-    /// Lines so far, and their hash.
+    /// Returns the number of lines so far and their hash.
     pub(crate) fn sum(&self) -> (u64, blake3::Hash) {
         let mut inner = self.lock();
         if let Some(file) = &mut inner.file {
@@ -71,7 +70,7 @@ impl Trace {
     }
 }
 
-/// A short name for bytes.
+/// Returns a short hash.
 pub(crate) fn digest(bytes: &[u8]) -> String {
     blake3::hash(bytes).to_hex()[..12].to_owned()
 }

@@ -1,6 +1,6 @@
-//! The world of one run: machines, network, clients and faults, stepped by the millisecond from one seed. `main`
-//! comes before it. Guarantees: nothing moves but in `step`; a panic of a node that is not about to stop fails
-//! the run. Left to others: what a step of each does, and the checks at the end.
+//! One simulated run: machines, network, clients and faults, advanced one millisecond at a time.
+//!
+//! Nothing happens outside `step`. A panic fails the run, unless its node is about to crash.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -31,12 +31,12 @@ use crate::{CLIENTS, NODES, SHARDS};
 
 /// Adds of each client.
 const ADDS: u64 = 30;
-/// How long things go wrong.
+/// The duration of the fault phase.
 const TROUBLED_MS: u64 = 8_000;
-/// How long the healed cluster may take for anything.
+/// The timeout for anything in the healed cluster.
 const PATIENCE_MS: u64 = 60_000;
 
-/// Panics of this process, as the hook notes them.
+/// The panics that the hook has recorded in this process.
 pub(crate) static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 pub(crate) struct World {
@@ -54,7 +54,7 @@ pub(crate) struct World {
     random: Random,
     leads: BTreeMap<(usize, ShardId), bool>,
     now_ms: u64,
-    /// When a machine more than the founders comes, where one does.
+    /// When the extra machine joins, if there is one.
     joins_ms: Option<u64>,
     mode: Mode,
     bug: Bug,
@@ -117,7 +117,7 @@ impl World {
         }
     }
 
-    /// One node, of a cluster that is restored from a backup, once it serves. Nothing goes wrong any more.
+    /// Restores a backup to a single node without faults, and waits until it is ready.
     pub(crate) fn restored(file: &[u8]) -> Self {
         let trace = Trace::apart();
         let random = || Random::new(1);
@@ -147,17 +147,17 @@ impl World {
             bug: Bug::None,
             trace,
         };
-        world.until("what was restored serves", |world| {
+        world.until("the restored node is ready", |world| {
             let groups = world.machines[0].groups();
             groups.is_some_and(|groups| groups.is_ready())
         });
         world
     }
 
-    /// Everything up to the checks.
+    /// Runs all phases before the final checks.
     pub(crate) fn run(&mut self) {
         (0..NODES).for_each(|at| self.machines[at].start());
-        self.until("the cluster begins", |world| {
+        self.until("the cluster is ready", |world| {
             world.machines[..NODES]
                 .iter()
                 .all(|machine| machine.groups().is_some_and(|groups| groups.is_ready()))
@@ -182,21 +182,22 @@ impl World {
             mail.check();
         }
         let given_up_ms = end_ms + operator::PATIENCE.as_millis() as u64;
-        self.until("the last wish is taken or given up", |world| {
-            world.now_ms > given_up_ms
-        });
+        self.until(
+            "the operator's last request has finished or timed out",
+            |world| world.now_ms > given_up_ms,
+        );
         self.ask_until_done(operator::calm);
         if self.operator.recovers {
-            // Only what one node had would be left, so all have to have the same.
+            // A recovery keeps only one node's data, so the replicas must agree first.
             checks::equal_replicas(self);
             let from = self.machines[0].groups().map(|groups| groups.local());
-            let from = NodeId(from.expect("all is well"));
-            self.trace.say(format_args!("goes on from {from}"));
+            let from = NodeId(from.expect("all machines are running"));
+            self.trace.say(format_args!("recover from {from}"));
             self.ask_until_done(move |state| operator::recover(state, from));
         }
     }
 
-    /// Asks the system group for what follows from its state, until it has taken it.
+    /// Proposes the commands that `commands_for` derives from the system state, retrying until they are committed.
     fn ask_until_done(&mut self, wishes: impl Fn(&SystemState) -> Vec<SystemCommand>) {
         for attempt in 0..100 {
             let at = attempt % self.machines.len();
@@ -216,13 +217,13 @@ impl World {
                 return;
             }
         }
-        panic!("the system group takes nothing");
+        panic!("the system group accepts no command");
     }
 
     pub(crate) fn until(&mut self, what: &str, mut holds: impl FnMut(&Self) -> bool) {
         let end_ms = self.now_ms + PATIENCE_MS;
         while !holds(self) {
-            assert!(self.now_ms < end_ms, "never: {what}");
+            assert!(self.now_ms < end_ms, "never happened: {what}");
             self.step();
         }
     }
@@ -274,7 +275,7 @@ impl World {
             .as_ref()
             .is_some_and(|life| life.fate.is_doomed());
         let panics = std::mem::take(&mut *PANICS.lock().unwrap());
-        // A node whose disks are gone may do what it likes.
+        // A node whose disks have stopped may panic.
         assert!(
             panics.is_empty() || is_doomed,
             "machine {at} panicked: {panics:?}"
@@ -306,8 +307,8 @@ impl World {
             let patience = Duration::from_secs(20);
             groups.propose_system(commands, patience).await
         });
-        let known = known.expect("nothing goes wrong yet");
-        assert!(known.is_ok(), "the script is known: {known:?}");
+        let known = known.expect("no faults have started");
+        assert!(known.is_ok(), "cannot register the script: {known:?}");
         for shard in (0..SHARDS).map(ShardId) {
             let done = self.ask(0, move |groups| async move {
                 let mut commands = program::deploy(more);
@@ -318,12 +319,12 @@ impl World {
                     .submit(shard, commands, Duration::from_secs(20))
                     .await
             });
-            let done = done.expect("nothing goes wrong yet");
-            assert!(done.is_ok(), "the script is deployed: {done:?}");
+            let done = done.expect("no faults have started");
+            assert!(done.is_ok(), "cannot deploy the script: {done:?}");
         }
     }
 
-    /// Runs something at a node, and the world until it is done; nothing where the node is not up or stops.
+    /// Runs `work` on a node and steps the world until it finishes. Returns `None` if the node is down or crashes.
     pub(crate) fn ask<T, F>(&mut self, at: usize, work: impl FnOnce(Arc<Groups>) -> F) -> Option<T>
     where
         T: Send + 'static,
@@ -334,7 +335,6 @@ impl World {
         let (sender, mut answer) = oneshot::channel();
         let work = work(groups);
         life.runtime.spawn(async move {
-            // The world waits for it.
             let _ = sender.send(work.await);
         });
         let end_ms = self.now_ms + PATIENCE_MS;
@@ -344,7 +344,7 @@ impl World {
                 Err(oneshot::error::TryRecvError::Closed) => return None,
                 Err(oneshot::error::TryRecvError::Empty) => {}
             }
-            assert!(self.now_ms < end_ms, "a node answers nothing");
+            assert!(self.now_ms < end_ms, "a node did not respond");
             self.step();
         }
     }

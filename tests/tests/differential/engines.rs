@@ -1,7 +1,7 @@
-//! The two engines: each runs expressions and says what they give, in the same words.
+//! Evaluates expressions in Troupe's VM and in QuickJS.
 //!
-//! A prelude in JavaScript writes values out, the same in both. Only names of errors are compared: their
-//! messages are each engine's own.
+//! A shared JavaScript prelude formats the results. Errors are compared by name only, because messages differ between
+//! engines.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,14 +15,14 @@ use vm::machine::host::NoHost;
 use vm::machine::memory::Memory;
 use vm::{BuildLimits, Data, Limits, Source};
 
-/// What an expression gave.
+/// The result of an expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// Its value, or the name of what it threw.
+    /// The formatted value, or the name of the thrown error.
     Shown(String),
-    /// The engine does not take it; why.
+    /// The engine rejected the program, with this reason.
     Refused(String),
-    /// It ran into a limit.
+    /// The program exceeded a limit.
     TooMuch,
 }
 
@@ -63,7 +63,7 @@ const run = f => {
 }
 ";
 
-/// Where the standard leaves it to the engine, QuickJS is made to say what we say: local time is UTC.
+/// Makes QuickJS use UTC as local time, as Troupe does.
 const QUICKJS_PRELUDE: &str = r"
 for (const name of Object.getOwnPropertyNames(Date.prototype)) {
   const utc = name.replace(/^(get|set)(?!UTC)/, '$1UTC')
@@ -122,14 +122,14 @@ fn module(programs: &[String]) -> Result<Module, String> {
     })
 }
 
-/// What our machine says of some programs.
+/// Evaluates programs in Troupe's VM.
 pub(crate) fn ours(programs: &[String]) -> Vec<Outcome> {
     match module(programs) {
         Ok(module) => (0..programs.len())
             .map(|at| ours_of(&module, at + 1))
             .collect(),
         Err(error) if programs.len() == 1 => vec![Outcome::Refused(error)],
-        // One of them is refused: each by itself, then.
+        // One program was rejected, so compile each separately.
         Err(_) => programs
             .iter()
             .flat_map(|program| ours(std::slice::from_ref(program)))
@@ -153,7 +153,7 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
     match result {
         Ok(shown) => match shown.as_text() {
             Some(text) => Outcome::Shown(text.to_string()),
-            None => Outcome::Refused("no text".to_owned()),
+            None => Outcome::Refused("not a string".to_owned()),
         },
         Err(trap) => {
             let error = machine.script_error(trap);
@@ -166,14 +166,14 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
     }
 }
 
-/// QuickJS, which many programs share.
+/// A QuickJS context shared by many programs.
 pub(crate) struct QuickJs {
     context: Context,
     /// Counts down while a program runs.
     patience: Arc<AtomicU64>,
 }
 
-/// How often a program may be asked whether it should go on.
+/// The number of interrupt checks after which a program is stopped.
 const PATIENCE: u64 = 400;
 
 impl QuickJs {
@@ -201,7 +201,7 @@ impl QuickJs {
         QuickJs { context, patience }
     }
 
-    /// What it says of a program.
+    /// Evaluates a program.
     pub(crate) fn run(&self, program: &str) -> Outcome {
         self.patience.store(PATIENCE, Ordering::Relaxed);
         let text = format!("'use strict'; run(() => ({program}))");

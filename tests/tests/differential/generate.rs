@@ -1,6 +1,4 @@
-//! Random programs from a seed, as trees that can be shrunk.
-//!
-//! Before: `grammar`. After: `main`, which renders and runs them.
+//! Generates random programs from `grammar`, as trees that can be shrunk.
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -8,7 +6,7 @@ use std::sync::LazyLock;
 use crate::grammar::{RULES, SIMPLEST};
 use crate::patterns;
 
-/// Small whole numbers from a seed.
+/// A seeded generator of small integers.
 pub(crate) struct Random(u64);
 
 impl Random {
@@ -34,16 +32,16 @@ enum Piece {
     Text(String),
     /// A name that the rule binds.
     Name(char),
-    /// An expression of a kind, inside which names are bound: letter, kind, whether it may be assigned.
+    /// An expression of some kind, with the names bound inside it: letter, kind, and whether it is assignable.
     Hole(char, Vec<(char, char, bool)>),
-    /// A name of a kind that may be assigned.
+    /// An assignable name of some kind.
     Place(char),
 }
 
 struct Parsed {
     kind: char,
     pieces: Vec<Piece>,
-    /// The kind of name that it assigns, where it does.
+    /// The kind of name that the rule assigns, if any.
     place: Option<char>,
     is_leaf: bool,
 }
@@ -106,13 +104,12 @@ fn hole(inside: &str) -> Piece {
 /// A program, or a part of one.
 #[derive(Clone, Debug)]
 pub(crate) enum Node {
-    /// A rule with what fills its holes, in order.
+    /// A rule and the contents of its holes, in order.
     Rule {
         rule: usize,
         id: u32,
         children: Vec<Node>,
     },
-    /// Something that has no parts.
     Leaf(char, String),
 }
 
@@ -130,7 +127,7 @@ struct Generator {
     left: i32,
 }
 
-/// The program of a seed.
+/// Generates the program for a seed.
 pub(crate) fn program(seed: u64) -> Node {
     let mut random = Random::new(seed);
     let left = 8 + random.below(32) as i32;
@@ -171,7 +168,7 @@ impl Generator {
             let simplest = SIMPLEST.iter().find(|(known, _)| *known == kind);
             return match simplest {
                 Some((kind, text)) => Node::Leaf(*kind, (*text).to_owned()),
-                // Kinds that are names alone have leaves only.
+                // Kinds that are only names have no simplest form.
                 None => self.any_of(kind),
             };
         }
@@ -236,7 +233,7 @@ impl Generator {
     }
 }
 
-/// A literal of some length and exponent.
+/// Generates a number literal of random length and exponent.
 fn number(random: &mut Random) -> String {
     let digits = 1 + random.below(17);
     let mut text = String::from("(");
@@ -259,7 +256,7 @@ fn number(random: &mut Random) -> String {
     text + ")"
 }
 
-/// Pieces of random texts, as they stand in a literal.
+/// Fragments of random strings, escaped for a literal.
 const PIECES: &[&str] = &[
     "a", "b", "c", "A", "B", "1", "2", "0", " ", "-", "_", ".", ",", "é", "😀", "ß", "İ", "ı", "ſ",
     "Σ", "ς", "ﬁ", "ǅ", "K", "e\\u0301", "\\ud83d", "\\ude00", "\\n", "\\u2028", "\\ufeff",
@@ -273,7 +270,7 @@ fn text(random: &mut Random) -> String {
 }
 
 impl Node {
-    /// The text of the program.
+    /// Returns the source code.
     pub(crate) fn render(&self) -> String {
         let mut out = String::new();
         self.write(&mut out);
@@ -289,7 +286,7 @@ impl Node {
                     match piece {
                         Piece::Text(text) => out.push_str(text),
                         Piece::Name(letter) => {
-                            write!(out, "{letter}{id}").expect("a text can be written to");
+                            write!(out, "{letter}{id}").expect("writing to a string cannot fail");
                         }
                         Piece::Hole(..) | Piece::Place(_) => {
                             if let Some(child) = children.next() {
@@ -309,7 +306,8 @@ impl Node {
         }
     }
 
-    /// Smaller programs: a part in place of the whole, the simplest of a kind in place of a part.
+    /// Returns smaller programs, made by replacing a node with one of its children or with the simplest form of its
+    /// kind.
     pub(crate) fn smaller(&self) -> Vec<Node> {
         let mut all = Vec::new();
         if let Node::Rule { children, .. } = self {

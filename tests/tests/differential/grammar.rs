@@ -1,12 +1,11 @@
-//! The rules that random programs are made by: for each kind of value the expressions that give it.
+//! The grammar of random programs: for each kind of value, the expressions that produce it.
 //!
-//! A hole `«N»` takes an expression of that kind; `«V|xN yT!»` binds names inside, those with `!` may be
-//! assigned there; `«=N»` takes such a name; `@x` is the name itself, made unique. Kinds: N number, I small
-//! whole number, T text, B boolean, L array, O object, D date, M map, S set, R regular expression, V any of
-//! them, P statement. What the two engines may answer differently by intention stays out of the rules, and
-//! stands in `intended.rs`.
+//! A hole `«N»` takes an expression of that kind. `«V|xN yT!»` also binds names inside it, of which those with `!` are
+//! assignable. `«=N»` takes an assignable name, and `@x` is a bound name, made unique. The kinds are N number, I small
+//! integer, T string, B boolean, L array, O object, D date, M map, S set, R regular expression, V any value, and P
+//! statement. The rules avoid the deliberate differences listed in `intended.rs`.
 
-/// A kind and how a value of it is written.
+/// A kind and a template for a value of that kind.
 pub(crate) type Rule = (char, &'static str);
 
 /// The simplest expression of each kind, for shrinking.
@@ -57,10 +56,10 @@ pub(crate) const RULES: &[Rule] = &[
     ('N', "(@r => (@r.test(«T»), @r.lastIndex))(«R»)"), ('N', "(«N» ?? «N»)"),
     ('N', "Number.«K»"), ('K', "MIN_SAFE_INTEGER"), ('K', "MAX_VALUE"), ('K', "POSITIVE_INFINITY"), ('K', "NEGATIVE_INFINITY"),
     ('N', "Math.«C»"), ('C', "PI"), ('C', "E"), ('C', "LN2"), ('C', "LN10"), ('C', "LOG2E"), ('C', "LOG10E"), ('C', "SQRT2"), ('C', "SQRT1_2"),
-    // Small whole numbers.
+    // Small integers.
     ('I', "0"), ('I', "1"), ('I', "2"), ('I', "3"), ('I', "5"), ('I', "7"), ('I', "(-1)"), ('I', "(-2)"), ('I', "1.5"),
     ('I', "«T».slice(0, 9).length"), ('I', "«L».length"), ('I', "(«B» ? «I» : «I»)"), ('I', "Number(«B»)"), ('I', "undefined"),
-    // Texts.
+    // Strings.
     ('T', "''"), ('T', "'a'"), ('T', "'abc'"), ('T', "'10'"), ('T', "' 7 '"), ('T', "'é😀'"), ('T', "'0x1f'"), ('T', "'1e3'"),
     ('T', "'a-b_c d'"), ('T', "'Straße ΑΣ'"), ('T', "'\\ud83d'"), ('T', "'\\n\\t'"), ('T', "'true'"), ('T', "'-0'"),
     ('T', "'e\\u0301'"), ('T', "'a1b22c'"), ('T', "'__x'"), ('T', "'%41%C3%A9%'"), ('T', "'[1,{\"a\":null}]'"), ('T', "'Infinity'"),
@@ -133,18 +132,18 @@ pub(crate) const RULES: &[Rule] = &[
     ('N', "(«D»).getSeconds()"), ('N', "(«D»).getMilliseconds()"), ('N', "(«D»).getUTCSeconds()"), ('N', "(«D»).getTimezoneOffset()"), ('N', "(«D»).setFullYear(«I», «I»)"),
     ('N', "(«D»).setMonth(«N»)"), ('N', "(«D»).setDate(«I»)"), ('N', "(«D»).setHours(«I», «N»)"), ('N', "(«D»).setMinutes(«I»)"), ('N', "(«D»).setSeconds(«N»)"), ('N', "(«D»).setMilliseconds(«I»)"),
     ('T', "(«D»).toUTCString()"), ('T', "(«D»).toString()"), ('T', "(«D»).toDateString()"), ('T', "(«D»).toTimeString()"),
-    // Iterators, and what changes or lists.
+    // Iterators, mutation and enumeration.
     ('L', "(@i => [@i.next(), @i.next(), [...@i], @i.next()])((«L»).values())"), ('L', "(@i => [@i.next(), [...@i]])((«M»).entries())"), ('L', "(@i => [@i.next(), [...@i]])((«T»).matchAll(«R»))"),
     ('V', "(@m => { @m.clear(); @m.set(1, «V»); return @m })(«M»)"), ('V', "(@s => { @s.clear(); return @s.add(«V») })(«S»)"), ('L', "Object.getOwnPropertyNames(«O»)"), ('B', "(«O»).propertyIsEnumerable(«T»)"),
     ('V', "((@a, @b) => [@b, @a]).apply(null, «L»)"), ('V', "((@a, @b) => [@b, @a]).call(null, «V», «V»)"), ('N', "Math.pow(«I», 3)"),
     ('F', "acos"), ('F', "acosh"), ('F', "asin"), ('F', "atanh"), ('F', "cosh"), ('F', "tan"),
-    // What is computed when: `t` writes down each call.
+    // Evaluation order: `t` logs each call.
     ('N', "t('@k', «N»)"), ('T', "t('@k', «T»)"), ('B', "t('@k', «B»)"), ('L', "t('@k', «L»)"), ('O', "t('@k', «O»)"), ('V', "t('@k', «V»)"), ('I', "t('@k', «I»)"),
     ('O', "({ valueOf: () => t('@v', «V»), toString: () => t('@s', «V») })"), ('O', "({ toJSON: @k => t('@j', { k: @k, v: «V» }) })"), ('R', "t('@k', «R»)"), ('M', "t('@k', «M»)"),
     ('V', "t('@a', «V»)[t('@b', «T»)]"), ('V', "(t('@a', «O»)[t('@b', «T»)] = t('@c', «V»))"), ('V', "(t('@a', «O»)[t('@b', «T»)] += t('@c', «V»))"),
     ('V', "[t('@a', «V»), ...t('@b', «L»), t('@c', «V»)]"), ('V', "({ [t('@a', «T»)]: t('@b', «V»), ...spread(t('@c', «V»)), [t('@d', «V»)]: 1 })"),
     ('V', "(t('@a', «V») ?? t('@b', «V»))"), ('V', "((@x = t('@a', «V»), { [t('@b', «T»)]: @y = t('@c', «V») } = t('@d', «O»)) => [@x, @y])(«V»)"),
-    // Arrays that change, seen afterwards.
+    // Mutated arrays, inspected afterwards.
     ('L', "(@l => [@l.splice(«I», «I», «V»), @l])(«L»)"), ('L', "(@l => [@l.push(«V»), @l.shift(), @l.unshift(«V»), @l.pop(), @l])(«L»)"),
     ('L', "(@l => [@l.sort() === @l, @l.reverse() === @l, @l])(«L»)"), ('L', "(@l => (@l.forEach(@x => { if (@l.length < 7) @l.push(«V|xV») }), @l))(«L»)"),
     ('L', "(@l => { for (const @x of @l) if (@l.length < 7) @l.push(«V|xV»); return @l })(«L»)"), ('L', "(@l => { const @r = []; @l.forEach((@x, @i) => { @l.pop(); @r.push([@x, @i, «V|xV iN»]) }); return @r })(«L»)"),
@@ -174,7 +173,7 @@ pub(crate) const RULES: &[Rule] = &[
     ('N', "(«T»).localeCompare(«T») * 0"), ('B', "((«T») < («T»))"), ('L', "[«T», «T», «T», «T»].map(String).sort()"), ('L', "[«V», «V», «V», «V»].sort()"), ('L', "Array.from(«M»)"), ('L', "Array.from(«T»)"),
     ('L', "[...(«L»).entries()].flat()"), ('L', "Object.entries(«V»)"), ('L', "Array.from({ length: «I», 0: «V», 1: «V» })"), ('O', "Object.fromEntries((«L»).entries())"), ('O', "({ ...spread(«V») })"),
     ('V', "(«L»).findLast((@x, @i, @l) => @l.length > @i && «B|xV iN»)"), ('V', "(«L»).reduceRight((@a, @x, @i) => «N|aV xV iN», «V»)"), ('L', "(«L»).toSpliced(«I»)"), ('L', "(«L»).splice(«I»)"),
-    // What is there when: defaults, heads of loops, iterators behind their end, parts of templates.
+    // Initialisation order: defaults, loop heads, exhausted iterators and template parts.
     ('V', "((@x = «V», @y = «V|xV», @z = () => @x) => [@x, @y, @z()])(«V»)"), ('V', "((@x = @y, @y = 1) => [@x, @y])(«V»)"), ('V', "((@x = @x) => @x)(«V»)"), ('V', "(({ a: @x = «V», b: @y = @x } = {}, @z = @y) => [@x, @y, @z])(«O»)"),
     ('L', "(() => { const @l = []; for (const @x of [«V», @x]) @l.push(@x); return @l })()"), ('L', "(() => { const @l = []; for (let @i = 0, @f = () => @i; @i < 3; @i++) { @l.push(@f()); @f = () => [@i, «V|iN»] } return @l })()"),
     ('L', "((@l, @i) => { @i = @l.values(); const @a = [...@i]; @l.push(«V»); return [@a, @i.next(), [...@i]] })(«L»)"), ('L', "(@m => { const @i = @m.keys(), @a = [...@i]; @m.set('new', 1); return [@a, @i.next(), [...@i]] })(«M»)"),
@@ -182,17 +181,17 @@ pub(crate) const RULES: &[Rule] = &[
     ('L', "[«T», «L», «N», «B», «D», «M», «S», «R»].map(@x => @x?.constructor.name)"), ('B', "(«L»).constructor === Array"), ('T', "`${{ toString: «V», valueOf: () => «V» }}`"), ('N', "(+{ valueOf: «V», toString: () => «V» })"), ('O', "({ [{ toString: undefined, valueOf: () => «T» }]: 1 })"),
     ('V', "(() => { const @e = new «E»(«T»); @e.name = «T»; return [String(@e), @e.name, @e instanceof Error] })()"), ('L', "(«T»).split(«T»).map(@x => @x.padEnd(3, «T»))"), ('T', "(«L»).join(«T»)"),
     ('V', "(() => { @a: for (const @k in «O») { switch (@k) { case 'a': continue @a; default: break @a } } return «V» })()"), ('V', "(() => { let @n = 0; do { if (@n++ > 2) break; if («B|nN») continue; @n += 1 } while (@n < 6); return @n })()"),
-    // Parameters that the body declares again, and defaults that keep them.
+    // Parameters that the body redeclares, and defaults that capture them.
     ('V', "((@x, @g = () => @x) => { var @x = «V|xV»; return [@g(), @x] })(«V»)"), ('V', "((@x, @s = @v => { @x = @v }, @g = () => @x) => { var @x; @s(«V»); return [@x, @g()] })(«V»)"),
     ('V', "((@x, @g = () => typeof @x) => { function @x() {} return [@g(), typeof @x] })(«V»)"), ('V', "(({ a: @x }, @g = () => @x) => { for (var @x of [1, «V»]); return [@g(), @x] })(«O»)"),
     ('V', "((@x, { b: @y = () => @x } = {}) => { { var @x = «N»; } return [@y(), @x, (() => @x)()] })(«V»)"), ('V', "((@g = () => @r.length, ...@r) => { var @r = «V»; return [@g(), @r] })(undefined, «V»)"),
     ('V', "(function @f(@n, @g = () => typeof @f) { var @f = «V|nN»; return [@g(), @f] })(«N»)"),
-    // The order in which an assignment evaluates what members belong to, values and defaults.
+    // The order in which an assignment evaluates targets, values and defaults.
     ('L', "(() => { const @o = {}; [t('@a', @o)[t('@b', 'x')], t('@c', @o).y = t('@d', «V»), ...t('@e', @o).z] = t('@f', «L»); return [@o] })()"),
     ('L', "(() => { const @o = {}; ({ [t('@a', 'a')]: t('@b', @o)[t('@c', 'x')] = t('@d', «V»), b: t('@e', @o).y, ...t('@f', @o).r } = t('@g', «O»)); return [@o] })()"),
     ('L', "(() => { const @o = { n: 0 }; for (t('@a', @o)[@o.n++] of «L») if (@o.n > 4) break; return [@o] })()"), ('L', "(() => { let @i = 0; const @l = []; [@l[@i++], [@l[@i++]] = [@i], @l[@i++]] = «L»; return [@l, @i] })()"),
     ('V', "(() => { let @f, @g; [@f = () => 1] = []; ({ a: @g = function () {} } = {}); return [@f.name, @g.name] })()"),
-    // Objects without a prototype; what can be changed.
+    // Objects without a prototype, and extensibility.
     ('V', "(@g => @g && [typeof @g.toString, 'valueOf' in @g, @g instanceof Object, @g.n, Object.keys(@g)])(«R».exec(«T»)?.groups)"), ('V', "(«T»).match(/(?<n>.)/)?.groups.hasOwnProperty"),
     ('T', "String((«T»).match(/(?<n>.)/)?.groups)"), ('V', "(@g => [typeof @g.hasOwnProperty, @g.constructor, { ...@g }])(Object.groupBy(«L», @x => «T|xV»))"), ('T', "`${Object.groupBy(«L», @x => «T|xV»)}`"),
     ('T', "(«T»).replace(/(?<n>.)/, (...@a) => typeof @a.at(-1).toString)"), ('B', "Object.isSealed(«V»)"), ('B', "Object.isExtensible(«V»)"), ('L', "(@o => [Object.isExtensible(@o), Object.isSealed(Object.freeze(@o)), Object.isExtensible(@o)])(«V»)"),

@@ -1,13 +1,11 @@
-//! Where our machine and QuickJS answer differently by intention, with a case each.
-//!
-//! Before: `main`, which asks for the reason of a difference. Each case is checked to be one still.
+//! The deliberate differences between Troupe's VM and QuickJS. A test checks that each example still differs.
 
 use crate::engines::{Outcome, QuickJs, ours};
 
-/// A difference: why, a program, what ours gives, what QuickJS gives.
+/// A difference, with its reason, an example, and the result in each engine.
 struct Difference {
     reason: &'static str,
-    /// Whether a small random program shows it; never, where the rules leave it out.
+    /// Whether a shrunk random program shows it. `NEVER` if the grammar avoids it.
     shows: fn(&str) -> bool,
     program: &'static str,
     ours: &'static str,
@@ -27,7 +25,7 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: r#""[]/""#,
     },
     Difference {
-        reason: "QuickJS: `source` shows separators of lines as they are",
+        reason: "QuickJS: `source` does not escape line separators",
         shows: |program| program.contains("RegExp(") && program.contains("\\u2028"),
         program: "RegExp('\\u2028').source",
         ours: r#""\\u2028""#,
@@ -41,7 +39,7 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: "invalid character in class",
     },
     Difference {
-        reason: "QuickJS: the parts of a template become texts after all of them are computed",
+        reason: "QuickJS: template parts are converted to strings only after all are evaluated",
         shows: |program| program.contains("`${") && program.contains("toString"),
         program: "`${{ toString: () => t('text', '') }}${t('next', '')}`",
         ours: r#""" after text,next"#,
@@ -55,7 +53,7 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: "(?:(?<n>a)|)",
     },
     Difference {
-        reason: "QuickJS: the empty text of a class with `\\q` matches nothing in a lookbehind",
+        reason: "QuickJS: the empty string of a class with `\\q` matches nothing in a lookbehind",
         shows: |program| {
             program.contains("\\q{") && (program.contains("(?<=") || program.contains("(?<!"))
         },
@@ -64,7 +62,7 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: "{\"n\":undefined}",
     },
     Difference {
-        reason: "QuickJS: whole numbers above 2 ** 53 lose digits in another radix",
+        reason: "QuickJS: integers above 2 ** 53 lose digits in another radix",
         shows: NEVER,
         program: "(2 ** 53).toString(3)",
         ours: r#""1121202011211211122211100012101112""#,
@@ -78,7 +76,7 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: r#"["1"]"#,
     },
     Difference {
-        reason: "a comparator that contradicts itself sorts by one written algorithm",
+        reason: "an inconsistent comparator sorts by one specified algorithm",
         shows: NEVER,
         program: "[5, NaN, 0].sort((a, b) => a - b)",
         ours: "[0,5,NaN]",
@@ -93,7 +91,7 @@ const DIFFERENCES: &[Difference] = &[
     },
 ];
 
-/// The reason of a difference, where it is one that we intend.
+/// Returns the reason if a program shows a deliberate difference.
 pub(crate) fn reason(program: &str) -> Option<&'static str> {
     let mut shown = DIFFERENCES
         .iter()
@@ -107,7 +105,7 @@ fn intended_differences_are_what_they_were() {
     for case in DIFFERENCES {
         let said = |outcome: &Outcome| match outcome {
             Outcome::Shown(text) | Outcome::Refused(text) => text.clone(),
-            Outcome::TooMuch => "too much".to_owned(),
+            Outcome::TooMuch => "over a limit".to_owned(),
         };
         let mine = said(&ours(&[case.program.to_owned()])[0]);
         let theirs = said(&quickjs.run(case.program));

@@ -1,9 +1,7 @@
-//! Random pure functions, run by our machine and by QuickJS: both must give the same.
+//! Runs random pure functions in Troupe's VM and in QuickJS, and compares the results.
 //!
-//! They are tried for a time (`tests::budget`). `TROUPE_DIFFERENTIAL_SEED` runs one seed and those behind it,
-//! `TROUPE_DIFFERENTIAL_PROGRAMS` says how many instead.
-//! A difference is shrunk and printed with its seed. What the two may answer differently by intention stands
-//! in `intended.rs`, with a case each that is checked too.
+//! Programs are tried for a time budget. `TROUPE_TEST_SEED` sets the first seed, and `TROUPE_DIFFERENTIAL_PROGRAMS` a
+//! fixed number of programs. A difference is shrunk and printed with its seed. `intended.rs` lists the deliberate ones.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -21,7 +19,7 @@ use tests::budget::Budget;
 
 /// How long programs are tried.
 const SECONDS: u64 = 20;
-/// Programs that one module of ours holds.
+/// Programs compiled into one module.
 const BATCH: u64 = 40;
 /// Programs that shrinking may try.
 const TRIES: usize = 3_000;
@@ -31,12 +29,12 @@ const DIFFERENCES_MAX: usize = 25;
 fn setting(name: &str) -> Option<u64> {
     let given = std::env::var(name).ok()?;
     let Ok(number) = given.parse() else {
-        panic!("{name} must be a whole number, not `{given}`");
+        panic!("{name} must be an integer, not `{given}`");
     };
     Some(number)
 }
 
-/// Where batches of programs begin: so many that there are as many programs as were asked for, or as time allows.
+/// Returns the first seed of each batch, for the configured number of programs or the time budget.
 fn batches(first: u64) -> Box<dyn Iterator<Item = u64>> {
     let start = move |batch: u64| first + batch * BATCH;
     match setting("TROUPE_DIFFERENTIAL_PROGRAMS") {
@@ -45,7 +43,7 @@ fn batches(first: u64) -> Box<dyn Iterator<Item = u64>> {
     }
 }
 
-/// What a run saw besides equal values.
+/// The statistics of a run.
 #[derive(Default)]
 struct Seen {
     equal: u64,
@@ -80,7 +78,8 @@ fn our_machine_and_quickjs_agree() {
         tried += BATCH;
     }
     println!(
-        "{} programs from seed {first}: {} equal ({} threw), {} over a limit, refused by one: {:?}, differ by intention: {:?}",
+        "{} programs from seed {first}: {} equal ({} threw), {} over a limit, rejected: {:?}, intended \
+         differences: {:?}",
         tried, seen.equal, seen.threw, seen.too_much, seen.refused, seen.intended
     );
     assert!(
@@ -88,7 +87,7 @@ fn our_machine_and_quickjs_agree() {
         "\n{}",
         seen.differences.join("\n")
     );
-    // A generator that makes nothing of worth would pass too.
+    // Guards against a generator whose programs do not run.
     assert!(
         seen.equal * 10 > tried * 8,
         "only {} programs ran in both",
@@ -128,12 +127,12 @@ fn compare(
     }
 }
 
-/// How the two answers to a program differ. Shrinking keeps to one kind, else it ends at another difference.
+/// How two results differ. Shrinking preserves the kind, or it could end at an unrelated difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Difference {
-    /// In what was computed.
+    /// The values differ.
     Value,
-    /// Only in what was computed when.
+    /// Only the evaluation order differs.
     Order,
 }
 
@@ -144,7 +143,7 @@ fn difference(text: &str, quickjs: &QuickJs) -> Option<Difference> {
     match (&mine, &theirs) {
         (Outcome::TooMuch, _) | (_, Outcome::TooMuch) => None,
         (Outcome::Refused(_), Outcome::Refused(_)) => None,
-        // A name that is bound nowhere comes from shrinking alone.
+        // Only shrinking produces unbound names.
         (Outcome::Refused(why), _) if why.starts_with("E0104") => None,
         _ if mine == theirs => None,
         (Outcome::Shown(mine), Outcome::Shown(theirs)) if value(mine) == value(theirs) => {
@@ -154,7 +153,7 @@ fn difference(text: &str, quickjs: &QuickJs) -> Option<Difference> {
     }
 }
 
-/// A smaller program for which the same holds.
+/// Returns a smaller program for which `differs` still holds.
 fn shrink(program: &Node, differs: impl Fn(&str) -> bool) -> Node {
     let mut best = program.clone();
     let mut tries = 0;
@@ -177,17 +176,17 @@ fn shrink(program: &Node, differs: impl Fn(&str) -> bool) -> Node {
     }
 }
 
-/// Built-ins that random programs leave out, each for a reason.
+/// Built-ins that random programs do not use.
 const LEFT_OUT: &[&str] = &[
-    // Time and chance.
+    // Time and randomness.
     "Date.now",
     "now",
     "uuid",
     "Math.random",
     "console.log",
-    // Not in QuickJS by itself.
+    // Not part of QuickJS.
     "structuredClone",
-    // Plain forms here, another's locale there.
+    // Troupe ignores the locale; QuickJS does not.
     "toLocaleString",
     "toLocaleDateString",
     "toLocaleTimeString",

@@ -1,4 +1,4 @@
-//! Random regular expressions that are well formed, over the few letters that the random texts have.
+//! Generates valid random regular expressions over the alphabet of the random strings.
 
 use crate::generate::Random;
 
@@ -55,7 +55,7 @@ const FLAGS: &[&str] = &[
     "", "", "g", "i", "gi", "m", "s", "y", "d", "gy", "u", "gu", "iu", "v", "iv", "dg",
 ];
 
-/// A literal.
+/// Generates a regular expression literal.
 pub(crate) fn pattern(random: &mut Random) -> String {
     let flags = *random.pick(FLAGS);
     let mut writer = Writer {
@@ -117,7 +117,7 @@ impl Writer<'_> {
             }
             10 if self.groups > 0 => {
                 let group = 1 + self.random.below(self.groups);
-                // Behind it a digit would be part of the number.
+                // The group keeps a following digit out of the backreference.
                 self.out.push_str(&format!("(?:\\{group})"));
             }
             _ => may_repeat = self.atom(),
@@ -134,17 +134,17 @@ impl Writer<'_> {
         self.out.push(')');
     }
 
-    /// Whether it may be repeated.
+    /// Writes an atom and returns whether it may be quantified.
     fn atom(&mut self) -> bool {
         let atom = match self.random.below(4) {
             0 if self.by_code_points => *self.random.pick(UNICODE),
             1 if self.sets => *self.random.pick(SETS),
             _ => *self.random.pick(ATOMS),
         };
-        // The flag v wants some marks escaped.
+        // The flag `v` requires more escaping.
         let atom = match atom {
             "[\\d_-]" if self.sets => "[\\d_\\-]",
-            // QuickJS takes the bare one for a mark of a class.
+            // With `v`, QuickJS rejects a bare `-` even outside a class.
             "-" if self.sets => "_",
             other => other,
         };

@@ -1,5 +1,5 @@
-//! Backups of a cluster at work, and clusters that go on from them: money that moves between accounts of all shards
-//! is neither lost nor made, what was acknowledged before is there, and what is no whole backup is refused.
+//! Tests backup and restore under load: transfers between shards are neither lost nor duplicated, acknowledged messages
+//! survive, and damaged backups are rejected.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -22,10 +22,10 @@ const MOVES: Duration = Duration::from_secs(180);
 /// Accounts, spread over all shards.
 const ACCOUNTS: u64 = 24;
 const SHARDS: usize = 8;
-/// Clients that move money at a time.
+/// Concurrent clients.
 const CLIENTS: u64 = 4;
 
-/// Each account tells another of what it gives.
+/// Each transfer is a message from one account to another.
 const BANK: &str = r#"
 export const Account = act(() =>
   withState(() => ({ balance: 0, given: 0, got: 0 }), page =>
@@ -64,7 +64,7 @@ fn options() -> Options {
     }
 }
 
-/// What clients were told and what they asked for, by account.
+/// The transfers that clients sent and that were acknowledged, by account.
 #[derive(Default)]
 struct Told {
     asked: BTreeMap<u64, AtomicU64>,
@@ -86,7 +86,7 @@ impl Told {
             .collect()
     }
 
-    /// Moves money until it is told to stop.
+    /// Sends transfers until `stop` is set.
     fn give(&self, client: u64, url: &str, stop: &AtomicBool) {
         let http = HttpClient::new(url);
         let mut random = tests::random::Random::new(client + 1);
@@ -107,7 +107,7 @@ impl Told {
     }
 }
 
-/// Lets clients stop, also where the test fails meanwhile.
+/// Stops the clients on drop, even if the test fails.
 struct Stopping<'a>(&'a AtomicBool);
 
 impl Drop for Stopping<'_> {
@@ -138,10 +138,10 @@ fn sums(node: &Node) -> Option<Sums> {
     Some(sums)
 }
 
-/// Waits until all that was given has arrived. Accounts are read one after the other: only what is the same twice
-/// is what all were at one moment.
+/// Waits until every transfer has arrived. Accounts are read one at a time, so only two equal readings in a row are a
+/// consistent state.
 fn await_rest(node: &Node) -> Sums {
-    assert_eventually("all that was given to arrive", PATIENCE, || {
+    assert_eventually("all transfers to arrive", PATIENCE, || {
         let first = sums(node)?;
         let is_same = sums(node)? == first;
         (is_same && first.got == first.given.values().sum::<u64>()).then_some(first)
@@ -158,7 +158,7 @@ fn restore(file: &Path, data: &Path, more: &[&str]) -> Ended {
     troupe(&[&["restore", &file, "--data", &data], more].concat())
 }
 
-/// A node that goes on from a backup.
+/// Restores a backup and starts a node on it.
 fn restored(file: &Path, folder: &Path, cluster: &str, bus: &str) -> Node {
     let mut node = node("restored", folder, cluster, bus);
     let done = restore(file, &node.data(), &["--cluster", cluster]);
@@ -190,7 +190,7 @@ fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
             let (told, stop, url) = (&told, &stop, &urls[client as usize % urls.len()]);
             scope.spawn(move || told.give(client, url, stop));
         }
-        until("clients to be at work", MOVES, || {
+        until("the clients to make progress", MOVES, || {
             let sum: u64 = Told::counts(&told.acknowledged).values().sum();
             (sum > 50).then_some(())
         });
@@ -201,16 +201,20 @@ fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
         drop(stopping);
         before
     });
-    // On the same bus, under another name, while the old cluster runs.
+    // Restore on the same bus under a different name, while the old cluster is running.
     let bus = cluster.bus().url();
     let first = restored(&file, folder.path(), "copy", &bus);
-    // Of messages on their way to an account, too, something was acknowledged.
-    let sums = assert_eventually("what was acknowledged before to be there", PATIENCE, || {
-        let sums = await_rest(&first);
-        assert_eq!(sums.balance, 0, "{sums:?}");
-        let has_all = before.iter().all(|(at, given)| sums.given[at] >= *given);
-        has_all.then_some(sums)
-    });
+    // Some acknowledged messages were still in flight to their account at the cut.
+    let sums = assert_eventually(
+        "all transfers acknowledged before the backup",
+        PATIENCE,
+        || {
+            let sums = await_rest(&first);
+            assert_eq!(sums.balance, 0, "{sums:?}");
+            let has_all = before.iter().all(|(at, given)| sums.given[at] >= *given);
+            has_all.then_some(sums)
+        },
+    );
     let asked = Told::counts(&told.asked);
     let is_asked = |(at, given): (&u64, &u64)| *given <= asked[at];
     assert!(sums.given.iter().all(is_asked), "{sums:?} of {asked:?}");
@@ -218,7 +222,7 @@ fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
     another_joins(&first, folder.path(), &bus);
 }
 
-/// A second node joins what was restored, gets its replicas and serves.
+/// Checks that a second node joins the restored cluster, receives replicas and serves requests.
 fn another_joins(first: &Node, folder: &Path, bus: &str) {
     let mut second = node("second", folder, "copy", bus);
     second.start();
@@ -232,7 +236,7 @@ fn another_joins(first: &Node, folder: &Path, bus: &str) {
         view(first).unwrap().member("restored").unwrap().state,
         "live"
     );
-    let sums = assert_eventually("both to show the same", PATIENCE, || {
+    let sums = assert_eventually("both nodes to return the same sums", PATIENCE, || {
         let sums = await_rest(first);
         (await_rest(&second) == sums).then_some(sums)
     });
@@ -241,7 +245,7 @@ fn another_joins(first: &Node, folder: &Path, bus: &str) {
         &json!({ "type": "give", "account": "a0", "to": "a1", "amount": 5 }),
     );
     assert!(answer.status < 300, "{}", answer.text);
-    assert_eventually("the new cluster to take it", PATIENCE, || {
+    assert_eventually("the new transfer to arrive", PATIENCE, || {
         (await_rest(&second).got == sums.got + 1).then_some(())
     });
 }
@@ -272,7 +276,6 @@ fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
     assert_eq!(again.await_end().code(), Some(1));
     assert!(again.output().contains("E-restore-unfinished"));
     restore(&file, &again.data(), &[]).expect_code(0);
-    // The process that ended is gone; its place is free.
     again = node("restored", folder.path(), "test", "embedded");
     again.start();
     again.await_ready();
@@ -284,7 +287,11 @@ fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
     });
     client.post_with(path, &key, &give).expect(202);
     let sums = await_rest(&again);
-    assert_eq!((sums.balance, sums.got), (0, 1), "the key is known");
+    assert_eq!(
+        (sums.balance, sums.got),
+        (0, 1),
+        "the idempotency key survives the restore"
+    );
     let restored_run = client.get("/v1/workers/Account/instances/a0").body["run"].clone();
     assert_eq!(restored_run, run);
     again.stop();
@@ -292,7 +299,7 @@ fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
     assert_eq!(await_rest(&again), sums);
 }
 
-/// Ends a restore at once while it is under way.
+/// Kills a restore while it is in progress.
 fn kill_a_restore(file: &Path, data: &Path) {
     let mut command = Command::new(troupe_binary());
     command.arg("restore").arg(file).arg("--data").arg(data);
@@ -302,7 +309,10 @@ fn kill_a_restore(file: &Path, data: &Path) {
         data.join("state").is_dir().then_some(())
     });
     process.kill();
-    assert!(data.join("restoring").is_file(), "it was not finished");
+    assert!(
+        data.join("restoring").is_file(),
+        "the restore finished before the kill"
+    );
 }
 
 #[test]
@@ -357,14 +367,13 @@ fn what_is_no_whole_backup_and_no_empty_folder_is_refused() {
     let cut = folder.path().join("cut");
     std::fs::write(&cut, &whole[..end]).unwrap();
     restore(&cut, &empty, &[]).expect_code(1);
-    assert!(!empty.exists(), "nothing was begun");
+    assert!(!empty.exists(), "a failed restore created the directory");
     let nobody = backup("http://127.0.0.1:9", &folder.path().join("none"));
     nobody.expect_code(1);
     assert!(!folder.path().join("none.part").exists());
 }
 
-/// Passes one connection after the other on to a node, and cuts each off behind so many bytes of its answers. What comes
-/// when there is no number left is refused.
+/// Starts a proxy to a node that cuts the nth connection after `after[n]` response bytes. It refuses later connections.
 fn cutting_off(url: &str, after: Vec<u64>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let own = format!("http://{}", listener.local_addr().unwrap());
@@ -376,7 +385,7 @@ fn cutting_off(url: &str, after: Vec<u64>) -> String {
             let (mut asks, mut asked) = (client.try_clone().unwrap(), node.try_clone().unwrap());
             thread::spawn(move || std::io::copy(&mut asks, &mut asked));
             let _ = std::io::copy(&mut (&mut node).take(bytes), &mut client);
-            // Either may have ended it already.
+            // Either side may have closed already.
             let _ = client.shutdown(Shutdown::Both);
             let _ = node.shutdown(Shutdown::Both);
         }
@@ -395,7 +404,7 @@ fn a_backup_goes_on_where_its_connection_broke() {
     backup(&url, &file("whole")).expect_code(0);
     let bytes = std::fs::metadata(file("whole")).unwrap().len();
 
-    // In one run.
+    // Resume within one command.
     let twice = cutting_off(&url, vec![bytes / 2, bytes / 3, u64::MAX]);
     let ended = backup(&twice, &file("twice")).expect_code(0);
     assert_eq!(
@@ -404,22 +413,34 @@ fn a_backup_goes_on_where_its_connection_broke() {
         "{}",
         ended.stderr
     );
-    assert!(!ended.stderr.contains("starting a new one"), "{}", ended.stderr);
+    assert!(
+        !ended.stderr.contains("starting a new one"),
+        "{}",
+        ended.stderr
+    );
     let checked = file("twice").display().to_string();
     troupe(&["restore", "--check", &checked])
         .expect_code(0)
         .prints(&[": complete"]);
 
-    // In another run.
+    // Resume in a second command.
     let (once, part) = (cutting_off(&url, vec![bytes / 2]), file("later.part"));
     let ended = backup(&once, &file("later")).expect_code(1);
-    assert!(ended.stderr.contains("to resume, run `troupe backup"), "{}", ended.stderr);
+    assert!(
+        ended.stderr.contains("to resume, run `troupe backup"),
+        "{}",
+        ended.stderr
+    );
     assert!(part.exists() && !file("later").exists());
     let ended = backup(&url, &file("later")).expect_code(0);
-    assert!(!ended.stderr.contains("starting a new one"), "{}", ended.stderr);
+    assert!(
+        !ended.stderr.contains("starting a new one"),
+        "{}",
+        ended.stderr
+    );
     assert!(!part.exists());
 
-    // Too late: the node holds nothing of it any more.
+    // After a restart the node no longer has the backup.
     let once = cutting_off(&url, vec![bytes / 2]);
     backup(&once, &file("late")).expect_code(1);
     cluster.nodes[0].kill();

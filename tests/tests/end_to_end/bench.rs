@@ -1,6 +1,5 @@
-//! `troupe bench`, each kind of work with as little of it as there can be: that it runs to its end, that what
-//! it reads back holds, and that its figures are those of what it did. How large they are is nobody's
-//! business here.
+//! Runs every workload of `troupe bench` with minimal parameters, and checks that it finishes and reports consistent
+//! figures. Performance is not checked.
 
 use std::process::Command;
 
@@ -12,7 +11,7 @@ use tests::wait::{PATIENCE, until};
 
 use crate::alone;
 
-/// Runs with tiny parameters; returns the results.
+/// Runs a benchmark with tiny parameters and returns its JSON results.
 fn bench(work: &[&str], more: &[&str]) -> Value {
     let mut arguments = vec!["bench"];
     arguments.extend(work);
@@ -104,7 +103,7 @@ fn a_single_node_is_killed_and_drawn() {
     let results = bench(&["failover"], &more);
     let row = row(&results, "add, 2 × kill -9");
     assert_eq!(number(row, "/failed"), 0.0, "{row:#}");
-    // Whoever came while the node was away waited for it.
+    // Requests sent while the node was down waited for it.
     let longest = figure(&results, "kill -9, longest wait");
     assert!(longest > 0.0 && longest <= number(row, "/waits_ms/max") + 1.0);
     let svg = std::fs::read_to_string(picture).unwrap();
@@ -123,7 +122,7 @@ fn nodes_of_a_cluster_are_killed_paused_and_drained() {
         &["failover"],
         &[&cluster[..], &failover, &["--fault", "both"]].concat(),
     );
-    // What a period was too short to see is 0.
+    // A figure is 0 if its period was too short to measure.
     let longest = figure(&both, "kill -9 or pause, longest wait");
     let later = figure(&both, "kill -9 or pause, longest wait after the return");
     let lost = row(&both, "add, 2 × kill -9 or pause");
@@ -239,17 +238,19 @@ fn a_signal_ends_what_was_started() {
         let children = children(bench.id());
         (!children.is_empty()).then_some(children)
     });
-    let ended = bench.terminate(PATIENCE).expect("it ends by the signal");
+    let ended = bench
+        .terminate(PATIENCE)
+        .expect("the signal stops the benchmark");
     assert_eq!(ended.code(), Some(1), "{}", bench.last_output());
     for node in nodes {
         let gone = || !std::path::Path::new("/proc").join(&node).exists();
-        until("the end of the node", PATIENCE, || gone().then_some(()));
+        until("the node to exit", PATIENCE, || gone().then_some(()));
     }
     let left = std::fs::read_dir(folder.path()).unwrap().count();
     assert_eq!(left, 1, "only the log is left");
 }
 
-/// The processes that a process has started.
+/// Returns the ids of a process's children.
 fn children(process: u32) -> Vec<String> {
     let threads = std::fs::read_dir(format!("/proc/{process}/task")).unwrap();
     let children = threads.map(|thread| {

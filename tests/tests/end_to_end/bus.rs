@@ -1,5 +1,4 @@
-//! Programs on the bus that are no part of Troupe: an external service that comes late, and a client that
-//! sends to workers. Both speak NATS and nothing else.
+//! Tests external services and clients that use plain NATS.
 
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use tests::wait::{PATIENCE, assert_eventually, until};
 use crate::scripts::COUNTER;
 use crate::turn;
 
-/// Asks a service for prices and keeps what comes back.
+/// Requests prices from a service and stores the replies.
 const ASKER: (&str, &str) = (
     "asker.js",
     r#"
@@ -32,7 +31,7 @@ const SERVICE_SUBJECT: &str = "troupe.test.default.service.PriceService";
 
 const ASKER_PATH: &str = "/v1/workers/Asker/instances/default";
 
-/// Has the asker ask; returns what the node answered.
+/// Makes the worker request a price, and returns the receipt.
 fn ask(node: &HttpClient, item: &str) -> Value {
     let body = json!({ "type": "ask", "item": item });
     node.post(&format!("{ASKER_PATH}/messages?wait=turn"), &body)
@@ -40,7 +39,7 @@ fn ask(node: &HttpClient, item: &str) -> Value {
         .body
 }
 
-/// Waits until the story of what was asked says that of the message to the service.
+/// Waits until the story shows this outcome for the message to the service.
 fn await_outcome(node: &HttpClient, asked: &Value, outcome: &str) {
     let path = format!("/v1/messages/{}/trace", asked["message"].as_str().unwrap());
     assert_eventually(outcome, PATIENCE, || {
@@ -79,19 +78,19 @@ fn a_message_that_nothing_serves_is_kept_until_a_service_comes() {
     let asked = ask(&node, "apples");
     await_outcome(&node, &asked, "waiting for a service");
     assert_eq!(node.get(ASKER_PATH).body["state"], json!([[]]));
-    // What waits survives a crash like everything else.
+    // A queued request survives a crash.
     cluster.nodes[0].kill();
     cluster.nodes[0].restart();
 
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe(SERVICE_SUBJECT, Some("prices"));
-    let message = service.next(PATIENCE).expect("the message that was kept");
+    let message = service.next(PATIENCE).expect("the queued request");
     let payload: Value = serde_json::from_str(&message.payload).unwrap();
     assert_eq!(payload, json!({ "type": "price?", "item": "apples" }));
     check_headers(&message, &asked);
     let answer = json!({ "type": "price", "item": "apples", "cents": 125 });
     service.publish(message.reply.as_deref().unwrap(), None, &answer.to_string());
-    assert_eventually("the answer in the state of the asker", PATIENCE, || {
+    assert_eventually("the reply in the worker's state", PATIENCE, || {
         (node.get(ASKER_PATH).body["state"] == json!([[answer]])).then_some(())
     });
     await_outcome(&node, &asked, "taken by a service");
@@ -109,15 +108,15 @@ fn a_silent_service_is_asked_again_until_it_acknowledges() {
     service.subscribe(SERVICE_SUBJECT, Some("prices"));
     let asked = ask(&node, "pears");
     let first = service.next(PATIENCE).expect("the message");
-    // A service has 30 seconds for its first word.
+    // A service has 30 seconds to respond.
     let again = service
         .next(2 * PATIENCE)
-        .expect("the message, again after silence");
+        .expect("a retry after the timeout");
     assert_eq!(
         first.header("Troupe-Message-Id"),
         again.header("Troupe-Message-Id")
     );
-    // An empty reply acknowledges; there is no answer for the worker then.
+    // An empty reply is an acknowledgement, and the worker receives nothing.
     service.publish(again.reply.as_deref().unwrap(), None, "");
     await_outcome(&node, &asked, "taken by a service");
     assert!(
@@ -154,10 +153,11 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
     let refused = answer(client.request("troupe.test.default.worker.Counter.a", "{ no", PATIENCE));
     assert_eq!(refused["code"], "E-bad-body");
 
-    // The node would send its response to another instance, with its own rights. The sum below shows that nothing is added.
+    // The node would publish its response to another instance with its own permissions. The sum below shows that
+    // nothing was added.
     let other = Some("troupe.test.default.worker.Counter.b");
     client.publish("troupe.test.default.worker.Counter.a", other, &add);
-    until("the request to be refused", PATIENCE, || {
+    until("the request to be rejected", PATIENCE, || {
         let log = cluster.any().output();
         log.contains("reply subject").then_some(())
     });
@@ -224,7 +224,7 @@ fn an_output_that_is_followed_again_goes_on_after_what_its_reader_has() {
     }
     let path = "/v1/workers/Counter/instances/x/outbox";
     let all = node.follow(path, None, 3);
-    // As a browser connects again: the address as it was, and the id of the last event that it had.
+    // Reconnect as a browser does: with the original URL and the id of the last event received.
     let again = format!("{path}?after={}", all[0].id);
     assert_eq!(node.follow(&again, Some(&all[1].id), 1), all[2..]);
 }

@@ -1,4 +1,4 @@
-//! Calls between workers of several nodes, and to a program on the bus.
+//! Tests calls between workers on several nodes, and calls to a bus service.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
-/// Shops ask the ledger of an account, and a service, side by side; what fails is undone.
+/// Each shop calls an account's ledger and then a service. If the service call fails, the debit is undone.
 const SHOP: (&str, &str) = (
     "shop.js",
     r#"
@@ -53,7 +53,7 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
         node.post(&path, &order).expect(202);
     }
     for _ in &accounts {
-        let asked = courier.next(PATIENCE).expect("a question for the courier");
+        let asked = courier.next(PATIENCE).expect("a request for the courier");
         let question: Value = serde_json::from_str(&asked.payload).unwrap();
         let answer = json!({ "delivered": question["to"] }).to_string();
         courier.publish(asked.reply.as_deref().unwrap(), None, &answer);
@@ -89,7 +89,7 @@ fn what_was_done_is_undone_when_a_service_stays_silent() {
         let ledger = node.get("/v1/workers/Ledger/instances/x").body;
         (ledger["state"] == json!([70])).then_some(())
     });
-    // The call survives a crash; its time goes on.
+    // The call and its timeout survive a crash.
     cluster.nodes[0].kill();
     std::thread::sleep(Duration::from_millis(50));
     cluster.nodes[0].restart();

@@ -1,4 +1,4 @@
-//! `troupe check` beyond errors: fixes of files, what would be fixed, what editors read, and earlier versions. Needs no node.
+//! Tests `troupe check`: automatic fixes, JSON output for editors, and comparison with an earlier version.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -76,13 +76,16 @@ fn fixes_are_shown_or_written() {
     let mode = std::fs::metadata(&file).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o640);
     let names = std::fs::read_dir(folder.path()).unwrap().count();
-    assert_eq!(names, 2, "nothing else is left in the folder");
+    assert_eq!(names, 2, "a temporary file was left behind");
 
     let again = troupe(&["check", &file, "--fix"]).expect_code(0);
     assert_eq!(again.stdout, "nothing to fix\n");
     std::fs::write(&file, "export const Doubler = ;").unwrap();
     let wrong = troupe(&["check", &file, "--fix"]).expect_code(2);
-    assert_eq!(wrong.stdout, "no automatic fixes are available; edit the files manually\n");
+    assert_eq!(
+        wrong.stdout,
+        "no automatic fixes are available; edit the files manually\n"
+    );
 }
 
 #[test]
@@ -118,7 +121,7 @@ fn editors_get_places_and_fixes() {
     assert_eq!(
         lints.len(),
         1,
-        "what both import is spoken of once: {lints:?}"
+        "a shared import is reported once: {lints:?}"
     );
     assert_eq!(
         (&lints[0]["file"], &lints[0]["code"]),
@@ -138,7 +141,7 @@ fn types_are_printed() {
             .join(name);
         assert!(
             printed == std::fs::read_to_string(file).unwrap(),
-            "the binary has another {name} than the repository"
+            "the binary's {name} differs from the repository's"
         );
     }
 }
@@ -198,7 +201,9 @@ export const Former = act(() => waitFor(m => m.x));
     let broken = write("broken.js", "act(");
     let refused = troupe(&["check", &new, "--against", &broken]).expect_code(1);
     assert!(
-        refused.stderr.contains("`broken.js` does not compile"),
+        refused
+            .stderr
+            .contains("`broken.js` because it does not compile"),
         "{}",
         refused.stderr
     );

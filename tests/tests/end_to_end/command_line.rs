@@ -1,4 +1,4 @@
-//! The command line as people use it: what it prints for them and for programs, and how it fails.
+//! Tests the command line: text and JSON output, exit codes and errors.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Ended, Options, troupe};
@@ -8,7 +8,7 @@ use tests::wait::{PATIENCE, assert_eventually};
 use crate::scripts::{COUNTER, ERRAND};
 use crate::turn;
 
-/// A folder with scripts as files.
+/// Writes the files to a temporary directory.
 fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
@@ -21,7 +21,7 @@ fn path(folder: &tempfile::TempDir, name: &str) -> String {
     folder.path().join(name).display().to_string()
 }
 
-/// `troupe` against a node.
+/// Runs `troupe` against one node.
 struct Shell(String);
 
 impl Shell {
@@ -32,7 +32,7 @@ impl Shell {
     }
 }
 
-/// A node with the scripts of the journey.
+/// Starts a node with the shared scripts deployed.
 fn journey() -> (Cluster, Shell) {
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, ERRAND]);
@@ -149,7 +149,10 @@ export const Later = act(() => waitFor(m => m.sum, m => spawn(Bad, m, { result: 
     let refused = r#"{ "type": "add", "name": "pears", "amount": -1 }"#;
     let thrown = shell.run(&["send", "Counter", refused, "--wait", "turn"]);
     let thrown = thrown.expect_code(1).stderr;
-    assert!(thrown.contains("the message is now a dead letter"), "{thrown}");
+    assert!(
+        thrown.contains("the message is now a dead letter"),
+        "{thrown}"
+    );
 }
 
 #[test]
@@ -285,10 +288,10 @@ fn dead_letters_are_listed_shown_sent_again_and_discarded() {
     let letter = row.split_whitespace().next().unwrap();
     let shown = shell.run(&["dead-letters", "show", letter]).expect_code(0);
     shown.prints(&["cannot add -3", "counter.js", "\"amount\":-3"]);
-    // It fails again, under another number.
+    // The message fails again and gets a new number.
     let again = shell.run(&["dead-letters", "retry", letter]).expect_code(0);
     again.prints(&["resent"]);
-    let other = assert_eventually("the letter of the second try", PATIENCE, || {
+    let other = assert_eventually("the dead letter of the retry", PATIENCE, || {
         let listed = shell.run(&["dead-letters", "list"]).expect_code(0);
         let row = listed.stdout.lines().nth(1)?.to_owned();
         let other = row.split_whitespace().next()?.to_owned();

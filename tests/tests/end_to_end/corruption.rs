@@ -1,4 +1,5 @@
-//! A damaged log: the node that has it says what and where and does not start; the others go on without it.
+//! Tests that a node with a corrupt log reports the file and offset and does not start, while the other nodes keep
+//! serving.
 
 use std::fs::OpenOptions;
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -11,8 +12,7 @@ use tests::wait::{PATIENCE, until};
 use crate::scripts::COUNTER;
 use crate::turn;
 
-/// Changes one byte in the middle of what was written to the node's first log segment, and returns the
-/// file.
+/// Flips a bit in the written part of the node's first log segment, and returns the segment's path.
 fn flip_a_byte(node: &Node) -> PathBuf {
     let path = first_segment(&node.data().join("log"));
     let mut file = OpenOptions::new()
@@ -22,7 +22,7 @@ fn flip_a_byte(node: &Node) -> PathBuf {
         .unwrap();
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes).unwrap();
-    // The rest of a segment is zeros that were written ahead.
+    // The rest of a segment is preallocated zeros.
     let used = bytes
         .iter()
         .rposition(|byte| *byte != 0)
@@ -36,7 +36,7 @@ fn flip_a_byte(node: &Node) -> PathBuf {
     path
 }
 
-/// The oldest file of the log that is not empty of records.
+/// Returns the oldest log segment that contains records.
 fn first_segment(folder: &Path) -> PathBuf {
     let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
         .unwrap()
@@ -97,7 +97,7 @@ fn a_node_with_a_damaged_log_does_not_start_and_the_others_go_on() {
             3
         );
     }
-    until("the others to notice that it is silent", PATIENCE, || {
+    until("the other nodes to report it as silent", PATIENCE, || {
         let view = view(&cluster.nodes[0])?;
         (view.member("node-3")?.state == "silent").then_some(())
     });
@@ -105,7 +105,7 @@ fn a_node_with_a_damaged_log_does_not_start_and_the_others_go_on() {
     add(&cluster, 0);
 }
 
-/// What an operator does: start it without its data, and let the cluster forget what it was.
+/// Replaces the node as an operator would: restarts it without data, then drains and removes its old identity.
 fn replace_it(cluster: &mut Cluster) {
     let before = view(&cluster.nodes[0]).unwrap();
     let old = before.member("node-3").unwrap().id.to_string();
@@ -113,7 +113,7 @@ fn replace_it(cluster: &mut Cluster) {
     cluster.nodes[2].restart();
     let url = cluster.nodes[0].url();
     troupe(&["cluster", "drain", &old, "--url", &url]).expect_code(0);
-    until("the old node is removed", PATIENCE, || {
+    until("the old node to be removed", PATIENCE, || {
         let removed = troupe(&["cluster", "remove", &old, "--url", &url]);
         (removed.code == 0).then_some(())
     });

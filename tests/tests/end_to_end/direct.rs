@@ -1,5 +1,4 @@
-//! Nodes that connect to each other directly: they go on while the bus is down, and a node that is killed then
-//! is replaced as ever.
+//! Tests that directly connected nodes keep committing, and fail over, while the bus is down.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
@@ -16,7 +15,7 @@ fn add_to_all(cluster: &Cluster, nodes: &[usize]) {
         let node = cluster.nodes[nodes[key % nodes.len()]].http();
         let add = json!({ "type": "add", "name": format!("k{key}"), "amount": 1 });
         let path = format!("/v1/workers/Counter/instances/k{key}/messages?wait=turn");
-        // It is told when the turn is done, so it was committed on a quorum.
+        // The response follows the turn, so the message is committed on a quorum.
         node.post(&path, &add).expect(200);
     }
 }
@@ -42,7 +41,7 @@ fn commits_go_on_while_the_bus_is_down() {
     };
     cluster.deploy(&[COUNTER]);
     add_to_all(&cluster, &[0, 1, 2]);
-    until("all nodes are connected directly", PATIENCE, || {
+    until("all nodes to connect directly", PATIENCE, || {
         let connections = |place: usize| {
             let output = cluster.nodes[place].output();
             output.matches("connected directly").count()
@@ -57,7 +56,7 @@ fn commits_go_on_while_the_bus_is_down() {
     for node in &cluster.nodes {
         node.http().get("/readyz").expect(200);
     }
-    // Its shards elect others while the bus is down.
+    // Its shards elect new leaders without the bus.
     cluster.nodes[2].kill();
     add_to_all(&cluster, &[0, 1]);
     assert_eq!(sums(&cluster, 0), [3; KEYS]);

@@ -1,5 +1,4 @@
-//! A disk that is full: new work is refused with a problem that says so, what was accepted is still there and
-//! readable, and work goes on once there is room.
+//! Tests a full disk: the node rejects new work, accepted data stays readable, and work resumes once there is space.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
@@ -11,7 +10,7 @@ use crate::turn;
 /// More than any disk has left: one exbibyte.
 const NO_ROOM_MIB: u64 = 1 << 40;
 
-/// Settings under which the disk counts as full.
+/// Writes settings under which the disk counts as full, and returns their path.
 fn full(folder: &tempfile::TempDir) -> String {
     let settings = folder.path().join("full.toml");
     std::fs::write(&settings, format!("disk_reserve_mib = {NO_ROOM_MIB}\n")).unwrap();
@@ -35,7 +34,7 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
     until("the node to listen", PATIENCE, || {
         node.try_get("/healthz").ok()
     });
-    let refused = until("a refusal that speaks of the disk", PATIENCE, || {
+    let refused = until("a rejection that mentions the disk", PATIENCE, || {
         let answer = node.post("/v1/workers/Counter/messages", &add);
         assert_ne!(
             answer.status, 202,
@@ -75,7 +74,7 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
     let folder = tempfile::tempdir().unwrap();
     cluster.nodes[0].stop();
     cluster.nodes[0].start_with(&["--config", &full(&folder)]);
-    let said = until("the node to say that it is full", PATIENCE, || {
+    let said = until("the node to report a full disk", PATIENCE, || {
         let answer = full_node.try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str().unwrap_or("").to_owned();
         reason.contains("E-disk-full").then_some(answer)
@@ -87,7 +86,7 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
             .text
             .contains("troupe_disk_full 1")
     );
-    // It is back with all its replicas, and leads come to it by chance; none stays.
+    // The node is back with all its replicas. It may win elections, but must give leadership away.
     let add = json!({ "type": "add", "name": "a", "amount": 1 });
     let leads = || {
         let view = other.get("/v1/cluster").expect(200).body;
@@ -95,13 +94,13 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
         let mine = nodes.into_iter().find(|node| node["name"] == "node-1");
         mine.map(|node| node["leads"].clone())
     };
-    until("no lead on the full node", PATIENCE, || {
+    until("the full node to lead no shard", PATIENCE, || {
         (leads() == Some(json!(0))).then_some(())
     });
     for _ in 0..20 {
         let path = "/v1/workers/Counter/messages?wait=turn";
-        // While it has a lead by chance it refuses what is for that shard, and nothing of it happened.
-        until("an add to be taken", PATIENCE, || {
+        // While it happens to lead the shard, it rejects the add without applying it.
+        until("an add to be accepted", PATIENCE, || {
             let answer = full_node.post(path, &add);
             match answer.body["code"].as_str() {
                 Some("E-disk-full") => None,
@@ -109,7 +108,7 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
             }
         });
     }
-    until("no lead on the full node", PATIENCE, || {
+    until("the full node to lead no shard", PATIENCE, || {
         (leads() == Some(json!(0))).then_some(())
     });
     let lines = cluster.nodes[0].output();
@@ -120,7 +119,7 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
 
     cluster.nodes[0].stop();
     cluster.nodes[0].restart();
-    until("its leads come back", PATIENCE, || {
+    until("the node to lead shards again", PATIENCE, || {
         (leads()?.as_u64()? > 0).then_some(())
     });
 }

@@ -1,4 +1,4 @@
-//! Services on a real bus: order, attempts, slow work, answers from elsewhere after the leader has died, errors.
+//! Tests services on a real bus: ordering, retries, errors, long-running work, and replies after a failover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,7 +23,7 @@ export const Patient = act((self, { complete, config }) => call(Slow, config, an
 "#,
 );
 
-/// Sends to a name that is too long for any address.
+/// Returns a script that sends to a name too long for an address.
 fn with_long_name() -> String {
     let name = format!("N{}", "n".repeat(200));
     format!("export const Far = act(() => waitFor(m => m.go, m => send({name}, m)));")
@@ -51,7 +51,7 @@ fn result(cluster: &Cluster, of: &str) -> Value {
     })
 }
 
-/// The header that names a request's step.
+/// Returns the idempotency key of a request.
 fn key(message: &Message) -> &str {
     message.header("Idempotency-Key").unwrap()
 }
@@ -139,7 +139,7 @@ fn attempts_have_one_key_and_errors_are_no_answers() {
     assert_eq!(result(&cluster, "Asker/refused")["status"], 404);
     assert!(
         service.next(Duration::from_secs(1)).is_none(),
-        "asked again"
+        "a permanent error was retried"
     );
 }
 
@@ -159,13 +159,13 @@ fn work_of_days_is_answered_by_another_process_after_the_leader_has_died() {
     service.publish_with(&reply, None, &[("Troupe-Working", "2d")], "");
     // `troupe.CLUSTER.answer.SHARD.TOKEN`
     let shard = reply.split('.').nth(3).unwrap().parse().unwrap();
-    // The word is in the log once it is confirmed.
+    // A confirmed report is in the log.
     let confirmed = |answer: Option<Message>| {
         let answer = answer.filter(|answer| !answer.payload.is_empty())?;
         serde_json::from_str::<Value>(&answer.payload).ok()
     };
     let leader = cluster.leader_of_shard(shard);
-    until("the note that it is at work", PATIENCE, || {
+    until("the progress report to be confirmed", PATIENCE, || {
         let working = [("Troupe-Working", "2d")];
         service.subscribe("_INBOX.note", None);
         service.publish_with(&reply, Some("_INBOX.note"), &working, "");
@@ -173,13 +173,13 @@ fn work_of_days_is_answered_by_another_process_after_the_leader_has_died() {
     });
     cluster.nodes[leader].kill();
     drop(service);
-    let said = until("an answer that is confirmed", 2 * PATIENCE, || {
+    let said = until("the reply to be confirmed", 2 * PATIENCE, || {
         let mut other = NatsClient::connect(port);
         confirmed(other.request(&reply, "{\"done\":true}", Duration::from_secs(1)))
     });
     assert_eq!(said, json!({ "wanted": true }));
     assert_eq!(result(&cluster, "Patient/a"), json!({ "done": true }));
-    let late = until("a late answer that is confirmed", PATIENCE, || {
+    let late = until("the late reply to be confirmed", PATIENCE, || {
         let mut other = NatsClient::connect(port);
         confirmed(other.request(&reply, "{\"done\":false}", Duration::from_secs(1)))
     });

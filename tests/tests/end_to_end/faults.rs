@@ -1,5 +1,5 @@
-//! Three nodes under load from the client oracle while processes are killed, paused and started again and the
-//! bus goes away: every acknowledged add is there once, and the replicas are equal in the end.
+//! Runs the client oracle on three nodes while nodes are killed, suspended and restarted and NATS is down. Every
+//! acknowledged add must be applied once, and the replicas must agree at the end.
 
 use std::time::{Duration, Instant};
 
@@ -11,11 +11,11 @@ use crate::alone;
 
 /// Adds that show that the cluster works again.
 const PROGRESS: u64 = 100;
-/// How long they may take on a machine that is busy with other things.
+/// The timeout for those adds, which allows for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a process stands still: longer than a lease, shorter than a client's patience.
+/// How long a node is suspended: longer than a lease, shorter than a client's timeout.
 const PAUSE: Duration = Duration::from_secs(2);
-/// How long the bus is away: the length of the fault, not a wait for anything.
+/// The duration of the NATS outage.
 const OUTAGE: Duration = Duration::from_secs(1);
 
 #[test]
@@ -95,7 +95,7 @@ fn lose_the_bus(cluster: &mut Cluster, oracle: &mut Oracle) {
 fn hold_a_leader_still(cluster: &mut Cluster, oracle: &mut Oracle) {
     let paused = cluster.leader_of("Tally", "c1");
     oracle.mark(&format!(
-        "{} stands still for {PAUSE:?}",
+        "{} is suspended for {PAUSE:?}",
         cluster.nodes[paused].name
     ));
     cluster.nodes[paused].pause();
@@ -116,7 +116,7 @@ fn kill_all(cluster: &mut Cluster, oracle: &mut Oracle) {
     }
 }
 
-/// The lines around a panic.
+/// Returns the lines that start at a panic.
 fn panic_of(output: &str) -> String {
     let lines: Vec<&str> = output.lines().collect();
     let place = lines

@@ -1,5 +1,4 @@
-//! Mistakes of people who are new: each is answered with what is wrong and what to do, on the command line and
-//! over HTTP.
+//! Tests that common beginner mistakes get an error with the problem and the fix, on the command line and over HTTP.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
@@ -7,7 +6,7 @@ use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 use crate::scripts::{COUNTER, ERRAND};
 use crate::turn;
 
-/// Daemons without `key`, some of which live in another shard than their name.
+/// Daemons without `key`. Some of their instances are in a different shard from their name.
 const DAEMONS: (&str, &str) = (
     "daemons.js",
     "const waits = () => whileLoop(() => waitFor(() => true));
@@ -19,7 +18,7 @@ export const Emma = act(waits, { daemon: true });
 ",
 );
 
-/// A daemon that answers to its second message only, and one that reads the key deep inside.
+/// A worker that needs two messages to end, and a daemon whose key is a nested property.
 const SLOW: (&str, &str) = (
     "slow.js",
     "export const Slow = act((self, { outbox, fail }) => sequence(() => [
@@ -110,7 +109,10 @@ fn a_start_takes_its_key_from_its_message() {
     has(&out, &["instance  Counter/~"]);
     has(
         &errors,
-        &["Counter routes messages by `key`, but this instance has a generated key", "--key KEY"],
+        &[
+            "Counter routes messages by `key`, but this instance has a generated key",
+            "--key KEY",
+        ],
     );
     let view = node
         .get("/v1/workers/Counter/instances/k1")
@@ -126,7 +128,12 @@ fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
     let (_, errors) = shell(&cluster, &["send", "Deep", r#"{ "type": "a" }"#], 1);
     has(
         &errors,
-        &["E-key-failed", "the `key` function of Deep", "slow.js:5:", "Deep"],
+        &[
+            "E-key-failed",
+            "the `key` function of Deep",
+            "slow.js:5:",
+            "Deep",
+        ],
     );
     let (_, errors) = shell(&cluster, &["send", "Counter", r#"{ "type": "add" }"#], 1);
     has(&errors, &["E-key-failed", "the `key` function of Counter"]);
@@ -218,14 +225,17 @@ fn names_statuses_and_addresses_are_guessed() {
     let (_, errors) = shell(&cluster, &["get", "Counter/aples"], 1);
     has(
         &errors,
-        &["instance Counter/aples does not exist", "troupe list Counter"],
+        &[
+            "instance Counter/aples does not exist",
+            "troupe list Counter",
+        ],
     );
     let (_, errors) = shell(&cluster, &["list", "--status", "waitin"], 2);
     has(&errors, &["'waiting'", "backing-off", "completed"]);
     let refused = node.get("/v1/instances?status=waitin");
     let refused = refused.expect_problem(400, "E-bad-request").text;
     has(&refused, &["did you mean `waiting`?", "backing-off"]);
-    // An address without its scheme is meant as it is; another scheme is not.
+    // The scheme may be omitted, but other schemes are rejected.
     let bare = cluster.any().url().replace("http://", "");
     troupe(&["list", "--url", &bare]).expect_code(0);
     let other = troupe(&["list", "--url", "nats://127.0.0.1:4222"]).expect_code(2);
@@ -264,10 +274,14 @@ fn a_node_for_development_prints_what_workers_write_and_how_they_fail() {
     command.current_dir(folder.path());
     let mut dev = tests::services::Process::start(&mut command, &folder.path().join("log"));
     let said = |words: &[&str]| {
-        tests::wait::until("a line of dev", tests::wait::PATIENCE, || {
-            let said = dev.last_output();
-            words.iter().all(|word| said.contains(word)).then_some(())
-        });
+        tests::wait::until(
+            "the expected output of `troupe dev`",
+            tests::wait::PATIENCE,
+            || {
+                let said = dev.last_output();
+                words.iter().all(|word| said.contains(word)).then_some(())
+            },
+        );
     };
     said(&["deployed Says"]);
     let send = |message: &str| troupe(&["send", "Says", message, "--url", &address]).expect_code(0);
@@ -279,7 +293,7 @@ fn a_node_for_development_prints_what_workers_write_and_how_they_fail() {
         "at says.js:2:",
         r#"Says/default: turn rolled back; the message is now a dead letter: {"thing":1}"#,
     ]);
-    // It hears that it is to end also while it looks at a change.
+    // The process must handle `SIGTERM` even while it is processing a file change.
     for round in 0..20 {
         std::fs::write(folder.path().join("other.txt"), round.to_string()).unwrap();
         std::thread::sleep(std::time::Duration::from_millis(1));
@@ -406,7 +420,7 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
         .expect_problem(404, "E-unknown-worker");
     node.delete("/v1/programs/Counter")
         .expect_problem(404, "E-unknown-worker");
-    // What runs goes on; what a worker sends to the name waits, as for a service.
+    // Running instances continue. Messages from workers to the name are queued, as for a service.
     node.post(
         "/v1/workers/Counter/instances/apples/messages?wait=turn",
         &add,
@@ -428,12 +442,12 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
     };
     let since = |one: &Value| one["at_ms"].clone();
     let patience = tests::wait::PATIENCE;
-    let first = tests::wait::assert_eventually("the message to wait", patience, waiting);
-    // Each look and each attempt finds the time since when it waits.
+    let first = tests::wait::assert_eventually("the message to be queued", patience, waiting);
+    // The time at which it was queued does not change between reads or attempts.
     assert_eq!(waiting().as_ref().map(since), Some(since(&first)));
 
     cluster.deploy(&[COUNTER]);
-    tests::wait::assert_eventually("what waited to arrive", patience, || {
+    tests::wait::assert_eventually("the queued message to arrive", patience, || {
         (sum("pears") == 5).then_some(())
     });
     node.post("/v1/workers/Counter/messages?wait=turn", &add)
@@ -511,7 +525,6 @@ fn the_interface_describes_itself() {
         .expect(200);
     let document = node.get("/openapi.json").expect(200).body;
     let message = sent.text_of("message");
-    // What is answered has no field that the document does not name, and all that it requires.
     for (schema, path) in [
         ("InstanceView", "/v1/workers/Counter/instances/a".to_owned()),
         ("InstancePage", "/v1/instances".to_owned()),
@@ -559,7 +572,10 @@ fn resolve<'a>(document: &'a Value, schema: &'a Value, path: &str) -> Vec<&'a Va
     let parts = |keyword: &str| schema[keyword].as_array().into_iter().flatten();
     let alternatives = parts("oneOf").chain(parts("anyOf"));
     let alternatives: Vec<&Value> = alternatives.filter(|one| one["type"] != "null").collect();
-    assert!(alternatives.len() <= 1, "{path}: unions are not supported: {schema}");
+    assert!(
+        alternatives.len() <= 1,
+        "{path}: unions are not supported: {schema}"
+    );
     let nested = parts("allOf").chain(alternatives);
     let nested = nested.flat_map(|part| resolve(document, part, path));
     nested.chain([schema]).collect()
@@ -574,12 +590,16 @@ fn assert_conforms(document: &Value, schema: &Value, body: &Value, path: &str) {
         for (name, value) in fields {
             let described = parts.iter().find_map(|part| part["properties"].get(name));
             let described = described.or(map_values);
-            let described = described.unwrap_or_else(|| panic!("{path}: `{name}` is not described"));
+            let described =
+                described.unwrap_or_else(|| panic!("{path}: `{name}` is not described"));
             assert_conforms(document, described, value, &format!("{path} {name}"));
         }
         let required = parts.iter().filter_map(|part| part["required"].as_array());
         for name in required.flatten() {
-            assert!(fields.contains_key(name.as_str().unwrap()), "{path}: {name} is missing");
+            assert!(
+                fields.contains_key(name.as_str().unwrap()),
+                "{path}: {name} is missing"
+            );
         }
     }
     if let (Some(items), Some(elements)) = (find("items"), body.as_array()) {

@@ -1,5 +1,5 @@
-//! What people and programs give to a cluster, as they type, save and send it: it is taken as it is meant, or refused
-//! with the cause; and what was taken can be shown, whatever it holds.
+//! Tests unusual input such as encodings, deep nesting and large integers. It is either accepted and can be displayed,
+//! or rejected with its cause.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use tests::wait::PATIENCE;
 
 use crate::turn;
 
-/// Keeps and puts out the first seven units of each text, which may end in half of a pair.
+/// Stores and emits the first seven UTF-16 units of each string, which may end in a lone surrogate.
 const TITLE: (&str, &str) = (
     "title.js",
     "export const Title = act((self, { outbox }) => withState(() => null, last => whileLoop(() => waitFor(() => true, m =>
@@ -48,7 +48,7 @@ fn folder(files: &[(&str, &[u8])]) -> tempfile::TempDir {
     folder
 }
 
-/// What a stream says up to a text that is expected.
+/// Reads an event stream until it contains `text`.
 fn stream_until(cluster: &Cluster, path: &str, text: &str) -> String {
     let url = cluster.any().url();
     let host = url.strip_prefix("http://").unwrap();

@@ -1,4 +1,4 @@
-//! One node: everything that a client does with workers over HTTP, and all of it again after `kill -9`.
+//! Tests the HTTP API of a single node, and that its state survives `kill -9`.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
@@ -155,7 +155,7 @@ fn runs_start_end_and_are_waited_for() {
         json!({ "type": "went", "with": { "list": [1, 2] } })
     );
 
-    // A message to the bare name is the first message of a run of its own.
+    // A message to the bare name starts a new run.
     let broken = json!({ "type": "break", "by": "him" });
     let ended = node
         .post("/v1/workers/Errand/messages?wait=outcome", &broken)
@@ -235,7 +235,7 @@ fn a_failed_turn_is_undone_and_can_be_sent_again() {
     );
     assert_eq!(error["stack"][0]["file"], "counter.js", "{error}");
 
-    let state = assert_eventually("the counter to be back after its failure", PATIENCE, || {
+    let state = assert_eventually("the counter to recover from its failure", PATIENCE, || {
         let view = node.get("/v1/workers/Counter/instances/a").expect(200).body;
         (view["status"] == "waiting").then(|| view["state"][0].clone())
     });
@@ -318,7 +318,7 @@ fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
     );
     let resumed = node.follow(path, Some(&events[2].id), 2);
     assert_eq!(resumed, events[3..]);
-    // What comes while the stream is open arrives on it.
+    // An open stream receives new messages.
     let following = std::thread::spawn({
         let (node, last) = (node.clone(), events[4].id.clone());
         move || node.follow(path, Some(&last), 1)

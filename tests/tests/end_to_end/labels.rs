@@ -1,4 +1,4 @@
-//! Instances that are found by what their state says of them.
+//! Tests finding instances by the labels derived from their state.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
@@ -51,8 +51,8 @@ fn orders_are_found_by_labels() {
         .json();
     assert_eq!(one["labels"], json!({ "status": "paid", "city": "Bern" }));
     assert_eq!(one["state_names"], json!(["order"]));
-    // Another script has other labels, also for those that run.
-    let file = tempfile::tempdir().expect("a folder");
+    // A migration recomputes the labels of running instances.
+    let file = tempfile::tempdir().expect("a temporary directory");
     let path = file.path().join("orders.js");
     let other = ORDERS.replace("status: order.phase", "phase: order.phase");
     std::fs::write(&path, other).expect("a file");

@@ -1,14 +1,12 @@
-//! Troupe from outside, as its users meet it: processes of `troupe node` on a real NATS server, traces in a
-//! real Jaeger, HTTP, the command line and the bus. Comes after the tests of every part; nothing here knows
-//! the inside of a node. Each test starts, harms and ends its own processes only, beside others; those that compare
-//! times have the machine for themselves.
+//! Black-box tests of `troupe` processes through HTTP, the command line and the bus, with real NATS and Jaeger servers.
+//!
+//! Each test has its own processes. Tests run in parallel, except those that measure time or partition the network.
 #![allow(clippy::unwrap_used)]
 
 mod backup;
 mod bench;
 mod bus;
 mod calls;
-mod charges;
 mod check;
 mod command_line;
 mod corruption;
@@ -34,13 +32,10 @@ mod recovery;
 mod refusals;
 mod released;
 mod replies;
-mod restarts;
 mod scripts;
 mod security;
 mod services;
-mod slow_readers;
 mod standing_still;
-mod strangers;
 mod subscriptions;
 mod testing;
 mod tracing;
@@ -50,13 +45,13 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 static MACHINE: RwLock<()> = RwLock::new(());
 
-/// Waits until no test needs the machine for itself; a test holds what it gets until its end.
+/// Takes a shared lock on the machine. Hold the guard until the test ends.
 fn turn() -> RwLockReadGuard<'static, ()> {
-    // A test that failed while it held the machine has ended all the same.
+    // A failed test poisons the lock, but has released the machine.
     MACHINE.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// As [`turn`], for a test that compares times or cuts networks: no other runs beside it.
+/// Takes an exclusive lock on the machine, for a test that measures time or partitions the network.
 fn alone() -> RwLockWriteGuard<'static, ()> {
     MACHINE.write().unwrap_or_else(PoisonError::into_inner)
 }

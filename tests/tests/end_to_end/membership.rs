@@ -1,5 +1,4 @@
-//! Nodes that come and go on purpose: a fourth joins and takes shards, one leaves on a signal and hands its
-//! leads over, one is drained, stopped and removed, and clients hardly notice.
+//! Tests planned membership changes under load: joining, graceful shutdown, draining and removal.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use crate::turn;
 
 /// Adds that show that the cluster works.
 const PROGRESS: u64 = 100;
-/// How long moving shards, and work meanwhile, may take.
+/// The timeout for shard moves and for progress during them.
 const MOVES: Duration = Duration::from_secs(180);
 
 #[test]
@@ -47,12 +46,12 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
 
     oracle.mark("a node leaves on a signal");
     // On a busy machine leadership moves meanwhile.
-    let leads = until("node-2 to lead what it can hand over", MOVES, || {
+    let leads = until("node-2 to lead a shard", MOVES, || {
         let leads = view(&cluster.nodes[1])?.member("node-2")?.leads;
         (leads > 0).then_some(leads)
     });
     let status = cluster.nodes[1].stop();
-    println!("node-2 handed {leads} leads over");
+    println!("node-2 transferred the leadership of {leads} shards");
     assert_eq!(status.code(), Some(0));
     oracle.await_progress(PROGRESS, MOVES);
     oracle.mark("it comes back");
@@ -92,7 +91,7 @@ fn a_node_is_drained_stopped_and_removed_under_load() {
     assert_eq!((node.leads, node.replicas), (0, 0));
     oracle.await_progress(PROGRESS, MOVES);
     assert_eq!(cluster.nodes[3].stop().code(), Some(0));
-    until("the node is removed", MOVES, || {
+    until("the node to be removed", MOVES, || {
         let removed = troupe(&["cluster", "remove", "node-4", "--url", &url]);
         (removed.code == 0).then_some(())
     });
@@ -102,7 +101,7 @@ fn a_node_is_drained_stopped_and_removed_under_load() {
     let said = unknown.expect_code(1).stderr;
     assert!(said.contains("E-member-unknown"), "{said}");
 
-    // Three nodes for three replicas: where one drains, two copies are left, and it is told.
+    // With three nodes and three replicas, a drain leaves two replicas, and the command reports that.
     let kept = troupe(&["cluster", "drain", "node-3", "--url", &url]);
     kept.expect_code(0).prints(&["2 of 3 replicas"]);
     let id = format!("{:016x}", view_now.member("node-3").unwrap().id);
@@ -117,9 +116,9 @@ fn a_node_is_drained_stopped_and_removed_under_load() {
     verdict.assert_holds();
 }
 
-/// Waits until every node leads its share, so that each has something to hand over.
+/// Waits until every node leads its share of the shards.
 fn await_spread_leads(cluster: &Cluster) {
-    until("leads to be spread", MOVES, || {
+    until("leaders to be balanced", MOVES, || {
         let view: View = view(&cluster.nodes[0])?;
         view.nodes.iter().all(|node| node.leads >= 3).then_some(())
     });

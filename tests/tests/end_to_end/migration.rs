@@ -1,4 +1,4 @@
-//! Running instances that take the new script of their worker: under load, while leaders end, and as operators see it.
+//! Tests migrating running instances to a new script: under load, across failovers, and through the command line.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::{alone, turn};
 const PROGRESS: u64 = 50;
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Deploys a script and moves all instances; gives what is said of them.
+/// Deploys a script, migrates all instances, and returns the migration report.
 fn migrate(node: &HttpClient, source: &str) -> Value {
     let files = json!([{ "name": FILE, "source": source }]);
     let body = json!({ "files": files, "migrate": {} });
@@ -33,7 +33,7 @@ fn workers_take_new_code_under_load_and_lose_nothing() {
     let mut oracle = Oracle::start(&cluster.urls(), load);
     oracle.await_progress(2 * PROGRESS, PATIENCE);
     for round in 1..=3 {
-        // It does the same in other words.
+        // The new script is different but equivalent.
         let source = WORKER.replace(
             "t.total + m.amount",
             &format!("t.total + m.amount + {round} - {round}"),
@@ -100,9 +100,10 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
     }
     let accepted = ["--dry-run", "--accept", "shape", "--output", "json"];
     deploy(&limit, &accepted).expect_code(0);
-    deploy(&versioned, &["--dry-run"])
-        .expect_code(0)
-        .prints(&["continue at basket.js:3", r#"after   {"items":1,"limit":9}"#]);
+    deploy(&versioned, &["--dry-run"]).expect_code(0).prints(&[
+        "continue at basket.js:3",
+        r#"after   {"items":1,"limit":9}"#,
+    ]);
     let older = deploy(&versioned, &[]).expect_code(0).stderr;
     assert!(
         older.contains("2 running instances of Basket stay on the older program"),
@@ -117,7 +118,10 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
     history.prints(&["moved"]);
     let gone = "export const Basket = act(() => waitFor(m => m.other, () => noop()), { key: m => m.who });";
     let told = deploy(gone, &["--migrate"]).expect_code(0);
-    told.prints(&["migrated 0 running instances", "2 not migrated at basket.js:3"]);
+    told.prints(&[
+        "migrated 0 running instances",
+        "2 not migrated at basket.js:3",
+    ]);
 }
 
 const STEPS: &str = r#"
@@ -152,7 +156,7 @@ fn children_take_new_code_of_their_own_script_alone() {
     assert_eq!(
         deploy("Billing", "card charged"),
         Value::Null,
-        "they are no earlier program of it"
+        "another script's children are not migrated"
     );
     let migrated = deploy("Shipping", "parcel sent at last");
     let moved = |name: &str| {
@@ -207,7 +211,7 @@ fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
     assert_eq!(items("ann"), 5, "a dry run changes nothing");
     back(&[]).expect_code(0).prints(&[
         "rolled Basket back to program",
-"from basket.js",
+        "from basket.js",
         "migrated 2 running instances of Basket",
     ]);
     add("ann");
@@ -215,7 +219,7 @@ fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
     let end = back(&[]).expect_code(1);
     assert!(end.stderr.contains("no previous program"), "{}", end.stderr);
 
-    // The wait is another one, and nothing says which it stands for.
+    // The new wait matches none of the old ones.
     let other =
         "export const Basket = act((self, { outbox }) => withState(() => ({ items: 0 }), basket =>
       waitFor(m => m.open, () => send(outbox, basket))), { key: m => m.who });";
@@ -223,7 +227,7 @@ fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
     let body = json!({ "files": files, "migrate": { "restart": true } });
     let answer = node.post("/v1/programs", &body).expect(200).body;
     assert_eq!(answer["migrated"][0]["restarted"], 2, "{answer}");
-    assert_eq!(items("ann"), 6, "the state of the same name goes on");
+    assert_eq!(items("ann"), 6, "a state with the same name is kept");
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! Scripts of several files, from the folder of the user to the history of an instance: what the command line
-//! reads, what HTTP takes, and which file a failure is said to be in.
+//! Tests scripts with several files: resolving imports, deploying over HTTP, and the file named in errors.
 
 use std::path::Path;
 use std::process::Command;
@@ -20,7 +19,7 @@ export const Till = act(() => withState(() => 0, sum => whileLoop(() => waitFor(
 const CLERK: &str = "export const Clerk = act((self, { complete }) => complete('done'));";
 const AMOUNTS: &str = "export const amountOf = m => {\n  return m.order.amount;\n};\n";
 
-/// A folder with the scripts in folders of their own.
+/// Writes the scripts to subdirectories of a temporary directory.
 fn shop() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in [
@@ -39,7 +38,7 @@ fn write(folder: &Path, name: &str, text: &str) {
     std::fs::write(path, text).unwrap();
 }
 
-/// `troupe` with a folder as the current one.
+/// Runs `troupe` in the given working directory.
 fn troupe_in(folder: &Path, arguments: &[&str]) -> tests::cluster::Ended {
     let mut command = Command::new(troupe_binary());
     command
@@ -83,7 +82,7 @@ fn files_that_are_imported_come_along() {
         .body;
     assert!(ended.to_string().contains("done"), "{ended}");
 
-    // The folder that it lies in changes nothing.
+    // The program hash does not depend on the directory.
     let moved = tempfile::tempdir().unwrap();
     for (name, text) in [
         ("deep/er/flows/main.js", MAIN),
@@ -107,7 +106,7 @@ fn files_that_are_imported_come_along() {
     elsewhere_says(&elsewhere.stderr);
 }
 
-/// From a folder that does not hold the scripts, theirs is the root.
+/// If the working directory does not contain the script, imports cannot leave the script's own directory.
 fn elsewhere_says(text: &str) {
     assert!(
         text.contains("E0123") && text.contains("main.js:2:26"),
@@ -182,7 +181,8 @@ fn a_pattern_may_name_files_that_others_import() {
     assert_eq!(deployed["programs"].as_array().unwrap().len(), 1);
 }
 
-/// An entry that only hands on workers, as `*.ts` finds it: beside what it imports, a test and declarations of types.
+/// An entry file that only re-exports workers, with the files that `*.ts` would also match: its imports, a test and
+/// type declarations.
 const HANDED_ON: [(&str, &str); 5] = [
     (
         "index.ts",
@@ -261,7 +261,7 @@ fn http_takes_the_files_of_a_program() {
         .expect_problem(400, "E-bad-request");
     assert!(
         problem.body.to_string().contains("Clerk"),
-        "two files make it"
+        "two files define it"
     );
     let body = json!({
         "files": [file("flows/main.js", MAIN)],
@@ -317,7 +317,7 @@ fn dev_deploys_again_when_an_imported_file_changes() {
         "lib/amounts.js",
         "import { factor } from './factor.js';\nexport const amountOf = m => m.order.amount * factor;",
     );
-    until("the file that is not there", PATIENCE, || {
+    until("the error about the missing file", PATIENCE, || {
         output(&process).contains("E0120").then_some(())
     });
     write(shop.path(), "lib/factor.js", "export const factor = 100;");

@@ -1,9 +1,9 @@
-//! What operators do and see: instances that hold still, calls from the shell, a doctor, a node that waits for
-//! its quorum, bounds at the door.
+//! Tests operator tasks: pausing, counting, metrics, `troupe doctor`, loss of quorum, and the gateway's limits.
 
 mod leaving;
 mod partial_results;
 mod rebalance;
+mod restarts;
 mod schedules;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -142,7 +142,7 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     run(&["pause", "Counter/b"]);
     run(&["send", "Counter/b", &add("b")]);
     run(&["cancel", "Counter/c"]);
-    // No host is allowed: nothing is asked.
+    // No host is allowed, so the call fails without a request.
     let refused = r#"{ "url": "http://127.0.0.1/" }"#;
     run(&["send", "Asks", refused, "--wait", "outcome"]);
     // Its `waitFor` throws.
@@ -259,7 +259,7 @@ fn a_node_without_its_quorum_says_what_it_waits_for() {
     }
     cluster.nodes[0].start();
     let alone = cluster.nodes[0].http();
-    let said = until("it says that it has no quorum", PATIENCE, || {
+    let said = until("the node to report that it has no quorum", PATIENCE, || {
         let answer = alone.try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str()?.to_owned();
         reason.contains("no quorum").then_some(answer)
@@ -301,7 +301,7 @@ fn a_node_that_is_left_without_a_quorum_says_so() {
         node.kill();
     }
     let left = &cluster.nodes[0];
-    let said = until("it names whom it misses", PATIENCE, || {
+    let said = until("the node to name the unreachable nodes", PATIENCE, || {
         let answer = left.http().try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str()?;
         let names_both = reason.contains("node-2") && reason.contains("node-3");
@@ -353,7 +353,7 @@ fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
         }
     });
     let (taken, refused) = (taken.into_inner(), refused.into_inner());
-    println!("{taken} taken, {refused} refused");
+    println!("{taken} accepted, {refused} rejected");
     assert!(taken > 0 && refused > 0);
     let counted = (0..8).map(|key| {
         let path = format!("/v1/workers/Counter/instances/k{key}");
@@ -363,6 +363,6 @@ fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
     assert_eq!(
         counted.sum::<usize>(),
         taken,
-        "who was refused left nothing"
+        "rejected requests have no effect"
     );
 }

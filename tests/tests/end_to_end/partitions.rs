@@ -1,7 +1,8 @@
-//! Three nodes and a bus, each in a machine of its own, while the network between them is cut in one direction or in
-//! both, with processes killed, paused and started again meanwhile, under load from the client oracle: every
-//! acknowledged add is there once, the cluster works while one node is cut off, and the replicas are equal in the
-//! end. `TROUPE_CHAOS_SECONDS=N` goes on for so long with faults that the seed draws.
+//! Runs the client oracle on three nodes and NATS, each in its own network namespace, under one-way and two-way
+//! partitions combined with kills and suspensions.
+//!
+//! The cluster must make progress while one node is isolated, apply every acknowledged add once, and end with equal
+//! replicas. `TROUPE_CHAOS_SECONDS=N` adds N seconds of random faults.
 
 use std::time::{Duration, Instant};
 
@@ -13,14 +14,14 @@ use crate::alone;
 
 /// Adds that show that the cluster works.
 const PROGRESS: u64 = 50;
-/// How long they may take on a machine that is busy with other things.
+/// The timeout for those adds, which allows for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a client waits for a node before it tries another: one that is cut off answers late or never.
+/// How long a client waits before it tries another node. An isolated node responds late or never.
 const ATTEMPT: Duration = Duration::from_millis(400);
-/// The machine of the bus; the nodes' follow.
+/// The machine number of NATS. The nodes follow it.
 const BUS: u8 = 0;
 
-/// What is cut between two machines, as the first of them sees it.
+/// The blocked directions between two machines, from the first one's point of view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cut {
     Both,
@@ -30,7 +31,7 @@ enum Cut {
 
 const CUTS: [Cut; 3] = [Cut::Both, Cut::Out, Cut::Back];
 
-/// What happens while something is cut.
+/// An additional fault during a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meanwhile {
     Nothing,
@@ -77,7 +78,7 @@ fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
         return;
     };
     for cut in [Cut::Both, Cut::Back] {
-        // The bus still reaches both of them, so that their messages go the longer way.
+        // Both still reach NATS, so their messages fall back to it.
         let leader = chaos.cluster.leader_of("Tally", "c0");
         chaos.cut_between(leader, (leader + 1) % 3, cut);
     }
@@ -91,7 +92,7 @@ impl Chaos {
         let options = Options {
             apart: true,
             direct,
-            // As many as there is something to see of; each has elections of its own.
+            // Few shards, because each one holds its own elections.
             settings: "shards = 4\n".to_owned(),
             ..Options::default()
         };
@@ -106,7 +107,7 @@ impl Chaos {
         Some(Self { cluster, oracle })
     }
 
-    /// A node, without the others and the bus for a while.
+    /// Temporarily isolates a node from the other nodes and from NATS.
     fn cut_off(&mut self, node: usize, cut: Cut, meanwhile: Meanwhile) {
         let own = machine(node);
         let others: Vec<u8> = (BUS..=machine(2)).filter(|one| *one != own).collect();
@@ -114,7 +115,7 @@ impl Chaos {
         self.oracle
             .mark(&format!("{name} is cut off ({cut:?}); {meanwhile:?}"));
         others.iter().for_each(|other| self.cut(own, *other, cut));
-        // Two of three go on.
+        // The other two nodes make progress.
         self.progress();
         match meanwhile {
             Meanwhile::Nothing => return self.mend_all(node, &others, cut),
@@ -126,7 +127,7 @@ impl Chaos {
             Meanwhile::AnotherIsPaused => {
                 let other = (node + 1) % 3;
                 self.cluster.nodes[other].pause();
-                // Nobody has a quorum; longer than a lease.
+                // There is no quorum for longer than a lease.
                 std::thread::sleep(Duration::from_secs(1));
                 self.cluster.nodes[other].resume();
             }
@@ -144,17 +145,16 @@ impl Chaos {
         self.progress();
     }
 
-    /// Two nodes without each other.
+    /// Temporarily blocks the direct connection between two nodes.
     fn cut_between(&mut self, node: usize, other: usize, cut: Cut) {
         let names = [node, other].map(|one| self.cluster.nodes[one].name.clone());
         let [one, two] = &names;
-        self.oracle.mark(&format!(
-            "{one} and {two} without each other directly ({cut:?})"
-        ));
+        self.oracle
+            .mark(&format!("{one} and {two} are partitioned ({cut:?})"));
         self.cut(machine(node), machine(other), cut);
         self.progress();
         self.oracle
-            .mark(&format!("{one} and {two} have each other again"));
+            .mark(&format!("{one} and {two} are reconnected"));
         self.mend(machine(node), machine(other), cut);
         self.progress();
     }
@@ -173,7 +173,7 @@ impl Chaos {
         self.oracle.await_progress(PROGRESS, PATIENCE);
     }
 
-    /// Further faults, for whoever has the time.
+    /// Injects random faults for `TROUPE_CHAOS_SECONDS`.
     fn go_on(&mut self) {
         let asked = std::env::var("TROUPE_CHAOS_SECONDS").ok();
         let seconds: u64 = asked.map_or(0, |text| text.parse().unwrap());
@@ -204,7 +204,7 @@ fn machine(node: usize) -> u8 {
     BUS + 1 + node as u8
 }
 
-/// From where to where nothing arrives.
+/// Returns the blocked links as (from, to).
 fn ways(own: u8, other: u8, cut: Cut) -> impl Iterator<Item = (u8, u8)> {
     let ways = [
         (cut != Cut::Back, (own, other)),

@@ -1,4 +1,4 @@
-//! Past states over HTTP and on the command line: any moment, other scripts, histories whose beginning is gone.
+//! Tests past states over HTTP and on the command line.
 
 mod forks;
 mod planted;

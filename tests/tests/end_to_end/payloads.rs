@@ -1,5 +1,5 @@
-//! Messages that are larger than a message of the bus: they are taken, survive the death of a leader, pass
-//! between shards, and where something cannot take them it is said before anything is logged.
+//! Tests messages larger than the bus allows. They survive a failover and cross shards, and oversized ones are rejected
+//! before they are logged.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
@@ -7,8 +7,7 @@ use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
-/// Keeps the last message for its key; a porter brings messages there, and a clerk gives them to a service
-/// on the bus.
+/// `Shelf` stores the last message for its key, `Porter` forwards to it, and `Clerk` forwards to a bus service.
 const SHELF: (&str, &str) = (
     "shelf.js",
     r#"
@@ -25,7 +24,7 @@ export const Clerk = act(() => whileLoop(() => waitFor(() => true, box => send(A
 "#,
 );
 
-/// A text of so many bytes that no part of it is like another.
+/// Returns `bytes` pseudo-random letters.
 fn text(seed: u64, bytes: usize) -> String {
     let mut mixed = seed;
     let letters = std::iter::repeat_with(|| {
@@ -76,7 +75,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     assert!(logged < 1 << 20, "{logged} bytes went through the log");
     assert!(metric(&node, "troupe_payloads_bytes") > 5 << 20);
 
-    // With a node away, and to the home of a name and from there to the shard of a key.
+    // With one node down, route through the name's home shard to the key's shard.
     let brought = text(2, 3 << 19);
     for key in ["b", "c"] {
         let box_of = json!({ "to": key, "text": brought });
@@ -84,7 +83,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
             .expect(202);
     }
     for key in ["b", "c"] {
-        assert_eventually("what was brought", PATIENCE, || {
+        assert_eventually("the forwarded message", PATIENCE, || {
             (kept(&node, key)? == brought).then_some(())
         });
     }
@@ -92,7 +91,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     cluster.await_equal_replicas(PATIENCE);
     let back = cluster.nodes[leader].http();
     for (key, expected) in [("a", &large), ("c", &brought)] {
-        assert_eventually("the same from the node that was away", PATIENCE, || {
+        assert_eventually("the same message on the restarted node", PATIENCE, || {
             (kept(&back, key)? == *expected).then_some(())
         });
     }
@@ -108,7 +107,7 @@ fn what_is_too_large_is_refused_before_it_is_logged() {
     node.post(path, &json!({ "key": "a", "text": "small" }))
         .expect(202);
     let before = metric(&node, "troupe_log_bytes_total");
-    // The second is short as JSON, and larger as it would be logged; the third is beyond any value.
+    // The second is short as JSON but too large when encoded for the log. The third exceeds the limit for any value.
     let numbers = |count| vec![Value::from(0.5); count];
     let large = [
         json!({ "key": "a", "text": text(1, 9 << 20) }),
@@ -123,11 +122,11 @@ fn what_is_too_large_is_refused_before_it_is_logged() {
         .expect_problem(413, "E-too-large");
     assert!(metric(&node, "troupe_log_bytes_total") < before + (64 << 10));
     assert_eq!(metric(&node, "troupe_payloads"), 0);
-    // No bus takes it to the service, today or tomorrow.
+    // The bus can never carry this message, so retrying is pointless.
     let message = json!({ "text": text(3, 3 << 19) });
     node.post("/v1/workers/Clerk/messages", &message)
         .expect(202);
-    let letter = assert_eventually("the message to be given up", PATIENCE, || {
+    let letter = assert_eventually("a dead letter", PATIENCE, || {
         let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
         letters.as_array().and_then(|all| all.first().cloned())
     });

@@ -1,5 +1,5 @@
-//! Reactive functions over several nodes: read over HTTP and as a stream, waited for by a worker, fed by a
-//! program on the bus, through the loss of a leader; and followed with `troupe watch`.
+//! Tests reactive functions through HTTP, event streams, `troupe watch`, waiting workers and bus services, including
+//! across failovers.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
@@ -53,14 +53,14 @@ fn a_function_is_kept_up_to_date_on_one_node() {
     assert_eq!(sources[0]["source"], json!("Customer/ann accounts"));
     assert_eq!(sources[1]["source"], json!("Worth/[\"a1\"]"));
     assert!(sources[0]["version"].is_u64(), "{view}");
-    // What was not asked for with an array, what is no function, and what nobody deployed.
+    // Arguments that are not an array, a worker that is not reactive, and an unknown name.
     node.get("/v1/reactive/Exposure?args=5")
         .expect_problem(400, "E-bad-request");
     node.get("/v1/reactive/Account?args=%5B%22a1%22%5D")
         .expect_problem(400, "E-reactive");
     node.get("/v1/reactive/Nothing")
         .expect_problem(404, "E-unknown-worker");
-    // It goes on after a crash of the only node.
+    // The function keeps updating after the only node crashes.
     cluster.nodes[0].kill();
     cluster.nodes[0].restart();
     let node = cluster.any().http();
@@ -89,7 +89,7 @@ fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of
     let booked = json!({ "type": "BOOK", "account": "a3", "amount": 10, "currency": "USD" });
     node.post("/v1/workers/Account/messages", &booked)
         .expect(202);
-    let asked = rates.next(PATIENCE).expect("a question for the rates");
+    let asked = rates.next(PATIENCE).expect("a request for the rates");
     let question: Value = serde_json::from_str(&asked.payload).unwrap();
     assert_eq!(question, json!({ "from": "USD", "to": "EUR" }));
     rates.publish(asked.reply.as_deref().unwrap(), None, r#"{ "rate": 2 }"#);
@@ -116,7 +116,7 @@ fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of
     cluster.await_equal_replicas(PATIENCE);
 }
 
-/// Books through the loss of the leader of the function's shard, then of that of an account's.
+/// Books amounts while killing the leader of the function's shard, and then that of an account's shard.
 fn lose_leaders(cluster: &mut Cluster) {
     for (name, key) in [("Exposure", "[\"ann\"]"), ("Account", "a1")] {
         let leader = cluster.leader_of(name, key);
@@ -128,9 +128,9 @@ fn lose_leaders(cluster: &mut Cluster) {
     }
 }
 
-/// The desk was told twice, and the trace of the last booking leads through both functions to it.
+/// Checks that the desk was notified twice, and that the last booking's trace reaches it through both functions.
 fn check_the_desk(node: &HttpClient, last: &str) {
-    let desk = assert_eventually("what the desk said", PATIENCE, || {
+    let desk = assert_eventually("two messages from the desk", PATIENCE, || {
         let page = node.get("/v1/workers/Desk/instances/ann/outbox").body;
         (page["messages"].as_array()?.len() == 2).then_some(page)
     });

@@ -1,4 +1,4 @@
-//! What README tells a newcomer to type: its first worker and its commands, taken from the file itself.
+//! Runs the first worker and the commands of the README, extracted from the file itself.
 
 use std::process::Command;
 
@@ -9,7 +9,7 @@ use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
-/// The fenced blocks of README in one language.
+/// Returns the README's code blocks in one language.
 fn blocks(language: &str) -> Vec<String> {
     let text = std::fs::read_to_string(repository().join("README.md")).unwrap();
     let opening = format!("```{language}\n");
@@ -19,7 +19,7 @@ fn blocks(language: &str) -> Vec<String> {
         .collect()
 }
 
-/// The commands of README that begin with `troupe` and the word, without their comments.
+/// Returns the README's commands that start with `troupe WORD`, without comments.
 fn commands(word: &str) -> Vec<String> {
     let start = format!("troupe {word}");
     let all = blocks("sh").concat();
@@ -62,7 +62,7 @@ fn the_first_worker_compiles_and_does_what_is_said() {
     let dev = commands("dev")
         .into_iter()
         .next()
-        .expect("README says how to begin");
+        .expect("the README has a `troupe dev` command");
     let mut dev = shell(&dev, folder.path(), &url);
     dev.env("TROUPE_HTTP", url.trim_start_matches("http://"));
     let mut process = Process::start(&mut dev, &folder.path().join("log"));
@@ -78,7 +78,7 @@ fn the_first_worker_compiles_and_does_what_is_said() {
         }
     }
     let sum = || node.get("/v1/workers/Counter/instances/apples").body["state"][0].clone();
-    assert_eventually("the state that README speaks of", PATIENCE, || {
+    assert_eventually("the state shown in the README", PATIENCE, || {
         (sum() == 3).then_some(())
     });
     assert!(
@@ -88,7 +88,7 @@ fn the_first_worker_compiles_and_does_what_is_said() {
     );
 }
 
-/// A command line of README, with `troupe` on the path.
+/// Builds a shell command with `troupe` on the path.
 fn shell(line: &str, folder: &std::path::Path, url: &str) -> Command {
     let binaries = folder.join("bin");
     if std::fs::create_dir(&binaries).is_ok() {
@@ -113,7 +113,7 @@ fn a_node_takes_the_settings_that_readme_names() {
     let command = commands("node")
         .into_iter()
         .next()
-        .expect("README says how to start a node");
+        .expect("the README has a `troupe node` command");
     let arguments: Vec<&str> = command.split_whitespace().skip(2).collect();
     let mut all = vec!["node", "--print-config"];
     all.extend(arguments);

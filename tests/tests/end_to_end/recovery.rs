@@ -1,5 +1,5 @@
-//! Two of three nodes are lost for good, with their data: the third goes on alone, new nodes take the place of
-//! the lost, and what was acknowledged while the third had it is all there.
+//! Tests recovery from the permanent loss of two of three nodes. The survivor keeps every acknowledged message that it
+//! had, and new nodes replace the lost ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,16 +11,14 @@ use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
-/// How long a recovery, and moving shards, may take.
+/// The timeout for a recovery and for shard moves.
 const MOVES: Duration = Duration::from_secs(180);
-/// Shards of the cluster.
 const SHARDS: usize = 4;
 /// Adds before the loss.
 const ADDS: u64 = 120;
-/// Counters that they go to.
 const COUNTERS: u64 = 40;
 
-/// Sends each add on to a second counter, in another shard as often as not.
+/// Forwards each add to a second counter, which is often in another shard.
 const RELAY: &str = r#"
 export const Relay = act(() =>
   whileLoop(() => waitFor(m => m.type === "add", m =>
@@ -64,7 +62,7 @@ fn a_cluster_that_lost_two_of_three_nodes_goes_on_from_the_third() {
     recover(&url);
     await_ledger(&cluster, &said);
 
-    // New nodes come while clients work; the lost are forgotten.
+    // Remove the lost nodes, then add new ones under load.
     let lost = cluster.nodes.split_off(1);
     for name in ["node-2", "node-3"] {
         troupe(&["cluster", "remove", name, "--url", &url]).expect_code(0);
@@ -93,7 +91,7 @@ fn a_cluster_that_lost_two_of_three_nodes_goes_on_from_the_third() {
     drop(lost);
 }
 
-/// Adds to many counters, each acknowledged.
+/// Sends adds to many counters, retrying each until it is acknowledged.
 fn add(cluster: &Cluster, said: &mut BTreeMap<u64, u64>, from: u64) {
     let client = cluster.nodes[0].http();
     for at in from..from + ADDS {
@@ -109,12 +107,12 @@ fn add(cluster: &Cluster, said: &mut BTreeMap<u64, u64>, from: u64) {
     }
 }
 
-/// Waits until every ledger has what was said, and no more.
+/// Waits until every ledger has exactly the acknowledged total.
 fn await_ledger(cluster: &Cluster, said: &BTreeMap<u64, u64>) {
     let client = cluster.nodes[0].http();
     for (counter, expected) in said {
         let path = format!("/v1/workers/Ledger/instances/lk{counter}");
-        assert_eventually("a ledger to have what was said", MOVES, || {
+        assert_eventually("a ledger to reach its acknowledged total", MOVES, || {
             let answer = client.try_get(&path).ok()?;
             let total = answer.body["state"][0]["total"].as_u64()?;
             assert!(total <= *expected, "k{counter}: {total} of {expected}");

@@ -1,4 +1,4 @@
-//! Wrong input over HTTP: each is answered with a problem that has a code, and none of it is logged.
+//! Tests that invalid HTTP requests return a problem with a code and change nothing.
 
 use std::io::{Read, Write};
 
@@ -8,7 +8,7 @@ use tests::cluster::{Cluster, HttpClient, Options};
 use crate::scripts::{COUNTER, ERRAND};
 use crate::turn;
 
-/// Requests with a body: method, path, body, status, code.
+/// Invalid requests: method, path, body, expected status and expected code.
 #[rustfmt::skip]
 const WRONG: &[(&str, &str, &str, u16, &str)] = &[
     ("POST", "/v1/workers/Counter/messages", "{\"type\":", 400, "E-bad-body"),
@@ -50,7 +50,7 @@ fn start() -> (Cluster, HttpClient) {
     (cluster, node)
 }
 
-/// The instance that must not change.
+/// Returns the instance that must not change.
 fn seen(node: &HttpClient) -> serde_json::Value {
     node.get("/v1/workers/Counter/instances/a").expect(200).body
 }
@@ -170,7 +170,7 @@ fn what_is_no_http_does_no_harm() {
         stream.write_all(bytes).unwrap();
         stream.shutdown(std::net::Shutdown::Write).unwrap();
         let mut answer = Vec::new();
-        // The node may answer or just close.
+        // The node may respond or just close the connection.
         let _ = stream.read_to_end(&mut answer);
     }
     assert_eq!(seen(&node)["state"][0]["sum"], 3);

@@ -1,4 +1,5 @@
-//! Data that earlier versions stored, in `tests/released`: today's program opens each, holds what they held, and goes on.
+//! Tests that this version opens the data of earlier versions in `tests/released`, finds the same state, and continues
+//! from it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,17 +11,17 @@ use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
-/// The folder of each format.
+/// Returns the directory of each stored format.
 fn formats() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(repository().join("tests/released")).unwrap();
     let mut formats: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
     formats.retain(|path| path.is_dir());
     formats.sort();
-    assert!(!formats.is_empty(), "there is data of earlier versions");
+    assert!(!formats.is_empty(), "tests/released has no data");
     formats
 }
 
-/// A node on the data of a format.
+/// Unpacks the data of a format and starts a node on it.
 fn opened(format: &Path, folder: &Path) -> Node {
     let unpacked = Command::new("tar")
         .arg("-xJf")
@@ -39,7 +40,7 @@ fn opened(format: &Path, folder: &Path) -> Node {
     node
 }
 
-/// The path of an instance.
+/// Returns the URL path of an instance.
 fn path(address: &str) -> String {
     let (name, key) = address.split_once('/').unwrap();
     format!("/v1/workers/{name}/instances/{key}")
@@ -72,7 +73,7 @@ fn what_earlier_versions_stored_opens_whole_and_goes_on() {
             &json!({ "amount": 1 }),
         );
         add.expect(200);
-        assert_eventually("the counter to go on", PATIENCE, || {
+        assert_eventually("the counter to increase", PATIENCE, || {
             (counted() == Some(before + 1)).then_some(())
         });
     }

@@ -1,4 +1,4 @@
-//! What workers reply to clients: over HTTP at any node, on the bus, and on the command line.
+//! Tests replies from workers to clients: over HTTP on any node, on the bus, and on the command line.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
@@ -47,7 +47,11 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
         let later = json!({ "item": "lamp", "later": true });
         for _ in 0..2 {
             let answer = ask(node, "Prices", &later, &key("later")).expect(200);
-            assert_eq!(answer.body, json!({ "cents": 5 }), "a repeat has the same");
+            assert_eq!(
+                answer.body,
+                json!({ "cents": 5 }),
+                "a repeated request gets the same reply"
+            );
         }
         assert_eq!(
             ask(node, "Double", &json!(21), &key("21")).expect(200).body,
@@ -125,7 +129,7 @@ fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
     }
 
     shell("start Folder --key top");
-    until("get names the deadlock", PATIENCE, || {
+    until("`troupe get` to report the deadlock", PATIENCE, || {
         let printed = shell("get Folder/top");
         printed
             .contains("deadlock  Folder/top waits for Folder/")

@@ -1,6 +1,6 @@
-//! The scripts of the tests that are more than one test's, as files with a name.
+//! Scripts shared by several tests, each as file name and source.
 
-/// Keeps a sum for each name; what it has is put out on request. A negative amount makes it fail.
+/// Keeps a sum per name, and emits it for any other message. A negative amount throws.
 pub(crate) const COUNTER: (&str, &str) = (
     "counter.js",
     r#"
@@ -19,7 +19,7 @@ export const Counter = act((self, { outbox }) =>
 "#,
 );
 
-/// Ends with a result when it is told to, or fails.
+/// Completes on a `go` message and fails on a `break` message.
 pub(crate) const ERRAND: (&str, &str) = (
     "errand.js",
     r#"

@@ -1,6 +1,7 @@
-//! Who may do what, over HTTP and on the bus, and where secrets stand.
+//! Tests permissions over HTTP and on the bus, and the handling of secrets.
 
 mod access;
 mod closed_bus;
 mod owners;
 mod secrets;
+mod strangers;

@@ -1,5 +1,6 @@
-//! The built-in services against a real HTTP server, a real subscriber of the bus and the log of a real node.
+//! Tests the built-in services against a real HTTP server, a NATS subscriber and a node's log.
 
+mod charges;
 mod open_calls;
 
 use serde_json::{Value, json};
@@ -10,7 +11,7 @@ use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
-/// Passes on what it is told to the service that the message names, and keeps what comes back.
+/// Forwards each request to the service that the message names, and stores the replies.
 const GATE: (&str, &str) = (
     "gate.js",
     r#"
@@ -28,7 +29,7 @@ export const Gate = act(() =>
 "#,
 );
 
-/// Settings with which workers may ask a server.
+/// Returns options that allow requests to `server`.
 fn reaching(server: &HttpServer) -> Options {
     Options {
         settings: format!("http_allow = [\"{}\"]\n", server.host()),
@@ -42,9 +43,9 @@ fn ask(node: &HttpClient, to: &str, request: &Value) -> Value {
     node.post(path, &body).expect(200).body
 }
 
-/// The answers so far, once there are `count`.
+/// Waits for `count` replies and returns them.
 fn answers(node: &HttpClient, count: usize) -> Vec<Value> {
-    assert_eventually("an answer of a service", PATIENCE, || {
+    assert_eventually("a reply from a service", PATIENCE, || {
         let view = node.get("/v1/workers/Gate/instances/a").expect(200).body;
         let list = view["state"][0].as_array().unwrap().clone();
         (list.len() >= count).then_some(list)
@@ -116,7 +117,7 @@ fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
     assert_eq!(
         (answers(&node, 5), server.asked().len()),
         before,
-        "asked again after a restart"
+        "a request was repeated after the restart"
     );
 }
 
@@ -157,7 +158,7 @@ fn bus_publishes_to_real_subscribers() {
         ask(&node, "Bus", &message);
     }
     for cents in 0..20 {
-        let message = subscriber.next(PATIENCE).expect("what was published");
+        let message = subscriber.next(PATIENCE).expect("the published message");
         let payload: Value = serde_json::from_str(&message.payload).unwrap();
         assert_eq!(payload, json!({ "cents": cents }));
         assert_eq!(message.header("unit"), Some("kg"));
@@ -219,7 +220,7 @@ fn log_writes_a_record_that_names_its_turn() {
     assert_eq!(fields, json!({ "item": "apples", "left": 3 }));
 }
 
-/// Calls two services, one after the other, and ends with what they said.
+/// Calls two services in sequence and completes with their replies.
 const CALLER: (&str, &str) = (
     "caller.js",
     r#"
@@ -287,7 +288,7 @@ fn an_answer_is_posted_later_at_any_node() {
     assert_eq!(
         node.get(answers).status,
         405,
-        "to look at it answers nothing"
+        "a GET must not complete the call"
     );
     for _ in 0..2 {
         node.post(answers, &paid).expect(200);

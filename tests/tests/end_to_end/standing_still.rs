@@ -1,6 +1,5 @@
-//! A leader that stands still for longer than its lease and goes on (`SIGSTOP`, `SIGCONT`): another leads meanwhile;
-//! what clients had asked the one that stood still never shows an older state than was acknowledged, and what they
-//! had sent it is applied at most once.
+//! Tests a leader that is suspended (`SIGSTOP`) for longer than its lease. After it resumes, it serves no stale reads,
+//! and messages sent to it are applied at most once.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,7 +11,7 @@ use tests::wait::{PATIENCE, until};
 use crate::alone;
 use crate::scripts::COUNTER;
 
-/// Longer than a lease, and than an election.
+/// Longer than a lease and an election.
 const PAUSE: Duration = Duration::from_secs(2);
 const CLIENTS: usize = 10;
 const PATH: &str = "/v1/workers/Counter/instances/a";
@@ -52,7 +51,7 @@ fn a_leader_that_stood_still_does_no_harm() {
         let mut waiting = Vec::new();
         for (reader, writer) in &clients {
             for _ in 0..5 {
-                until("another node leads", PATIENCE, || {
+                until("another node to take over", PATIENCE, || {
                     add(&other).or_else(|| {
                         unknown.fetch_add(1, Ordering::SeqCst);
                         None

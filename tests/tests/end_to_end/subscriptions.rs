@@ -1,5 +1,5 @@
-//! What workers hear on the bus: subjects, where each message goes to one node, and streams, which are heard
-//! once through the death of each node.
+//! Tests the `subscribe` option: each subject message is delivered through one node, and each JetStream message is
+//! processed once across node failures.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
@@ -8,7 +8,7 @@ use tests::wait::{PATIENCE, assert_eventually, until};
 
 use crate::turn;
 
-/// Keeps what it heard, by customer.
+/// Returns a script that stores the received orders by customer.
 fn listener(subscribe: &str) -> String {
     format!(
         r#"
@@ -27,10 +27,9 @@ fn heard(node: &HttpClient, customer: &str) -> Vec<Value> {
     state.cloned().unwrap_or_default()
 }
 
-/// Publishes until somebody has heard it: subjects are not kept, and the leader begins to listen soon after
-/// the deploy.
+/// Publishes until a message arrives. Subjects are not persistent, and the leader subscribes shortly after the deploy.
 fn await_listener(client: &mut NatsClient, node: &HttpClient, subject: &str) {
-    until("somebody listens", PATIENCE, || {
+    until("the subscription to start", PATIENCE, || {
         client.publish(subject, None, r#"{"customer":"probe","number":0}"#);
         (!heard(node, "probe").is_empty()).then_some(())
     });
@@ -52,19 +51,23 @@ fn what_is_published_on_a_subject_reaches_the_worker_of_its_key_once() {
     }
     client.publish("orders", None, r#"{"customer":"ann","number":99}"#);
     client.publish("orders.text", None, "no JSON");
-    assert_eventually("everything is heard", PATIENCE, || {
+    assert_eventually("all published messages", PATIENCE, || {
         let all = heard(&node, "ann").len() >= 50 && !heard(&node, "unknown").is_empty();
         all.then_some(())
     });
     let expected: Vec<Value> = (1..=50).map(Value::from).collect();
     assert_eq!(heard(&node, "ann"), expected);
     assert_eq!(heard(&node, "unknown"), ["no JSON"]);
-    // Nobody would be told that `key` has no key for it: it is kept.
+    // A publisher cannot be notified that `key` failed, so the message becomes a dead letter.
     client.publish("orders.none", None, "null");
-    let letter = assert_eventually("the message without a key to be kept", PATIENCE, || {
-        let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
-        letters.as_array().and_then(|all| all.first().cloned())
-    });
+    let letter = assert_eventually(
+        "a dead letter for the message without a key",
+        PATIENCE,
+        || {
+            let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
+            letters.as_array().and_then(|all| all.first().cloned())
+        },
+    );
     assert_eq!(letter["cause"]["code"], "E-key-failed", "{letter}");
 }
 
@@ -79,7 +82,7 @@ export const Shop = act(() => whileLoop(() => waitFor(() => true, order =>
     let orders = listener("orders.*");
     cluster.deploy(&[("orders.js", &orders), ("shop.js", publisher)]);
     let node = cluster.nodes[0].http();
-    until("the order is heard", PATIENCE, || {
+    until("the order to arrive", PATIENCE, || {
         let order = json!({ "customer": "bob", "number": 7 });
         node.post("/v1/workers/Shop/messages?wait=turn", &order)
             .expect(200);
@@ -98,7 +101,7 @@ fn a_stream_is_heard_once_through_the_death_of_each_node() {
         return;
     };
     let mut client = NatsClient::connect(cluster.bus().port());
-    // The worker is there before its stream: it is heard once it is made.
+    // The worker is deployed before its stream exists.
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
     make_stream(&mut client);
 
@@ -115,17 +118,17 @@ fn a_stream_is_heard_once_through_the_death_of_each_node() {
         numbers.sort_unstable();
         numbers
     };
-    // One of the three listens when it is killed, with messages that are not acknowledged.
+    // One of the three nodes is the consumer when it is killed, and has unacknowledged messages.
     for killed in 0..3 {
         let before = killed * 200;
         publish(&mut client, before + 1..=before + 200);
         let other = cluster.nodes[(killed as usize + 1) % 3].http();
-        assert_eventually("the first of them are heard", PATIENCE, || {
+        assert_eventually("the first orders of the batch", PATIENCE, || {
             (all(&other).len() as u64 > before).then_some(())
         });
         cluster.nodes[killed as usize].kill();
         cluster.nodes[killed as usize].restart();
-        assert_eventually("all orders so far are heard", 4 * PATIENCE, || {
+        assert_eventually("all orders published so far", 4 * PATIENCE, || {
             (all(&other).len() as u64 >= before + 200).then_some(())
         });
     }
@@ -133,7 +136,7 @@ fn a_stream_is_heard_once_through_the_death_of_each_node() {
     assert_eq!(numbers, (1..=600).collect::<Vec<u64>>());
 }
 
-/// Calls JetStream's interface.
+/// Calls the JetStream API.
 fn jetstream(client: &mut NatsClient, call: &str, body: &Value) -> Value {
     let body = if body.is_null() {
         String::new()
@@ -150,7 +153,7 @@ fn make_stream(client: &mut NatsClient) {
     make_stream_that_keeps(client, "limits");
 }
 
-/// Makes the stream; `retention` says what it keeps: `limits` everything, `workqueue` what is not acknowledged.
+/// Creates the stream. The retention `limits` keeps all messages, and `workqueue` only unacknowledged ones.
 fn make_stream_that_keeps(client: &mut NatsClient, retention: &str) {
     let stream = json!({ "name": "ORDERS", "subjects": ["orders.>"], "storage": "file", "retention": retention });
     jetstream(client, "STREAM.CREATE.ORDERS", &stream);
@@ -170,7 +173,7 @@ fn await_orders(node: &HttpClient, expected: &[u64]) {
     assert_eq!(heard(node, "ann"), expected);
 }
 
-/// One node on a bus with the stream, whose worker has heard the orders 1 to 3.
+/// Starts one node with a stream, and waits until its worker has received the orders 1 to 3.
 fn heard_three(retention: &str) -> Option<(Cluster, NatsClient)> {
     let options = Options {
         jetstream: true,
@@ -185,15 +188,19 @@ fn heard_three(retention: &str) -> Option<(Cluster, NatsClient)> {
     Some((cluster, client))
 }
 
-/// Waits until the node says that the worker hears nothing, and gives the reason.
+/// Waits until the node reports a failing subscription, and returns the reason.
 fn await_silence(node: &HttpClient) -> String {
-    until("/readyz to say what is not heard", PATIENCE, || {
-        let ready = node.get("/readyz").body;
-        let unheard = ready["unheard"].as_array()?.first()?.clone();
-        assert_eq!(ready["ready"], true, "{ready}");
-        assert_eq!(unheard["subscribe"], "jetstream:ORDERS", "{unheard}");
-        unheard["reason"].as_str().map(str::to_owned)
-    })
+    until(
+        "/readyz to report the failing subscription",
+        PATIENCE,
+        || {
+            let ready = node.get("/readyz").body;
+            let unheard = ready["unheard"].as_array()?.first()?.clone();
+            assert_eq!(ready["ready"], true, "{ready}");
+            assert_eq!(unheard["subscribe"], "jetstream:ORDERS", "{unheard}");
+            unheard["reason"].as_str().map(str::to_owned)
+        },
+    )
 }
 
 #[test]
@@ -204,13 +211,13 @@ fn a_stream_that_was_made_anew_is_heard_from_its_beginning() {
     };
     let node = cluster.any().http();
     jetstream(&mut client, "STREAM.DELETE.ORDERS", &Value::Null);
-    until("the lack of the stream to be told", PATIENCE, || {
+    until("the missing stream to be reported", PATIENCE, || {
         await_silence(&node)
             .contains("stream ORDERS does not exist")
             .then_some(())
     });
     make_stream(&mut client);
-    // The first is word for word the first of the stream before, and the others have numbers of it.
+    // The first message is identical to the first of the old stream, and the others reuse its sequence numbers.
     order(&mut client, &[1, 7, 8, 9]);
     await_orders(&node, &[1, 2, 3, 1, 7, 8, 9]);
     assert_eq!(node.get("/readyz").body["unheard"], Value::Null);
@@ -221,7 +228,7 @@ fn a_stream_that_was_made_anew_is_heard_from_its_beginning() {
     );
 }
 
-/// The consumer of the stream as JetStream shows it.
+/// Returns JetStream's description of the stream's consumer.
 fn consumer(client: &mut NatsClient) -> Value {
     let all = jetstream(client, "CONSUMER.LIST.ORDERS", &json!({}));
     assert_eq!(all["total"], 1, "{all}");
@@ -231,12 +238,12 @@ fn consumer(client: &mut NatsClient) -> Value {
 #[test]
 fn a_consumer_that_was_removed_is_made_again_and_repeats_nothing() {
     let _turn = turn();
-    // A stream that forgets what was acknowledged takes only consumers that begin at its first message.
+    // A work-queue stream accepts only consumers that start at its first message.
     for (retention, begins) in [("limits", "by_start_sequence"), ("workqueue", "all")] {
         let Some((mut cluster, mut client)) = heard_three(retention) else {
             return;
         };
-        // A node that begins to listen asks how far its consumer is.
+        // After a restart, the node reads the consumer's position.
         cluster.nodes[0].kill();
         cluster.nodes[0].restart();
         let node = cluster.any().http();

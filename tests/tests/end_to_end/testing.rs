@@ -1,5 +1,5 @@
-//! `troupe test` and `troupe new` as people use them: what a failure shows, what is refused, what is written
-//! for build servers. What the names of tests mean is tested by themselves, in the folder `testing`.
+//! Tests the output, errors and reports of `troupe test` and `troupe new`. The JavaScript tests in `testing/` cover the
+//! test API itself.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use tests::cluster::{Ended, repository, run, troupe_binary};
 use tests::wait::{PATIENCE, until};
 
-/// A folder with files, in which commands run.
+/// A temporary directory in which commands run.
 struct Folder(tempfile::TempDir);
 
 impl Folder {
@@ -302,9 +302,9 @@ fn no_test_is_an_error_that_says_where_it_looked() {
     let folder = Folder::new(&[COUNTER, ("node_modules/x/a.test.js", "test('x', () => {})")]);
     let ended = folder.troupe(&["test"]).expect_code(2);
     assert!(
-        ended.stderr.contains(
-            "no tests found: no `*.test.js` or `*.test.ts` files below `.`"
-        ),
+        ended
+            .stderr
+            .contains("no tests found: no `*.test.js` or `*.test.ts` files below `.`"),
         "{}",
         ended.stderr
     );
@@ -517,7 +517,9 @@ fn a_new_folder_is_green_from_the_start() {
     }
     let again = outer.troupe(&["new", "full"]).expect_code(1);
     assert!(
-        again.stderr.contains("`full` already exists and is not empty"),
+        again
+            .stderr
+            .contains("`full` already exists and is not empty"),
         "{}",
         again.stderr
     );
@@ -531,7 +533,7 @@ fn a_new_folder_may_be_in_typescript() {
         .expect_code(0);
     made.prints(&["run counter.test.ts", "troupe dev counter.ts"]);
     let shop = outer.0.path().join("shop");
-    // The declarations of types beside it are no scripts.
+    // The type declarations are not treated as scripts.
     let files = ["check", "counter.ts", "troupe.d.ts", "troupe-testing.d.ts"];
     let checked = troupe_in(&shop, &files).expect_code(0);
     assert!(
@@ -654,7 +656,8 @@ test('meant', async () => { const k = new Keyed({ key: 'a' }); await k.processMe
     let (state, said) = run(&["both.jsonl"]);
     assert_eq!(state, 3);
     assert!(
-        said.contains("a cluster would route these messages") && said.contains("2 instances of Keyed by `key` (a, b)"),
+        said.contains("a cluster would route these messages")
+            && said.contains("2 instances of Keyed by `key` (a, b)"),
         "{said}"
     );
     let (state, said) = run(&["both.jsonl", "--key", "a"]);

@@ -1,4 +1,4 @@
-//! Traces of three nodes in a real Jaeger: one request is one trace, across workers, nodes and a failover.
+//! Tests traces from three nodes in a real Jaeger: one request is one trace across workers, nodes and a failover.
 
 use std::time::Duration;
 
@@ -31,8 +31,8 @@ export const Echo = act(() =>
 "#,
 );
 
-/// A story through what is no turn of a worker: a service that is asked again and again, one that is built in,
-/// the bus and back, a delay, an output, a source and its reader.
+/// A story with every kind of hop besides a turn: a retried service, a built-in service, a bus subscription, a delay,
+/// the outbox, and a source with its reader.
 const AROUND: (&str, &str) = (
     "around.js",
     r#"
@@ -64,7 +64,7 @@ fn start() -> Option<(Jaeger, Cluster)> {
     Some((jaeger, Cluster::start(3, &options)?))
 }
 
-/// The workers whose turns are in the trace, by name.
+/// Returns the names of the workers that have turns in the trace.
 fn workers(trace: &Trace) -> Vec<String> {
     let name = |worker: &str| worker.split('/').next().unwrap_or("").to_owned();
     let mut found: Vec<String> = trace
@@ -78,7 +78,7 @@ fn workers(trace: &Trace) -> Vec<String> {
     found
 }
 
-/// Spans whose parent is not in the trace, but for the first.
+/// Returns the spans whose parent is missing from the trace.
 fn orphans(trace: &Trace) -> Vec<String> {
     let known: Vec<&str> = trace.spans.iter().map(|span| span.id.as_str()).collect();
     let lost = trace.spans.iter().filter(|span| {
@@ -120,7 +120,7 @@ fn a_transfer_is_one_trace_over_workers_and_nodes() {
         "LedgerService",
         "NotificationService",
     ];
-    // Where the parts of one transfer are is chance; some transfer spans several nodes.
+    // Placement depends on the keys, so try several transfers to find one that spans nodes.
     let mut spanning = None;
     for number in 0..6 {
         let order = json!({ "type": "INITIATE_TRANSFER", "id": format!("t-{number}"),
@@ -170,7 +170,7 @@ fn ledger_turns(trace: &Trace) -> usize {
         .count()
 }
 
-/// The ids of the nodes as their spans have them.
+/// Returns the node ids as they appear in spans.
 fn node_ids(cluster: &Cluster) -> Vec<String> {
     let view = cluster.any().http().get("/v1/cluster").expect(200).body;
     let nodes = view["nodes"].as_array().unwrap();
@@ -190,12 +190,12 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
     let order = json!({ "item": "lamp" });
     let sent = node.post("/v1/workers/Shop/messages?wait=turn", &order);
     let id = sent.expect(200).body["trace"].as_str().unwrap().to_owned();
-    // Nobody serves the name yet: the request waits at the home of the name.
+    // The service has not subscribed yet, so the request is queued in the name's home shard.
     let waits = |trace: &Trace| !trace.named("deliver").is_empty();
     jaeger.wait_for_trace(&id, ARRIVAL, waits);
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe("troupe.test.default.service.Prices", Some("prices"));
-    let question = service.next(PATIENCE).expect("the question");
+    let question = service.next(PATIENCE).expect("the request");
     let reply = question.reply.as_deref().unwrap();
     service.publish(reply, None, r#"{"cents":125}"#);
 
@@ -204,7 +204,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
     };
     let trace = jaeger.wait_for_trace(&id, PATIENCE, complete);
     print(&trace);
-    // What the service itself would trace hangs below a span that is there.
+    // The service's own spans would have a parent that exists.
     let parent = question.header("traceparent").unwrap();
     let parent = parent.split('-').nth(2).unwrap();
     assert!(trace.spans.iter().any(|span| span.id == parent), "{parent}");
@@ -217,7 +217,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
     for instance in trace.instances() {
         assert!(known.iter().any(|id| id == instance), "{instance}");
     }
-    // Also the stories that no client began: a daemon's start, subscriptions.
+    // Also check traces that no client started, such as daemon starts and subscriptions.
     until("all traces without orphans", PATIENCE, || {
         let all = jaeger.find("troupe", &[]);
         let whole = all.iter().all(|trace| orphans(trace).is_empty());
@@ -240,7 +240,7 @@ fn a_trace_of_a_client_is_continued() {
         r#"{"name":"a"}"#,
     );
     assert_eq!(sent.expect(200).body["trace"], trace);
-    // The door's node and the leader's node send their spans separately.
+    // The gateway's node and the leader's node export their spans separately.
     let found = jaeger.wait_for_trace(trace, ARRIVAL, |trace| {
         !trace.named("door").is_empty() && !trace.named("turn").is_empty()
     });
@@ -269,7 +269,7 @@ fn a_trace_goes_on_after_its_leader_was_killed() {
         .expect(200)
         .body;
     let id = sent["trace"].as_str().unwrap().to_owned();
-    // A node that dies takes with it what it has not sent.
+    // A killed node loses the spans that it has not exported.
     jaeger.wait_for_trace(&id, ARRIVAL, |trace| {
         workers(trace) == ["Echo", "Patient"] && orphans(trace).is_empty()
     });
@@ -291,7 +291,7 @@ fn a_trace_goes_on_after_its_leader_was_killed() {
             .into_iter()
             .filter(|turn| turn.instance != killed)
             .count();
-        // Spans that are sent again after a slow answer are there twice: what counts is whose they are.
+        // An export that is retried duplicates spans, so check their workers instead of their number.
         let turns = trace.named("turn");
         let mut workers = turns.iter().filter_map(|turn| turn.tag("troupe.worker"));
         after >= 2 && workers.any(|worker| worker == "Echo/second") && orphans(trace).is_empty()
@@ -314,7 +314,7 @@ fn a_trace_goes_on_after_its_leader_was_killed() {
     );
 }
 
-/// Sends thousands of messages in each of two rounds, and then one that nobody wants.
+/// Sends thousands of messages in each of two rounds, and then one that matches no wait.
 const BURST: (&str, &str) = (
     "burst.js",
     r#"
@@ -352,7 +352,10 @@ fn the_story_of_a_late_message_has_it_with_its_causes() {
     let messages = story.body["messages"].as_array().unwrap();
     assert!(messages.len() <= 10_000, "{}", messages.len());
     let find = |id: &Value| messages.iter().find(|message| message["id"] == *id);
-    let second = &find(&json!(last)).expect("the message asked for")["cause"];
+    let second = &find(&json!(last)).expect("the requested message")["cause"];
     assert_eq!(find(second).expect("its cause")["cause"], first);
-    assert!(find(&first).is_some(), "the first of the story");
+    assert!(
+        find(&first).is_some(),
+        "the story includes its first message"
+    );
 }

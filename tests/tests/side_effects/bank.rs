@@ -13,7 +13,7 @@ pub(crate) struct Bank {
     random: Random,
     /// The ledger: the keys of the requests that were performed.
     pub performed: BTreeSet<StepKey>,
-    /// Answers that have not been delivered.
+    /// Replies that have not been delivered.
     pub answers: Vec<(MessageId, RequestEvent)>,
     /// Requests that the shard has dispatched for the first time, until the harness takes them.
     pub first_dispatches: Vec<Dispatch>,

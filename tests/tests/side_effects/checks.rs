@@ -74,7 +74,7 @@ fn is_undone_twice(trace: &Trace, undo: &Entry, step: Id) -> bool {
             _ => false,
         };
     }
-    // A run that waited for a call which an edit has replaced takes the reply for that of the new call.
+    // If an edit replaced a pending call, the run treats the old call's reply as that of the new one.
     !done.is_empty()
         && undone.intersection(&trace.performed).count()
             > done.intersection(&trace.performed).count()

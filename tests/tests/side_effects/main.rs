@@ -95,11 +95,14 @@ fn no_case_violates_a_guarantee() {
 #[test]
 fn rare_cases_violate_no_guarantee() {
     for (seed, situation) in [
-        (6_666, "the refusal of one attempt overtakes the next"),
+        (6_666, "the rejection of one attempt overtakes the next"),
         (86_365, "a migration removes the timeout of an open call"),
         (43_936, "a request is edited, and later put into a retry"),
-        (28_566, "two migrations add a step at the same place"),
-        (60_267, "a message moves to the former place of a request"),
+        (28_566, "two migrations add a step at the same position"),
+        (
+            60_267,
+            "a message moves to the former position of a request",
+        ),
         (68_823, "a repetition of a performed step times out"),
     ] {
         let world = run(seed, LATEST, AcceptedRisks::default());

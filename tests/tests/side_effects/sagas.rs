@@ -12,7 +12,7 @@ use vm::migration::{AcceptedRisks, Plan};
 use vm::semantics::LATEST;
 use vm::{BuildLimits, Data, Intent, Program, Source};
 
-/// Answers at once, except that it refuses requests that contain `refuse` and ignores those that contain `hang`.
+/// Replies at once, but rejects requests that contain `refuse` and ignores those that contain `hang`.
 #[derive(Default)]
 struct Service {
     requests: Vec<String>,

@@ -1,4 +1,4 @@
-//! Generated scripts: the tree of commands, its JavaScript, and where each step stands in it.
+//! Generated scripts: the tree of commands, its JavaScript, and the location of each step.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -14,7 +14,7 @@ pub(crate) struct Step {
     pub call: Option<&'static str>,
     /// Fields of the request that do not identify the step.
     pub fields: Vec<(&'static str, &'static str)>,
-    /// Whether it has an undo when it stands in a saga.
+    /// Whether it has an undo when it is inside a saga.
     pub has_undo: bool,
 }
 
@@ -24,7 +24,7 @@ pub(crate) enum Block {
     Retry,
     Catch,
     Saga,
-    /// So many items, so many at a time.
+    /// A loop with this many items and this concurrency.
     Each(usize, usize),
     Race,
     Parallel,
@@ -50,7 +50,7 @@ pub(crate) struct Script {
     pub options: &'static str,
 }
 
-/// Where a node stands in one version.
+/// The location of a node in one version.
 #[derive(Clone, Debug)]
 pub(crate) struct Location {
     pub line: usize,

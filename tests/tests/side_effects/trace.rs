@@ -17,7 +17,7 @@ pub(crate) enum Action {
     /// A saga has ended without a failure.
     Commit(Id),
     Spawn(Id, Address),
-    /// The run took the version of this entry, and waits at this line of it.
+    /// The run migrated to this entry's version, and waits at this line.
     Move(usize),
     /// An operator killed or restarted the run.
     Kill,

@@ -36,7 +36,7 @@ pub(crate) struct World {
     programs: Vec<Program>,
     roots: Vec<Address>,
     restarts: BTreeMap<Address, u32>,
-    /// The calls that began before the current step.
+    /// The calls that started before the current step.
     calls: BTreeSet<CallId>,
     now_ms: u64,
     pub trace: Trace,

@@ -1,8 +1,7 @@
-//! Backups: cuts at any time, while the world is in trouble, and what a cluster comes to that is restored from one.
+//! Takes backups at random times during faults, then restores and checks each one.
 //!
-//! Before it: a world that works. After it: a verdict. Guarantees: the restored state is computed as a restore
-//! does it, from a replica's earlier state and the log up to the cut; then it is driven to rest on its own.
-//! Leaves to others: the file, which holds both.
+//! As in a real restore, a shard's state is rebuilt from a replica's earlier state and the log up to the cut. The
+//! backup file format is not covered.
 
 use std::collections::BTreeSet;
 
@@ -25,15 +24,15 @@ use crate::{NODES, checks};
 const BACKUPS_MAX: usize = 3;
 const RESTORED: ClusterId = ClusterId([8; 16]);
 const NEW_LIFE: Incarnation = Incarnation(2);
-/// Rounds in which a restored cluster comes to rest.
+/// The maximum number of rounds for a restored cluster to become idle.
 const ROUNDS: usize = 10_000;
 
-/// A backup that was begun.
+/// A started backup.
 pub(crate) struct Backup {
     number: u64,
-    /// A state of each shard from before the cut: how many entries it has, and its content.
+    /// A state of each shard from before the cut: its applied index and its contents.
     views: Vec<(usize, Vec<Pair>)>,
-    /// Transfers that were acknowledged before it began.
+    /// The transfers that were acknowledged before it started.
     done: BTreeSet<String>,
 }
 
@@ -55,7 +54,7 @@ impl World {
         let finished = self.clients.iter().flat_map(|client| &client.finished);
         let done = finished.filter(|(_, verdict)| *verdict == Verdict::Done);
         self.backups.push(Backup {
-            // No two have the same number: a cut that was begun for another may be from before this one began.
+            // Each backup needs its own number, because the cut of another may predate its start.
             number: self.backups.len() as u64 + 1,
             views,
             done: done.map(|(transfer, _)| transfer.tag.clone()).collect(),
@@ -64,7 +63,7 @@ impl World {
         self.ask_for_cuts();
     }
 
-    /// Asks for the last cut where it is not known to be made; some are asked, and the others hear of it.
+    /// Requests the latest cut from some of the shards that lack it. The others learn of it through their channels.
     pub(crate) fn ask_for_cuts(&mut self) {
         let Some(number) = self.backups.last().map(|backup| backup.number) else {
             return;
@@ -96,7 +95,7 @@ impl World {
 }
 
 impl Backup {
-    /// Restores it, and lets the new cluster come to rest.
+    /// Restores the backup, runs the new cluster until it is idle, and checks it.
     pub(crate) fn check(&self, world: &World) {
         let shards = (0..world.groups.len()).map(|at| self.restored(world, at));
         let mut restored = Restored {
@@ -114,7 +113,7 @@ impl Backup {
         }
     }
 
-    /// One shard as it was at the cut, in its next life, with the number of its entries.
+    /// Returns a shard as of the cut, in its next incarnation, with its applied index.
     fn restored(&self, world: &World, at: usize) -> (Shard, u64) {
         let group = &world.groups[at];
         let (held, content) = &self.views[at];
@@ -147,7 +146,7 @@ impl Backup {
     }
 }
 
-/// A cluster of one node on a bus that loses nothing.
+/// A single-node cluster on a reliable bus.
 struct Restored {
     shards: Vec<(Shard, u64)>,
     now_ms: u64,
@@ -186,7 +185,7 @@ impl Restored {
                 return;
             }
         }
-        panic!("the restored cluster comes to rest");
+        panic!("the restored cluster never became idle");
     }
 
     fn perform(&mut self, at: usize, action: Action) {

@@ -1,17 +1,14 @@
-//! The model bus: loses, repeats, delays and so reorders.
-//!
-//! Before it: doors and leaders. After it: leaders and doors. Guarantees: nothing, which is the
-//! point; after healing it only delays. Leaves to others: exactly once.
+//! A model bus that loses, duplicates, delays and reorders packets. After healing it loses none.
 
 use cluster::Command;
 use cluster::outcome::Outcome;
 
 use crate::random::Random;
 
-/// Where an answer goes.
+/// The recipient of a response.
 #[derive(Clone, Debug)]
 pub(crate) enum ReplyTo {
-    /// A client's request, by its number at this attempt.
+    /// A client, with the id of its current request.
     Gateway {
         client: usize,
         request: transport::MessageId,
@@ -22,28 +19,27 @@ pub(crate) enum ReplyTo {
         node: usize,
         target: u32,
     },
-    /// Nobody waits.
+    /// No response is expected.
     Nobody,
 }
 
-/// What travels.
 #[derive(Clone, Debug)]
 pub(crate) enum Packet {
-    /// Commands for whoever leads the shard, in this order; this node is asked. The last one's outcome is the answer.
+    /// Commands for a shard, sent to a node that may be its leader. The response is the outcome of the last one.
     Ask {
         shard: u32,
         node: usize,
         commands: Vec<Command>,
         reply_to: ReplyTo,
     },
-    /// The answer; none where the node does not lead.
+    /// A response. The outcome is `None` if the node is not the leader.
     Answer {
         to: ReplyTo,
         outcome: Option<Outcome>,
     },
 }
 
-/// How bad the bus is.
+/// The fault rates of the bus.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Weather {
     pub(crate) lost_percent: u64,
@@ -79,7 +75,7 @@ impl Bus {
         }
     }
 
-    /// The next packet that is due.
+    /// Returns the next packet that is due.
     pub(crate) fn receive(&mut self, now_ms: u64) -> Option<Packet> {
         let due = self.in_flight.iter().enumerate();
         let (at, _) = due

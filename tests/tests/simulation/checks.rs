@@ -1,8 +1,5 @@
-//! What must hold when everything has come to rest, read from the shards' own history.
-//!
-//! Before it: a healed, quiet world. After it: a verdict. Guarantees: exactly once (against what
-//! the clients were told), order of each pair, conservation, equal replicas.
-//! Leaves to others: agreement at each entry, which the world checks as it goes.
+//! The invariants of a healed, idle world, checked against the shards' history: exactly-once processing, ordering
+//! between each pair of instances, conservation of money, and equal replicas.
 
 use std::collections::BTreeMap;
 
@@ -24,10 +21,10 @@ pub(crate) struct Seen {
     stands: bool,
 }
 
-/// Which messages of which transfers were applied where.
+/// The applied messages, by tag.
 type Arrivals = BTreeMap<String, Vec<Seen>>;
 
-/// Gives how many past states were computed.
+/// Checks all invariants. Returns the number of past states that were replayed.
 pub(crate) fn check(world: &World) -> u64 {
     let groups = world.groups.iter();
     let shards = groups.filter_map(|group| group.replicas[0].shard.as_ref());
@@ -40,7 +37,7 @@ pub(crate) fn check(world: &World) -> u64 {
     world.past.check(&shards)
 }
 
-/// What holds of shards of this world that have come to rest, whatever clients were told.
+/// Checks the invariants that do not depend on the outcomes that clients saw.
 pub(crate) fn consistent(world: &World, shards: &[&Shard]) -> Arrivals {
     let seen = history(shards);
     no_dead_letters(shards);
@@ -52,12 +49,12 @@ pub(crate) fn consistent(world: &World, shards: &[&Shard]) -> Arrivals {
     seen
 }
 
-/// How often a message was applied.
+/// Returns how often a message was applied.
 pub(crate) fn count(seen: &Arrivals, tag: &str) -> usize {
     seen.get(tag).map_or(0, Vec::len)
 }
 
-/// Nothing here has a reason to become a dead letter, but what was asked to trap.
+/// Checks that only messages that request a failure became dead letters.
 fn no_dead_letters(shards: &[&Shard]) {
     for shard in shards {
         for (number, letter) in query::dead_letters(shard.store(), 0, 1000).unwrap() {
@@ -68,7 +65,7 @@ fn no_dead_letters(shards: &[&Shard]) {
     }
 }
 
-/// The tag of a message: its last key.
+/// Returns the tag and sender of a message. A model message's tag is its last key.
 fn tag(record: &HistoryRecord, is_script: bool) -> Option<(String, Option<Address>)> {
     let TurnInput::Message { from, body, .. } = &record.input else {
         return None;
@@ -113,21 +110,21 @@ fn history(shards: &[&Shard]) -> Arrivals {
     seen
 }
 
-/// What clients were told of their transfers is so.
+/// Checks that each transfer's effect matches the outcome that its client saw.
 fn exactly_once(world: &World, seen: &Arrivals) {
     for client in &world.clients {
         for (transfer, verdict) in &client.finished {
             let (tag, taken) = (&transfer.tag, count(seen, &transfer.tag));
             match verdict {
                 Verdict::Done => assert_eq!(taken, 1, "{tag} was acknowledged"),
-                Verdict::Refused => assert_eq!(taken, 0, "{tag} was refused"),
+                Verdict::Refused => assert_eq!(taken, 0, "{tag} was rejected"),
                 Verdict::Unknown => assert!(taken <= 1, "{tag} happened {taken} times"),
             }
         }
     }
 }
 
-/// A transfer happened once or not at all, and what it sent arrived as often as it was sent.
+/// Checks that each transfer was applied at most once, and that its message arrived exactly if it was sent.
 fn sent_once(world: &World, seen: &Arrivals) {
     let transfers = world.clients.iter().flat_map(|client| &client.finished);
     for tag in transfers.map(|(transfer, _)| &transfer.tag) {
@@ -139,19 +136,19 @@ fn sent_once(world: &World, seen: &Arrivals) {
         let expected = usize::from(taken == 1 && stands);
         assert_eq!(
             given, expected,
-            "what {tag} sent arrived as often as it was sent"
+            "the message of {tag} must arrive exactly if it was sent"
         );
     }
 }
 
-/// What one account sent to another was taken in the order in which it was sent.
+/// Checks that messages from one account to another were processed in the order sent.
 fn order(seen: &Arrivals) {
     let mut pairs: BTreeMap<(Address, Address, bool), Vec<(u64, u64)>> = BTreeMap::new();
     for (tag, arrivals) in seen {
         let Some(sender) = tag.strip_suffix('>') else {
             continue;
         };
-        // What goes by the bare name goes by the name's home, and may pass what goes straight.
+        // Messages to a bare name go through the name's home shard, so they are not ordered with direct ones.
         for arrival in arrivals {
             let Some(from) = &arrival.from else { continue };
             let sent = seen.get(sender).and_then(|seen| seen.first());
@@ -188,10 +185,10 @@ fn conservation(shards: &[&Shard]) {
             sum += run.map_or(0, |run| run.count);
         }
     }
-    assert_eq!(sum, 0, "what one account gave another has");
+    assert_eq!(sum, 0, "the balances must sum to zero");
 }
 
-/// The function of each till says what the till holds, and the function of all of them their sum.
+/// Checks that each `Mirror` equals its till, and that `Total` equals their sum.
 fn functions_are_up_to_date(shards: &[&Shard]) {
     let mut tills: BTreeMap<String, i64> = BTreeMap::new();
     let mut mirrors: BTreeMap<String, i64> = BTreeMap::new();
@@ -229,7 +226,7 @@ fn functions_are_up_to_date(shards: &[&Shard]) {
     }
 }
 
-/// Each till is found by what it holds, and by nothing that it held before.
+/// Checks that each till is found by its current labels, and by no stale ones.
 fn labels_are_up_to_date(shards: &[&Shard]) {
     let namespace = Namespace::default();
     let found = |shard: &Shard, name: &str, value: String| {

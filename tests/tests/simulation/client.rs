@@ -1,8 +1,7 @@
-//! Clients that transfer between accounts, and what they know of each: done, refused, or unknown.
+//! Clients that transfer money between accounts and record each outcome.
 //!
-//! Before it: the seed. After it: the oracle in `checks`. Guarantees: each client does one thing at
-//! a time, repeats it inside its door under the same sequence, and perhaps once more through
-//! another door under its idempotency key. Leaves to others: judging.
+//! A client has one request at a time. Its gateway retries it under the same sequence number. With an idempotency key,
+//! the client may also retry through other gateways.
 
 use cluster::Command;
 use cluster::command::{GatewayHeader, GatewaySequence, Idempotency, SendRequest};
@@ -16,17 +15,17 @@ use crate::{CLUSTER, SHARDS, scripts};
 
 pub(crate) const ACCOUNTS: u64 = 6;
 
-/// Ends the tag of a transfer whose target is named without its key.
+/// The suffix of the tag of a transfer whose target is a bare name.
 pub(crate) const BARE: char = 'b';
 
-/// What a client knows.
+/// The outcome of a transfer, as the client knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// It was acknowledged.
     Done,
-    /// It was refused, so it must not have happened.
+    /// It was rejected, so it must not have been applied.
     Refused,
-    /// Nobody answered in time.
+    /// The request timed out.
     Unknown,
 }
 
@@ -54,11 +53,11 @@ pub(crate) struct Request {
     pub(crate) request: MessageId,
     pub(crate) gives_up_ms: u64,
     pub(crate) again_ms: u64,
-    /// Attempts through further doors that are left; only with an idempotency key.
+    /// The remaining attempts through other gateways. They need an idempotency key.
     gateways_left: u64,
 }
 
-/// The doors' counters: one for each node, raised with its incarnation.
+/// A gateway's counters. The sequence restarts with each incarnation.
 #[derive(Clone, Debug)]
 pub(crate) struct Gateway {
     pub(crate) incarnation: u32,
@@ -85,7 +84,7 @@ impl Client {
         self.left == 0 && self.current.is_none()
     }
 
-    /// Begins the next transfer.
+    /// Starts the next transfer.
     pub(crate) fn begin(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
         self.left -= 1;
         self.made += 1;
@@ -103,7 +102,7 @@ impl Client {
         now_ms: u64,
     ) {
         let header = header(&mut gateways[self.gateway], self.gateway, &transfer, now_ms);
-        // The id is of door, life and sequence: an answer to another request is not taken for it.
+        // The id derives from gateway, incarnation and sequence, so responses to different requests cannot be confused.
         let request = header.stamp.id;
         let command = Command::Send(SendRequest {
             gateway: header,
@@ -121,25 +120,25 @@ impl Client {
         });
     }
 
-    /// An answer to a request; late ones of earlier requests are nothing to it.
+    /// Handles a response, ignoring late ones for earlier requests.
     pub(crate) fn answered(&mut self, request: MessageId, outcome: Option<Outcome>) {
         let Some(current) = &self.current else { return };
         if current.request != request {
             return;
         }
         match outcome {
-            // The node does not lead: ask on.
+            // The node is not the leader; keep retrying.
             None => {}
             Some(Outcome::Accepted(_)) => self.finish(Verdict::Done),
             Some(Outcome::Rejected(refusal)) if refusal.code == cluster::codes::OUTCOME_UNKNOWN => {
                 self.finish(Verdict::Unknown);
             }
             Some(Outcome::Rejected(_)) => self.finish(Verdict::Refused),
-            Some(other) => panic!("no answer to a request: {other:?}"),
+            Some(other) => panic!("unexpected outcome of a request: {other:?}"),
         }
     }
 
-    /// Gives up through this door: through another one with a key, else for good.
+    /// Abandons the current attempt. With an idempotency key, retries through the next gateway.
     pub(crate) fn give_up(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
         let Some(current) = self.current.take() else {
             return;
@@ -160,7 +159,7 @@ impl Client {
 
     fn finish(&mut self, verdict: Verdict) {
         if let Some(current) = self.current.take() {
-            // With a key, an earlier attempt may have happened although the last was refused.
+            // With a key, an earlier attempt may have been applied although the last one was rejected.
             let unsure = current.transfer.with_key && current.gateways_left < 2;
             let verdict = match verdict {
                 Verdict::Refused if unsure => Verdict::Unknown,
@@ -200,7 +199,7 @@ pub(crate) fn header(
     }
 }
 
-/// A random transfer: an account takes off its count what another adds.
+/// Generates a transfer, which subtracts from one account and adds to another.
 fn transfer(random: &mut Random, mut tag: String) -> Transfer {
     let (from, to) = (
         account(random.below(ACCOUNTS)),
@@ -233,7 +232,7 @@ fn transfer(random: &mut Random, mut tag: String) -> Transfer {
     }
 }
 
-/// The same for model workers, with something besides now and then.
+/// Generates a transfer for model workers, sometimes with an extra action.
 fn steps(random: &mut Random, accounts: (&str, &str, Option<String>), tag: &str) -> Vec<Do> {
     let (from, to, target) = accounts;
     let key = |key: &str| Do::Key(key.to_owned());

@@ -1,8 +1,5 @@
-//! The leader's driver: carries out actions, as the real one does, and may forget at any time.
-//!
-//! Before it: actions of `Shard::apply`, or `rebuild_actions` of a new leader. After it: the bus,
-//! and commands at its own leader. Guarantees: only what was committed is sent.
-//! Leaves to others: repeating what the bus lost (`renew`, now and then).
+//! A model of the leader's driver, which performs the actions of committed entries. It may be discarded and rebuilt
+//! from state at any time, which also resends lost packets.
 
 use cluster::Command;
 use cluster::action::{Action, ChannelBatch};
@@ -16,7 +13,7 @@ use transport::Incarnation;
 use crate::bus::{Packet, ReplyTo};
 use crate::random::Random;
 
-/// What a leader has in hand.
+/// A leader's pending actions.
 #[derive(Default)]
 pub(crate) struct Driver {
     pub(crate) timer_ms: Option<u64>,
@@ -26,7 +23,7 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    /// Takes actions over.
+    /// Queues actions.
     pub(crate) fn take(&mut self, actions: Vec<Action>) {
         for action in actions {
             match action {
@@ -34,7 +31,7 @@ impl Driver {
                 Action::Timer { at_ms } => self.timer_ms = Some(at_ms),
                 Action::Dispatch(call) => self.calls.push(call),
                 Action::Continue => self.go_on = true,
-                // Shards here follow the latest version from their first entry on.
+                // These occur only under old semantics versions, or need no model.
                 Action::Perform(_) | Action::AbandonRequest(_) => {}
                 Action::Output(_)
                 | Action::Turn(_)
@@ -49,7 +46,7 @@ impl Driver {
         }
     }
 
-    /// The commands that the leader proposes now.
+    /// Returns the commands that are due.
     pub(crate) fn due(&mut self, now_ms: u64) -> Vec<Command> {
         let mut due = Vec::new();
         if self.timer_ms.is_some_and(|at_ms| at_ms <= now_ms) {
@@ -62,7 +59,7 @@ impl Driver {
         due
     }
 
-    /// The batches to be sent: to any node, because who leads the target is a guess.
+    /// Returns the packets to send. Each goes to a random node, because the target's leader is unknown.
     pub(crate) fn packets(
         &mut self,
         random: &mut Random,
@@ -91,7 +88,7 @@ impl Driver {
             .collect()
     }
 
-    /// What external services said: an answer, an acknowledgement, that they work on it, an error, or nothing.
+    /// Returns a random report for each service request: a reply, an acknowledgement, progress, an error or a timeout.
     pub(crate) fn answers(&mut self, random: &mut Random, silent_percent: u64) -> Vec<Command> {
         let calls = std::mem::take(&mut self.calls).into_iter();
         let event = |call: &Dispatch, random: &mut Random| match random.below(100) {
@@ -116,7 +113,7 @@ impl Driver {
     }
 }
 
-/// A batch, as its target takes it.
+/// Converts a batch to the command for its target shard.
 pub(crate) fn deliver(
     source: u32,
     source_incarnation: Incarnation,
@@ -131,7 +128,7 @@ pub(crate) fn deliver(
     })
 }
 
-/// The acknowledgement that follows from the number that a target expects.
+/// Builds the acknowledgement from the next number that the target expects.
 pub(crate) fn acked(target: u32, target_incarnation: Incarnation, expects: u64) -> Command {
     Command::ChannelAcked(ChannelAcked {
         target: transport::ShardId(target),

@@ -1,7 +1,4 @@
-//! Timers across a failover: a script that rests after a failure, and one that pauses, go on under another leader.
-//!
-//! Before it: a world whose script is deployed. After it: the real shards, as in `world`. Guarantees: what a new
-//! leader owes is found in state alone. Leaves to others: everything by chance (`world`).
+//! Tests that a new leader rebuilds backoff and delay timers from state alone.
 
 use cluster::action::Action;
 use cluster::command::SendRequest;
@@ -51,7 +48,7 @@ impl Case {
         }
     }
 
-    /// Everything in the leader's log is committed and applied, wherever a node is up.
+    /// Commits the leader's whole log and applies it on every running node.
     fn settle(&mut self) {
         let leader = self.leader;
         let group = self.group();
@@ -72,7 +69,7 @@ impl Case {
         self.settle();
     }
 
-    /// A message that pauses the till, and then fails until a time.
+    /// Sends a message that delays the till, and makes it fail if the time is before `until_ms`.
     fn tell(&mut self, tag: &str, rest_ms: u64, until_ms: u64) {
         let message = json!({
             "to": "a0", "tag": tag, "amount": 1, "rest": rest_ms, "bare": false, "pay": null, "until": until_ms,
@@ -92,7 +89,7 @@ impl Case {
         }));
     }
 
-    /// The leader is lost, and `next` leads. Gives when its timer is due.
+    /// Crashes the leader and elects `next`. Returns when its timer is due.
     fn fail_over(&mut self, next: usize) -> u64 {
         let (lost, stamp) = (self.leader, self.stamp());
         let group = self.group();
@@ -127,17 +124,20 @@ fn a_till_that_failed_goes_on_under_another_leader() {
     case.now_ms += 5;
     case.propose(Command::TimerFired);
     let (view, count) = case.view();
-    assert!(view.backoff_until_ms.is_some(), "it rests: {view:?}");
+    assert!(
+        view.backoff_until_ms.is_some(),
+        "expected a backoff: {view:?}"
+    );
     assert_eq!(count, 2);
     let due_ms = case.fail_over(1);
     assert_eq!(Some(due_ms), view.backoff_until_ms);
     case.tell("waiting", 0, 0);
-    assert_eq!(case.view().0.mailbox, 1, "it still rests");
+    assert_eq!(case.view().0.mailbox, 1, "the backoff continues");
     case.now_ms = due_ms;
     case.propose(Command::TimerFired);
     let (view, count) = case.view();
     assert_eq!((view.mailbox, view.backoff_until_ms), (0, None));
-    assert_eq!(count, 3, "its state is that of before the failure");
+    assert_eq!(count, 3, "the state from before the failure is kept");
 }
 
 #[test]

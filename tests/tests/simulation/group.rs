@@ -1,8 +1,7 @@
-//! A shard's group on the model log: three replicas, elections, entries that a crash loses.
+//! A model of a raft group whose replicas run the real `Shard::apply`.
 //!
-//! Before it: commands at the leader. After it: the real `Shard::apply` over the real model store.
-//! Guarantees (what raft gives): an entry is committed once it is flushed on a quorum in its
-//! leader's term; what is committed is in every later leader's log. Leaves to others: raft itself.
+//! An entry is committed once a quorum has flushed it in its leader's term, and every later leader has all committed
+//! entries.
 
 use std::collections::BTreeMap;
 
@@ -24,19 +23,19 @@ pub(crate) struct Logged {
     pub(crate) entry: Bytes,
 }
 
-/// A leader's own state; gone when it learns of a later term, or crashes.
+/// A leader's volatile state, dropped when it sees a later term or crashes.
 #[derive(Default)]
 pub(crate) struct Leader {
     pub(crate) term: u64,
     pub(crate) pending: Vec<(Command, ReplyTo)>,
     pub(crate) waiting: BTreeMap<u64, Vec<ReplyTo>>,
-    /// The first entry of its term: once it is applied, the leader knows what it owes.
+    /// The first entry of its term. Once that is applied, the leader can rebuild its pending actions.
     pub(crate) first_index: u64,
     pub(crate) driver: Option<Driver>,
 }
 
 impl Leader {
-    /// Proposes commands in their order; the outcome of the last is the answer.
+    /// Proposes commands in order. The response is the outcome of the last one.
     pub(crate) fn ask(&mut self, commands: Vec<Command>, reply_to: ReplyTo) {
         let unanswered = commands.into_iter().map(|one| (one, ReplyTo::Nobody));
         self.pending.extend(unanswered);
@@ -73,20 +72,20 @@ impl Replica {
         self.applied = shard.store().committed() as usize;
         assert!(
             self.applied <= self.log.len(),
-            "the log has what the store has"
+            "the store must not be ahead of the log"
         );
         self.committed = self.applied;
         self.shard = Some(shard);
     }
 
-    /// Loses what was not flushed of the log. The store loses its own part beside.
+    /// Loses a random part of the unflushed log. The store crashes separately.
     pub(crate) fn crash(&mut self, random: &mut Random, lies: bool) {
         self.shard = None;
         self.leader = None;
         let unflushed = (self.log.len() - self.flushed) as u64;
         let mut kept = self.flushed + random.below(unflushed + 1) as usize;
         if lies {
-            // A disk whose flush did nothing for the last entries.
+            // The seeded bug: the last flushes had no effect.
             kept = kept.saturating_sub(random.below(4) as usize);
         }
         self.log.truncate(kept);
@@ -102,7 +101,7 @@ impl Replica {
         (term, self.log.len())
     }
 
-    /// Applies the next entry that is committed and flushed here. Its index, entry and result.
+    /// Applies the next committed and locally flushed entry. Returns its index, the entry and the result.
     pub(crate) fn apply_next(&mut self) -> Option<(u64, Entry, Applied)> {
         if self.applied >= self.committed.min(self.flushed) {
             return None;
@@ -138,14 +137,14 @@ impl Group {
         self.replicas.len() / 2 + 1
     }
 
-    /// The node that leads in the latest term, as far as there is one.
+    /// Returns the leader with the latest term, if any.
     pub(crate) fn leader(&self) -> Option<usize> {
         let leads = |at: &usize| self.replicas[*at].leader.is_some();
         let term = |at: &usize| self.replicas[*at].leader.as_ref().map(|leader| leader.term);
         (0..self.replicas.len()).filter(leads).max_by_key(term)
     }
 
-    /// Lets `candidate` stand, with the votes of those that it can reach.
+    /// Holds an election among the nodes that `candidate` can reach. Returns whether it won.
     pub(crate) fn elect(&mut self, candidate: usize, reaches: &[bool], stamp: EntryStamp) -> bool {
         if !self.replicas[candidate].is_alive() {
             return false;
@@ -193,7 +192,7 @@ impl Group {
         leader.waiting.insert(replica.log.len() as u64, replies);
     }
 
-    /// The leader at `from` brings the log of `to` on, a few entries at a time.
+    /// Replicates up to `entries_max` entries from the leader `from` to `to`.
     pub(crate) fn replicate(&mut self, from: usize, to: usize, entries_max: usize) {
         let source = &self.replicas[from];
         let Some(term) = source.leader.as_ref().map(|leader| leader.term) else {
@@ -228,7 +227,10 @@ impl Group {
         }
         let matching = common + news.len();
         if !news.is_empty() && common < target.log.len() {
-            assert!(common >= target.applied, "what is applied is never cut");
+            assert!(
+                common >= target.applied,
+                "applied entries are never truncated"
+            );
             target.log.truncate(common);
             target.flushed = target.flushed.min(common);
         }
@@ -236,8 +238,7 @@ impl Group {
         target.committed = target.committed.max(committed.min(matching));
     }
 
-    /// Gives a replica that is down the content of one that is further on, as a snapshot, and with
-    /// it the log below: both are durable when it comes up.
+    /// Durably installs a snapshot and the matching log from a more advanced replica on a stopped one.
     pub(crate) fn install_snapshot(&mut self, at: usize, stores: &MemoryStores) {
         let further = |from: &&Replica| from.is_alive() && from.applied > self.replicas[at].flushed;
         let Some(from) = self.replicas.iter().find(further) else {
@@ -262,7 +263,7 @@ impl Group {
         }
     }
 
-    /// The leader commits what a quorum that follows it has flushed, if it is of its own term.
+    /// Commits the entries of the leader's term that a quorum has flushed.
     pub(crate) fn commit(&mut self, at: usize) {
         let Some(term) = self.replicas[at].leader.as_ref().map(|leader| leader.term) else {
             return;

@@ -1,12 +1,11 @@
-//! Simulation of the pure core: real shards on a model log, bus and store, everything from one seed.
+//! Seeded simulation of the deterministic core: real shards on a model log, bus and store.
 //!
-//! A bus that loses, repeats and reorders; leaders that crash or are deposed and still send; logs and
-//! stores that lose what was not flushed. Checked: what a client was told holds exactly once, order
-//! of each pair, conservation, equal state of all replicas after every entry, that everything
-//! comes to rest once the world is healed, and that each backup that was made meanwhile, restored, does so too.
+//! The bus loses, duplicates and reorders packets. Leaders crash, or are deposed and keep sending. Logs and stores lose
+//! unflushed data. The checks cover exactly-once processing, ordering, conservation, equal replicas after every entry,
+//! liveness after healing, and restored backups.
 //!
-//! Seeds are tried for a time (`tests::budget`). `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_SIMULATION_SEED=S`
-//! one, `TROUPE_SIMULATION_TRACE=1` prints its events.
+//! Seeds are tried for a time budget. `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_TEST_SEED=S` runs one, and
+//! `TROUPE_SIMULATION_TRACE=1` prints its events.
 
 #![allow(clippy::unwrap_used)]
 
@@ -36,19 +35,19 @@ pub(crate) const CLIENTS: usize = 4;
 pub(crate) const TRANSFERS: u64 = 8;
 pub(crate) const CLUSTER: ClusterId = ClusterId([9; 16]);
 
-/// Events in which things go wrong, and events after it that must be enough to come to rest.
+/// The number of events with faults, and the maximum number after them until the world is idle.
 const TROUBLED_EVENTS: u64 = 4_000;
 const HEALED_EVENTS: u64 = 100_000;
 /// How long seeds are tried.
 const SECONDS: u64 = 20;
-/// Seeds within which each seeded bug must show.
+/// Each seeded bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 100;
 
 pub(crate) fn node_id(node: usize) -> NodeId {
     NodeId(node as u64 + 1)
 }
 
-/// What a run came to.
+/// The statistics of a run.
 #[derive(Debug, PartialEq, Eq)]
 struct Report {
     trace: blake3::Hash,
@@ -56,9 +55,9 @@ struct Report {
     applied: u64,
     done: usize,
     unknown: usize,
-    /// Instances that took another script.
+    /// Migrated instances.
     moved: u64,
-    /// Past states that were computed.
+    /// Replayed past states.
     past: u64,
 }
 
@@ -70,7 +69,7 @@ fn run(seed: u64, bug: Bug) -> Report {
     world.heal();
     let mut left = HEALED_EVENTS;
     while !world.is_quiet() {
-        assert!(left > 0, "the healed world comes to rest");
+        assert!(left > 0, "the healed world never became idle");
         for _ in 0..200 {
             world.step();
         }
@@ -96,7 +95,7 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Runs a seed, and says how to run it again if it fails.
+/// Runs a seed. If it fails, prints how to reproduce it.
 fn run_or_say(seed: u64) -> Report {
     match catch_unwind(AssertUnwindSafe(|| run(seed, Bug::None))) {
         Ok(report) => report,
@@ -138,11 +137,14 @@ fn seeds() {
     }
     println!("{runs} seeds, {applied} entries applied, {done} done, {unknown} unknown");
     println!("{moved} instances moved to another script, {past} past states computed");
-    assert!(moved > 0 && past > 0, "something moves, and has a past");
+    assert!(
+        moved > 0 && past > 0,
+        "no instance was migrated or replayed"
+    );
     assert!(done > unknown, "most transfers are acknowledged");
 }
 
-/// How many seeds it takes to find a bug.
+/// Returns the first seed that exposes a bug.
 fn caught(bug: Bug) -> Option<u64> {
     let quiet = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));

@@ -1,7 +1,4 @@
-//! What instances were at moments of the run, held against what their history gives when it is run again.
-//!
-//! Before it: replicas that apply entries. After it: the end of the run. Guarantees: each past state is computed from
-//! the instance's beginning, and is the same to the byte. Leaves to others: frames (`cluster`).
+//! Samples instance snapshots during a run, and checks that replaying history reproduces them byte for byte.
 
 use std::collections::BTreeMap;
 
@@ -14,17 +11,16 @@ use transport::{Address, Namespace};
 
 use crate::scripts::{COURIER, engine};
 
-/// One instance is looked at after so many entries.
+/// One instance is sampled after every this many entries.
 const EVERY: u64 = 5;
-/// Instances that a shard has here at most.
+/// The maximum number of instances in a shard.
 const INSTANCES: usize = 100;
 
-/// The runs that were seen, by shard, instance and step.
+/// The sampled snapshots, by shard, instance and step.
 #[derive(Default)]
 pub(crate) struct Past(BTreeMap<(usize, Address, u64), Bytes>);
 
-/// At no moment does an instance show the effect of what another had not done yet: so no money is there twice, or
-/// nowhere.
+/// Checks that every turn is ordered after its cause, so that the states at any point in time are consistent.
 pub(crate) fn causes_come_first(shards: &[&Shard]) {
     let mut taken = BTreeMap::new();
     let mut effects = Vec::new();
@@ -39,12 +35,12 @@ pub(crate) fn causes_come_first(shards: &[&Shard]) {
                     query::last_step_at(store, &view.address, PointInTime::Turn(at)).unwrap();
                 assert!(
                     last >= Some(step),
-                    "{} had taken step {step} then",
+                    "{} must have reached step {step} by then",
                     view.address
                 );
-                // What a turn did stands also where the message is given again later.
+                // If a message is redelivered, its first turn counts.
                 taken.entry(record.stamp.id).or_insert(at);
-                // A run begins because of the message that it takes next.
+                // The cause of a start is the message that the run processes next.
                 if !matches!(record.input, TurnInput::Start { .. }) {
                     effects.extend(record.stamp.cause.map(|cause| (cause, at)));
                 }
@@ -55,12 +51,12 @@ pub(crate) fn causes_come_first(shards: &[&Shard]) {
         .iter()
         .filter_map(|(cause, at)| Some((taken.get(cause)?, at)));
     for (cause, effect) in known {
-        assert!(cause < effect, "{effect} came of {cause}");
+        assert!(cause < effect, "{effect} is not after its cause {cause}");
     }
 }
 
 impl Past {
-    /// Looks at an instance of a replica that has just applied this entry.
+    /// Samples an instance on a replica that has just applied this entry.
     pub(crate) fn look(&mut self, number: usize, shard: &Shard, index: u64) {
         if !index.is_multiple_of(EVERY) {
             return;
@@ -77,14 +73,13 @@ impl Past {
         }
     }
 
-    /// Runs the history of each instance again up to the steps after which it was seen. Gives how many states were
-    /// computed.
+    /// Replays each instance's history up to its sampled steps. Returns the number of states compared.
     pub(crate) fn check(&self, shards: &[&Shard]) -> u64 {
         let engine = engine();
         let mut replays = BTreeMap::new();
         for ((number, address, step), seen) in &self.0 {
             let store = shards[*number].store();
-            // What has carried a payment is forgotten soon.
+            // Couriers have a short retention.
             if address.name() == COURIER && query::instance(store, address).unwrap().is_none() {
                 continue;
             }
@@ -93,7 +88,7 @@ impl Past {
             let (replay, done) = replays.entry(address).or_insert_with(new);
             while *done < *step {
                 let steps = query::history(store, address, *done + 1, 1).unwrap();
-                let (at, record) = steps.first().expect("no history is forgotten here");
+                let (at, record) = steps.first().expect("no history is pruned here");
                 if let TurnInput::Start { program, .. }
                 | TurnInput::Restart { program, .. }
                 | TurnInput::Migrated { program, .. } = &record.input

@@ -1,7 +1,4 @@
-//! Chance from one seed: the only source of it in a simulation.
-//!
-//! Before it: the seed. After it: every decision. Guarantees: the same seed gives the same numbers
-//! everywhere. Leaves to others: what is decided.
+//! The simulation's only source of randomness. A seed produces the same numbers on every platform.
 
 /// SplitMix64.
 #[derive(Clone, Debug)]
@@ -20,12 +17,12 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`, which is not 0.
+    /// Returns a number below `bound`, which must not be 0.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }
 
-    /// True in `percent` of 100 cases.
+    /// Returns true with a probability of `percent` percent.
     pub(crate) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

@@ -1,8 +1,7 @@
-//! Real scripts beside the model workers: tills that pay each other, pause, fail and trap as they are told.
+//! Real scripts that run alongside the model workers: tills that pay each other, and that delay, fail or throw on
+//! request.
 //!
-//! Before it: a client's seed. After it: the shard, which runs both kinds by one engine. Guarantees: a till says
-//! what it took by its tag, as the model workers do, so that the same checks hold for both.
-//! Leaves to others: judging (`checks`).
+//! Payments are tagged like the messages of model workers, so the same checks apply to both.
 
 use std::sync::{Arc, LazyLock};
 
@@ -25,7 +24,7 @@ use crate::random::Random;
 /// The worker's name.
 pub(crate) const TILL: &str = "Till";
 
-/// What `fail` undoes of a state and what it does not is the reason why a payment that fails moves nothing.
+/// A payment that calls `fail` has the amount 0, because `fail` does not roll back the turn's state changes.
 const SCRIPT: &str = r#"
 const Courier = act((self, { config, complete }) =>
   sequence(() => [delay(readState(config, pay => pay.takes)), complete(config)]), { retention: "1s", limit: { runs: 2, starts: 5, every: 500 } });
@@ -49,16 +48,16 @@ export const Auditor = act(() => waitForValue(Total(), total => false),
   { daemon: true, restart: { policy: "on-failure", backoff: 40, attempts: 1000 } });
 "#;
 
-/// What reads the tills: functions of their states, and who waits for them.
+/// The reactive functions over the tills, and the daemon that reads them.
 const READERS: [&str; 3] = ["Mirror", "Total", "Auditor"];
 
-/// A child that carries a payment for a while: the till pays with what it completes with.
+/// A child that holds a payment for a while. The till pays when it completes.
 pub(crate) const COURIER: &str = "Courier";
 
 /// Runs model programs and scripts.
 struct BothEngines;
 
-/// The engine of the simulation.
+/// Returns the engine of the simulation.
 pub(crate) fn engine() -> Arc<dyn Engine> {
     Arc::new(BothEngines)
 }
@@ -71,10 +70,10 @@ impl Engine for BothEngines {
     }
 }
 
-/// The number of the activation that the simulation begins with.
+/// The version of the first activation.
 pub(crate) const FIRST: u64 = 2;
 
-/// Both versions of the script: the second has a step more, which does nothing.
+/// Both versions of the script. The second has an extra step without effect.
 static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     let keys: Vec<String> = (0..ACCOUNTS)
         .map(|at| format!("{:?}", account(at)))
@@ -93,7 +92,7 @@ fn id(program: &vm::Program) -> ProgramId {
     ProgramId(program.hash().0)
 }
 
-/// The version that an activation brings, and the other.
+/// Returns the program of this activation and the other one.
 fn versions(number: u64) -> (&'static vm::Program, &'static vm::Program) {
     let [even, odd] = &*PROGRAMS;
     match number.is_multiple_of(2) {
@@ -102,7 +101,7 @@ fn versions(number: u64) -> (&'static vm::Program, &'static vm::Program) {
     }
 }
 
-/// The commands that bring the script into a shard.
+/// Returns the commands that deploy the script to a shard.
 pub(crate) fn deploy() -> [Command; 3] {
     let install = |program: &vm::Program| {
         Command::Install(Install {
@@ -124,7 +123,7 @@ fn activate(number: u64) -> Command {
     })
 }
 
-/// The commands that give running tills the other version.
+/// Returns the commands that migrate running tills to the other version.
 pub(crate) fn migrate(number: u64) -> [Command; 2] {
     let (new, old) = versions(number);
     let plan = Plan::new(old, new, TILL, AcceptedRisks::default()).expect("both have tills");
@@ -137,7 +136,7 @@ pub(crate) fn migrate(number: u64) -> [Command; 2] {
     [activate(number), Command::Migrate(migrate)]
 }
 
-/// How many instances a command has moved.
+/// Returns how many instances a command migrated.
 pub(crate) fn moved(outcome: &Outcome) -> u64 {
     match outcome {
         Outcome::Migrated(migrated) => migrated.moved,
@@ -145,7 +144,7 @@ pub(crate) fn moved(outcome: &Outcome) -> u64 {
     }
 }
 
-/// A payment between tills; `bare` leaves it to the name to find the one that is paid.
+/// Generates a payment between tills. With `bare`, it is routed to the payee by key.
 pub(crate) fn payment(random: &mut Random, from: &str, to: &str, tag: &str, bare: bool) -> Body {
     let (end, rest, takes) = match random.below(8) {
         0 => ("fail", 0, 0),
@@ -164,7 +163,7 @@ pub(crate) fn payment(random: &mut Random, from: &str, to: &str, tag: &str, bare
     }))
 }
 
-/// What a till is told.
+/// Converts JSON to a message body.
 pub(crate) fn message(message: &Value) -> Body {
     let data = vm::Data::from_json(&message.to_string(), &vm::Limits::default());
     Body::from_data(data.expect("a payment is small"))
@@ -174,23 +173,23 @@ fn json_of(body: &Body) -> Option<Value> {
     serde_json::from_str(&body.data().ok()?.to_json()).ok()
 }
 
-/// The tag of a payment.
+/// Returns the tag of a payment.
 pub(crate) fn tag(body: &Body) -> Option<String> {
     let json = json_of(body)?;
     json["tag"].as_str().map(str::to_owned)
 }
 
-/// Whether it was told to fail or to trap.
+/// Returns whether a message requests a failure or a thrown error.
 pub(crate) fn is_told_to_end(body: &Body) -> bool {
     json_of(body).is_some_and(|json| matches!(json["end"].as_str(), Some("fail" | "trap")))
 }
 
-/// Whether an instance holds nothing: it reads tills, or carries a payment.
+/// Returns whether an instance has no balance: a reader or a courier.
 pub(crate) fn is_reader(view: &InstanceView) -> bool {
     view.worker == COURIER || READERS.contains(&view.worker.as_str())
 }
 
-/// What a function of the tills came to, where it is one and has come to something.
+/// Returns the value of a reactive function, if it has one.
 pub(crate) fn result(store: &dyn StateRead, view: &InstanceView) -> Option<Value> {
     let program = query::decoded_program(store, view.program).unwrap();
     let shown = query::shown_result(&program.unwrap().0, view).unwrap()?;
@@ -198,7 +197,7 @@ pub(crate) fn result(store: &dyn StateRead, view: &InstanceView) -> Option<Value
     shown.get("value").cloned()
 }
 
-/// What a till holds.
+/// Returns a till's balance.
 pub(crate) fn count(store: &dyn StateRead, view: &InstanceView) -> i64 {
     let program = query::decoded_program(store, view.program).unwrap();
     let states = query::open_states(&program.unwrap().0, view).unwrap();

@@ -1,7 +1,4 @@
-//! The world of one seed: nodes, groups, bus, clients, and one event after another.
-//!
-//! Before it: the seed. After it: `checks`. Guarantees: one thread, one clock, one source of
-//! chance; every event is a line of the trace. Leaves to others: judging what came out.
+//! One simulated run: nodes, groups, bus and clients, with one thread, one clock and one source of randomness.
 
 use std::collections::BTreeMap;
 
@@ -23,17 +20,17 @@ use crate::past::Past;
 use crate::random::Random;
 use crate::{CLIENTS, CLUSTER, NODES, SHARDS, TRANSFERS, scripts};
 
-/// A seeded bug of the world instead of the core.
+/// A seeded bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     None,
     /// In the core.
     Core(Mutant),
-    /// The disks lose what they said was flushed.
+    /// Disks lose flushed entries.
     LyingDisk,
-    /// Parcels do not bring the cut of the shard that sends them.
+    /// Parcels do not carry the cut of their source shard.
     UnmarkedParcels,
-    /// Acknowledgements do not bring the cut of the shard that gives them.
+    /// Acknowledgements do not carry the cut of their shard.
     UnmarkedAcknowledgements,
 }
 
@@ -49,14 +46,14 @@ pub(crate) struct World {
     pub(crate) trace: blake3::Hasher,
     pub(crate) lines: u64,
     pub(crate) bug: Bug,
-    /// What the first replica to apply an entry came to.
+    /// The result from the first replica that applied each entry.
     pub(crate) agreed: BTreeMap<(u32, u64), (StateHash, Vec<Outcome>)>,
     pub(crate) applied: u64,
     pub(crate) backups: Vec<Backup>,
     pub(crate) past: Past,
-    /// Instances that took another script.
+    /// Migrated instances.
     pub(crate) moved: u64,
-    /// The version of the scripts that serves.
+    /// The active version of the scripts.
     version: u64,
     skew_ms: Vec<u64>,
     healed: bool,
@@ -122,7 +119,7 @@ impl World {
         }
     }
 
-    /// One thing happens.
+    /// Performs one random event.
     pub(crate) fn step(&mut self) {
         self.now_ms += self.random.below(4);
         match self.random.below(100) {
@@ -154,7 +151,7 @@ impl World {
         }
     }
 
-    /// Gives the tills the other version of their script, while they work.
+    /// Migrates the running tills to the other version of their script.
     fn migrate(&mut self) {
         self.version += 1;
         self.say(&format!("migrate {}", self.version));
@@ -193,7 +190,7 @@ impl World {
             let (identity, replica) = (group.identity, &mut group.replicas[node]);
             replica.start(identity, &self.stores[node]);
             if let Some(shard) = &mut replica.shard {
-                // A few of them.
+                // Enough for only a few instances.
                 shard.set_cache_budget(8 << 10);
                 seed_bug(shard, self.bug, node);
             }
@@ -213,7 +210,7 @@ impl World {
             group.replicas[node].crash(&mut self.random, lies);
         }
         self.stores[node].crash(seed);
-        // What its door had in hand is gone with it.
+        // The requests in its gateway are lost.
         for client in &mut self.clients {
             if client.gateway == node && client.current.is_some() {
                 client.give_up(&mut self.random, &mut self.gateways, self.now_ms);
@@ -336,7 +333,7 @@ impl World {
         }
     }
 
-    /// A leader proposes what came, and its driver does what is owed.
+    /// Lets a random leader propose its queued commands and perform its pending actions.
     fn lead(&mut self) {
         let shard = self.random.below(u64::from(SHARDS)) as usize;
         let leads = |at: &usize| self.groups[shard].replicas[*at].leader.is_some();
@@ -493,7 +490,7 @@ impl World {
         }
     }
 
-    /// Whether nothing is left to do anywhere.
+    /// Returns whether the whole world is idle.
     pub(crate) fn is_quiet(&self) -> bool {
         let settled = |group: &Group| {
             let Some(leader) = group.leader() else {

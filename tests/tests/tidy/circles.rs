@@ -1,13 +1,13 @@
-//! Fails where neighbours in one folder import each other in a circle, so that a reader can follow a crate
-//! downwards. Comes after `imports`. A folder and its own parts may know each other: that is how Rust holds a
-//! type and its methods together. `rooms` lists the circles that stand; the list may only get shorter.
+//! Rejects import cycles between sibling modules.
+//!
+//! A module and its own submodules may import each other, because Rust often spreads a type's methods over them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::imports::{Import, imports};
 use crate::sources::{report, rust};
 
-/// Which neighbours import which, with the names for each file.
+/// The imports between pairs of siblings, with the imported names by file.
 type Edges = BTreeMap<(String, String), BTreeMap<String, Vec<String>>>;
 
 #[test]
@@ -35,7 +35,7 @@ fn neighbours_do_not_import_each_other_in_a_circle() {
     );
 }
 
-/// Sorts the imports by the folder in which the two ends are neighbours.
+/// Groups imports by the directory in which their two ends are siblings.
 fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
     let mut found: BTreeMap<String, Edges> = BTreeMap::new();
     for import in imports {
@@ -46,7 +46,7 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
             .take_while(|(a, b)| a == b)
             .count();
         let (Some(from), Some(to)) = (import.from.get(common), import.to.get(common)) else {
-            continue; // One lies in the other.
+            continue; // One module contains the other.
         };
         let mut folder = root.to_owned();
         for name in &import.from[..common] {
@@ -66,19 +66,25 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
 
 /// Describes every import that is part of a cycle.
 fn cyclic_imports(edges: &Edges) -> Vec<String> {
-    let cycles = circles(edges);
+    let components = circles(edges);
     let mut lines = Vec::new();
     for ((from, to), files) in edges {
-        if cycles.iter().any(|cycle| cycle.contains(&**from) && cycle.contains(&**to)) {
+        if components
+            .iter()
+            .any(|cycle| cycle.contains(&**from) && cycle.contains(&**to))
+        {
             for (file, names) in files {
-                lines.push(format!("{from} -> {to}: {file} imports {}", names.join(", ")));
+                lines.push(format!(
+                    "{from} -> {to}: {file} imports {}",
+                    names.join(", ")
+                ));
             }
         }
     }
     lines
 }
 
-/// The largest sets of neighbours in which each reaches each other one.
+/// Returns the strongly connected components that contain a cycle.
 fn circles(edges: &Edges) -> Vec<BTreeSet<&str>> {
     let mut next: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (from, to) in edges.keys() {

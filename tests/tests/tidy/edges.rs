@@ -1,6 +1,5 @@
-//! Fails on a dependency that the architecture does not allow: a crate of ours that may not be named, or a
-//! library that a pure crate must not know. Reads `cargo metadata`, so it sees what cargo sees. The bans on
-//! single functions (clocks, files, entropy) are clippy's, in the `clippy.toml` of each pure crate.
+//! Checks crate dependencies from `cargo metadata` against the architecture. Bans on individual functions are in the
+//! `clippy.toml` of the deterministic crates.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -9,7 +8,7 @@ use serde::Deserialize;
 
 use crate::sources::{report, root};
 
-/// The crates that others are built from, and which of ours each may name outside its tests.
+/// Each product crate, with the workspace crates that it may depend on.
 const EDGES: [(&str, &[&str]); 16] = [
     ("base2histogram", &[]),
     ("api", &[]),
@@ -60,7 +59,7 @@ const EDGES: [(&str, &[&str]); 16] = [
     ),
 ];
 
-/// What each may name in its tests, above that. `tests` holds the starters of real services.
+/// The additional dev-dependencies that each crate may have.
 const TEST_EDGES: [(&str, &[&str]); 7] = [
     ("cluster", &["compiler"]),
     ("transport-memory", &["tests"]),
@@ -79,7 +78,7 @@ const TEST_EDGES: [(&str, &[&str]); 7] = [
     ("troupe", &["tests"]),
 ];
 
-/// With the folders that they are in. Clippy's bans hold for all that is below a `clippy.toml`.
+/// The deterministic crates and their directories. A `clippy.toml` applies to everything below it.
 const PURE: [(&str, &str); 5] = [
     ("vm", "vm"),
     ("compiler", "vm/compiler"),
@@ -88,7 +87,7 @@ const PURE: [(&str, &str); 5] = [
     ("sandbox", "cluster/sandbox"),
 ];
 
-/// Libraries that bring a runtime, a network, a disk or chance.
+/// Libraries that provide a runtime, networking, disk access or randomness.
 const IMPURE: [&str; 11] = [
     "tokio",
     "tokio-util",
@@ -120,7 +119,7 @@ struct Package {
 struct Dependency {
     #[serde(deserialize_with = "without_prefix")]
     name: String,
-    /// Absent for an ordinary dependency; else `dev` or `build`.
+    /// `None` for a normal dependency, otherwise `dev` or `build`.
     kind: Option<String>,
     path: Option<String>,
 }
@@ -167,7 +166,7 @@ fn crates_depend_only_on_what_the_architecture_allows() {
     let mut found = Vec::new();
     for package in &packages {
         let Some(allowed) = edges.get(package.name.as_str()) else {
-            continue; // What lies under `tests` may name everything.
+            continue; // Crates under `tests` may depend on anything.
         };
         let in_tests = test_edges
             .get(package.name.as_str())
@@ -175,14 +174,14 @@ fn crates_depend_only_on_what_the_architecture_allows() {
             .unwrap_or_default();
         for dependency in package.dependencies.iter().filter(|d| d.path.is_some()) {
             let name = dependency.name.as_str();
-            let own = name == package.name; // A crate's tests may switch on its own features.
+            let own = name == package.name; // A crate may depend on itself to enable features in its tests.
             let test_use = dependency.only_in_tests() && (own || in_tests.contains(&name));
             if !allowed.contains(&name) && !test_use {
                 found.push(format!("{} -> {name}", package.name));
             }
         }
     }
-    report("edges that ARCHITECTURE.md does not allow", &found);
+    report("dependencies that ARCHITECTURE.md does not allow", &found);
     for (name, _) in EDGES {
         assert!(
             packages.iter().any(|package| package.name == name),
@@ -201,7 +200,7 @@ fn every_other_crate_lies_under_tests() {
             found.push(package.name);
         }
     }
-    report("crates without a line in the table of edges", &found);
+    report("crates missing from `EDGES`", &found);
 }
 
 #[test]
@@ -217,7 +216,7 @@ fn pure_crates_know_no_runtime_network_disk_or_chance() {
             }
         }
     }
-    report("libraries that a pure crate must not name", &found);
+    report("libraries that a deterministic crate must not use", &found);
 }
 
 #[test]

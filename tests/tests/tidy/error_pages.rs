@@ -1,6 +1,6 @@
-//! Fails on an error code that a user can meet and that has no page under `docs/errors`, and on a page whose
-//! code nothing uses. A code is a string literal `E` and four digits, or `E-` and small letters, anywhere in
-//! the sources but in tests.
+//! Checks that the error codes in the source and the pages in `docs/errors` correspond.
+//!
+//! A code is a string literal outside tests: `E` and four digits, or `E-` and a lower-case name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ fn every_page_explains_a_code_that_is_used() {
     let codes = codes();
     let mut found: Vec<String> = pages().into_iter().collect();
     found.retain(|page| !codes.contains_key(page));
-    report("pages under docs/errors whose code nothing uses", &found);
+    report("pages in docs/errors for unused codes", &found);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn every_page_says_why_and_what_to_do() {
             found.push(format!("{} lacks `{part}`", source.path));
         }
     }
-    report("pages of errors that leave something out", &found);
+    report("incomplete error pages", &found);
 }
 
 #[test]
@@ -68,12 +68,12 @@ fn the_index_lists_every_page_with_its_title() {
     report("error pages missing from the index", &found);
 }
 
-/// Each code of the products' sources, with the first place that names it.
+/// Returns each code in the product's source, with its first location.
 fn codes() -> BTreeMap<String, String> {
     let mut codes = BTreeMap::new();
     for source in rust().iter().filter(|source| !is_test(&source.path)) {
         for (line, text) in scan(&source.text).strings {
-            // A code stands alone, or before the colon of a message.
+            // A code is a whole literal, or precedes the colon of a message.
             let code = text.split(": ").next().unwrap_or(&text);
             if is_code(code) {
                 codes
@@ -92,7 +92,7 @@ fn pages() -> BTreeSet<String> {
         .collect()
 }
 
-/// The code that a file explains, where it is such a page.
+/// Returns the code that a file documents, if it is an error page.
 fn code_of_page(path: &str) -> Option<String> {
     let code = path.strip_prefix("docs/errors/")?.strip_suffix(".md")?;
     is_code(code).then(|| code.to_owned())

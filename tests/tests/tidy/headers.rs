@@ -1,6 +1,4 @@
-//! Fails on a Rust file that does not open with a module header, or whose name says nothing. What the header should
-//! say (what the module is for, its neighbours on a message's way, what it guarantees and leaves to others) is for the
-//! reviewer.
+//! Checks that every Rust file has a module header and a meaningful name, and that no test is ignored.
 
 use crate::sources::{report, rust};
 
@@ -12,10 +10,7 @@ fn every_rust_file_opens_with_a_header() {
             found.push(source.path);
         }
     }
-    report(
-        "files that do not open with `//! ` and what they are for",
-        &found,
-    );
+    report("files that do not start with a `//! ` header", &found);
 }
 
 #[test]
@@ -29,7 +24,7 @@ fn every_source_file_is_named_after_its_job() {
             found.push(source.path);
         }
     }
-    report("files whose names would fit anything", &found);
+    report("files with a generic name", &found);
 }
 
 #[test]
@@ -41,5 +36,5 @@ fn no_test_is_switched_off() {
             found.push(source.path);
         }
     }
-    report("files with tests that do not run", &found);
+    report("files with ignored tests", &found);
 }

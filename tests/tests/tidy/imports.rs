@@ -1,26 +1,25 @@
-//! Finds what the modules of a crate import of each other: `use` lines, and paths that begin with `crate`,
-//! `super` or `self`. It comes after `scan`, which tells code from text, and before `circles`. It leaves out
-//! what only tests compile, and follows names that a module passes on to where they are defined.
+//! Finds the imports between the modules of a crate: `use` declarations, and paths that start with `crate`, `super` or
+//! `self`. It skips test-only code and follows re-exports to the definition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::scan::scan;
 use crate::sources::Source;
 
-/// A module as the names from the root of its crate.
+/// A module path from the crate root.
 pub(crate) type Module = Vec<String>;
 
-/// A module names something of another.
+/// A reference from one module to another.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Import {
     pub(crate) from: Module,
     pub(crate) to: Module,
-    /// What it names there; empty for the module itself.
+    /// The imported item, or empty for the module itself.
     pub(crate) name: String,
     pub(crate) file: String,
 }
 
-/// What the modules below one `src` import of each other.
+/// Returns the imports between the modules below one `src` directory.
 pub(crate) fn imports(folder: &str, sources: &[Source]) -> Vec<Import> {
     let mut modules: BTreeMap<Module, (&str, Vec<String>)> = BTreeMap::new();
     let mut tests: Vec<Module> = Vec::new();
@@ -40,7 +39,7 @@ pub(crate) fn imports(folder: &str, sources: &[Source]) -> Vec<Import> {
     for (module, (file, code)) in &modules {
         for found in paths_in(code) {
             let Some(path) = from_root(module, &found.path, &known) else {
-                continue; // Of another crate.
+                continue; // The path is in another crate.
             };
             if let (true, Some(alias)) = (found.is_use, &found.alias) {
                 names.insert(below(module, alias), path.clone());
@@ -67,7 +66,7 @@ fn below(module: &[String], name: &str) -> Module {
     path
 }
 
-/// The module that a file holds; none for a file of another crate, and for a binary beside the library.
+/// Returns the module that a file defines, or `None` for another crate or an extra binary.
 fn module_of(folder: &str, path: &str) -> Option<Module> {
     let inside = path.strip_prefix(folder)?.strip_prefix('/')?;
     let mut module: Module = inside
@@ -81,7 +80,7 @@ fn module_of(folder: &str, path: &str) -> Option<Module> {
     (module.first().is_none_or(|first| first != "bin")).then_some(module)
 }
 
-/// Words and signs of blanked code; `::` is one sign.
+/// Splits blanked code into words and punctuation. `::` is one token.
 fn tokens(code: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let mut chars = code.chars().peekable();
@@ -102,7 +101,7 @@ fn tokens(code: &str) -> Vec<String> {
     found
 }
 
-/// The tokens of what is compiled without tests, and the names of the modules that are files of tests.
+/// Returns the tokens outside `#[cfg(test)]`, and the names of the test modules in separate files.
 fn without_tests(tokens: &[String]) -> (Vec<String>, Vec<String>) {
     const ONLY_IN_TESTS: [&str; 7] = ["#", "[", "cfg", "(", "test", ")", "]"];
     let (mut code, mut test_modules) = (Vec::new(), Vec::new());
@@ -131,7 +130,7 @@ fn without_tests(tokens: &[String]) -> (Vec<String>, Vec<String>) {
     (code, test_modules)
 }
 
-/// How many tokens an item has, with its attributes: up to a `;`, a `,` or the end of its braces.
+/// Returns the number of tokens in an item and its attributes, up to a `;`, a `,` or its closing brace.
 fn item_length(tokens: &[String]) -> usize {
     let mut depth = 0_i32;
     for (at, token) in tokens.iter().enumerate() {
@@ -147,10 +146,10 @@ fn item_length(tokens: &[String]) -> usize {
     tokens.len()
 }
 
-/// A path as it is written.
+/// A path as written in the source.
 struct Written {
     path: Vec<String>,
-    /// The name under which a `use` brings it in.
+    /// The name that a `use` binds.
     alias: Option<String>,
     is_use: bool,
 }
@@ -174,7 +173,7 @@ fn paths_in(code: &[String]) -> Vec<Written> {
     found
 }
 
-/// Reads one path, or a group of them, from `at` on.
+/// Parses one path or `use` tree, starting at `at`.
 fn tree(
     code: &[String],
     at: &mut usize,
@@ -218,7 +217,7 @@ fn tree(
     });
 }
 
-/// A written path from the root of the crate; none where it leads to another crate.
+/// Makes a path absolute. Returns `None` if it refers to another crate.
 fn from_root(module: &[String], path: &[String], known: &BTreeSet<Module>) -> Option<Vec<String>> {
     let first = path.first()?;
     let mut root = match first.as_str() {
@@ -236,13 +235,13 @@ fn from_root(module: &[String], path: &[String], known: &BTreeSet<Module>) -> Op
     Some(root)
 }
 
-/// The module in which a path ends, and what it names there.
+/// Returns the module that defines the item at `path`, and the item's name.
 fn defined(
     mut path: Vec<String>,
     known: &BTreeSet<Module>,
     names: &BTreeMap<Vec<String>, Vec<String>>,
 ) -> (Module, String) {
-    const HOPS_MAX: usize = 8; // Modules that pass on each other's names do not end.
+    const HOPS_MAX: usize = 8; // Re-exports could form a loop.
     for _ in 0..HOPS_MAX {
         let modules = (0..=path.len())
             .rev()

@@ -1,6 +1,5 @@
-//! Fails on a dependency whose licence is not on the list in `deny.toml`, or that does not come from the
-//! registry. Checks what this machine's platform builds, from `cargo metadata`; `cargo deny` checks more, for
-//! those who have it.
+//! Checks that every dependency built on this platform comes from the registry and has a licence that `deny.toml`
+//! allows. `cargo deny` performs more checks.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -90,7 +89,7 @@ fn every_dependency_has_an_allowed_licence_and_source() {
     report("dependencies that deny.toml does not allow", &found);
 }
 
-/// The packages of others that this platform builds.
+/// Returns the third-party packages that this platform builds.
 fn built_packages() -> Vec<Package> {
     let run = |program: &str, arguments: &[&str]| {
         let output = Command::new(program)
@@ -129,8 +128,8 @@ fn built_packages() -> Vec<Package> {
     packages
 }
 
-/// Whether an SPDX expression can be met with the allowed licences. `AND` binds closer than `OR`; the old
-/// form `A/B` is `A OR B`.
+/// Returns whether the allowed licences satisfy an SPDX expression. `AND` binds tighter than `OR`, and the legacy form
+/// `A/B` means `A OR B`.
 fn is_allowed(expression: &str, allowed: &BTreeSet<String>) -> bool {
     let spaced = expression
         .replace('/', " OR ")

@@ -47,7 +47,9 @@ impl Page {
 
 fn pages() -> BTreeMap<String, Page> {
     let markdown = all().into_iter().filter(|file| file.path.ends_with(".md"));
-    markdown.map(|file| (file.path, Page::parse(&file.text))).collect()
+    markdown
+        .map(|file| (file.path, Page::parse(&file.text)))
+        .collect()
 }
 
 /// Resolves `link` relative to the file `from`. Returns `None` if it leaves the repository.
@@ -76,7 +78,9 @@ fn problem(pages: &BTreeMap<String, Page>, from: &str, link: &str) -> Option<&'s
     if from.starts_with("docs/") && !target.starts_with("docs/") {
         return Some("points outside docs/");
     }
-    let has_anchor = pages.get(&target).is_some_and(|page| page.anchors.contains(anchor));
+    let has_anchor = pages
+        .get(&target)
+        .is_some_and(|page| page.anchors.contains(anchor));
     (!anchor.is_empty() && !has_anchor).then_some("no such heading")
 }
 
@@ -105,7 +109,8 @@ fn the_summary_lists_every_page_of_the_manual() {
 
 #[test]
 fn broken_links_are_detected() {
-    let markdown = "# The `idle` option\n## Use\n## Use\n[a](b.md) `[code](c.md)` [web](https://a.example)";
+    let markdown =
+        "# The `idle` option\n## Use\n## Use\n[a](b.md) `[code](c.md)` [web](https://a.example)";
     let pages = BTreeMap::from([("docs/a.md".to_owned(), Page::parse(markdown))]);
     assert_eq!(pages["docs/a.md"].links, ["b.md"]);
     for (link, expected) in [

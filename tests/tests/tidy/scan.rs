@@ -1,16 +1,13 @@
-//! A small lexer of Rust text, enough to find functions and string literals: it tells code from comments,
-//! strings and character literals. It comes before the checks of sizes and error pages, never fails, and
-//! leaves everything about grammar to the compiler.
+//! A minimal, infallible Rust lexer that separates code from comments and literals.
 
-/// Rust text, taken apart.
+/// Lexed Rust source.
 pub(crate) struct Scanned {
-    /// The text with the inside of comments and literals blanked; line breaks stand where they stood.
+    /// The source with comments and literals blanked. Line breaks are preserved.
     pub(crate) code: String,
-    /// Each string literal with the number of the line on which it begins, from 1.
+    /// Each string literal with its first line number, starting at 1.
     pub(crate) strings: Vec<(usize, String)>,
 }
 
-/// Takes Rust text apart.
 pub(crate) fn scan(source: &str) -> Scanned {
     let mut scanner = Scanner {
         chars: source.chars().collect(),

@@ -1,6 +1,4 @@
-//! Fails on a Rust file over 800 lines, on a function over 70, and on a folder with too many files. Comes after
-//! `scan`, which finds what is code. State machine and interpreter are where such limits fail first, so a test
-//! holds them, not taste.
+//! Limits the length of Rust files and functions, and the number of files in a directory.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +7,7 @@ use crate::sources::{report, rust};
 
 const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
-/// Rust files directly in the `src` of a crate: whoever opens it should see its parts at one look.
+/// The limit for a crate's `src` directory, which should give an overview at a glance.
 const ROOT_FILES_MAX: usize = 20;
 const FOLDER_FILES_MAX: usize = 40;
 
@@ -22,10 +20,7 @@ fn no_file_is_too_long() {
             found.push(format!("{}: {lines} lines", source.path));
         }
     }
-    report(
-        "files over 800 lines (give its parts files of their own)",
-        &found,
-    );
+    report("files over 800 lines (split them into modules)", &found);
 }
 
 #[test]
@@ -42,7 +37,7 @@ fn no_function_is_too_long() {
             }
         }
     }
-    report("functions over 70 lines (split along its steps)", &found);
+    report("functions over 70 lines (split them into steps)", &found);
 }
 
 #[test]
@@ -63,12 +58,12 @@ fn no_folder_has_too_many_files() {
         }
     }
     report(
-        "folders with too many files (give those that belong together a folder)",
+        "directories with too many files (group related ones in a subdirectory)",
         &found,
     );
 }
 
-/// A function with a body: where its `fn` stands, from 1, and its lines from there to the closing brace.
+/// A function with a body: the line of its `fn`, starting at 1, and its length up to the closing brace.
 #[derive(Debug, PartialEq)]
 struct Function {
     name: String,
@@ -76,7 +71,7 @@ struct Function {
     lines: usize,
 }
 
-/// Every function of blanked code, nested ones too.
+/// Returns every function in blanked code, including nested ones.
 fn functions(code: &str) -> Vec<Function> {
     let mut found = Vec::new();
     let mut line = 1;
@@ -101,7 +96,7 @@ fn functions(code: &str) -> Vec<Function> {
     found
 }
 
-/// The length of text from a function's name to the end of its body; `None` where it has no body.
+/// Returns the byte length from a function's name to the end of its body, or `None` if it has no body.
 fn body_end(text: &str) -> Option<usize> {
     let (mut round, mut braces) = (0_i32, 0_i32);
     for (at, c) in text.char_indices() {

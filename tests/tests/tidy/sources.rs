@@ -1,24 +1,23 @@
-//! Lists and reads the files of the repository, for the checks beside it. Guarantees a fixed order and
-//! leaves out what git ignores. It knows nothing of what the files mean.
+//! Lists and reads the repository's files in sorted order, skipping those that git ignores.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// One text file: its path from the root of the repository, with `/`, and its text.
+/// A text file. Its path is relative to the repository root and uses `/`.
 pub(crate) struct Source {
     pub(crate) path: String,
     pub(crate) text: String,
 }
 
-/// The root of the repository.
+/// Returns the root of the repository.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
-        .expect("the tests package lies in a folder of the repository")
+        .expect("the tests package is inside the repository")
         .to_path_buf()
 }
 
-/// Every text file that git tracks or would track; outside a git checkout, every file but build output.
+/// Returns every text file that git does not ignore. Outside a git checkout, skips only build output.
 pub(crate) fn all() -> Vec<Source> {
     let root = root();
     let mut paths = from_git(&root).unwrap_or_else(|| from_disk(&root));
@@ -31,7 +30,7 @@ pub(crate) fn all() -> Vec<Source> {
     paths.into_iter().filter_map(read).collect()
 }
 
-/// The Rust files among them.
+/// Returns the Rust files.
 pub(crate) fn rust() -> Vec<Source> {
     let mut sources = all();
     sources.retain(|source| source.path.ends_with(".rs"));
@@ -43,7 +42,7 @@ pub(crate) fn rust() -> Vec<Source> {
     sources
 }
 
-/// Joins what a check found into one message, or returns when it found nothing.
+/// Panics with a list of the findings, if there are any.
 pub(crate) fn report(what: &str, found: &[String]) {
     assert!(found.is_empty(), "{what}:\n  {}", found.join("\n  "));
 }

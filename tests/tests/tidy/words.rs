@@ -1,6 +1,5 @@
-//! Fails on words that must not stand in any file: host names of package registries (lock files aside), which
-//! an ordinary client knows by itself, and paths that exist on one machine only. The words are put together
-//! from pieces here, so that this file passes its own test.
+//! Rejects host names of package registries (except in lock files) and machine-specific paths. The patterns are
+//! concatenated from pieces so that this file passes.
 
 use crate::sources::{all, report};
 
@@ -43,11 +42,10 @@ fn no_file_names_a_path_of_one_machine() {
             }
         }
     }
-    report("lines that name a path of one machine", &found);
+    report("lines with a machine-specific path", &found);
 }
 
-/// Whether a line names something below a folder of one person or one machine, or a folder beside the
-/// repository.
+/// Returns whether a line has a path in a personal or machine-specific directory, or next to the repository.
 fn names_private_path(line: &str) -> bool {
     if line.contains(concat!("../", "shared")) {
         return true;

@@ -1,5 +1,7 @@
 //! Runaway workers across shards: `doctor` names them, quotas and `--all` stop them, and neighbours keep running.
 
+mod slow_readers;
+
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Ended, HttpClient, Options, troupe};
 use tests::wait::{PATIENCE, assert_eventually, until};
@@ -43,7 +45,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let quota = ["quota", "set", "--turns-per-second", "2"];
     run(&cluster, &quota).expect_code(0);
     run(&cluster, &["start", "Tree"]).expect_code(0);
-    until("the quota holds the tree", PATIENCE, || {
+    until("the quota to throttle the tree", PATIENCE, || {
         backlog_of_tree(&http).filter(|tree| tree["quota"] == "turns_per_second")
     });
     run(&cluster, &["pause", "--all", "Tree"]).expect_code(0);
@@ -60,7 +62,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let killed = run(&cluster, &["kill", "--all", "Tree", "-o", "json"]).expect_code(0);
     assert!(killed.json()["queued"].as_u64().unwrap() > 0);
     // A start that survived would multiply again, and its queue would never be empty.
-    assert_eventually("no child is queued", PATIENCE, || {
+    assert_eventually("the queue of children to empty", PATIENCE, || {
         backlog_of_tree(&http).filter(Value::is_null)
     });
     let unknown = http.post("/v1/workers/Trees/kill", &Value::Null);
@@ -94,7 +96,9 @@ fn the_quota_of_instances_counts_all_shards_of_one_namespace() {
     }
     let killed = run(&cluster, &["kill", "--all", "Echo"]).expect_code(0);
     killed.prints(&["6 instances of Echo"]);
-    until("the shards learn that there is room", PATIENCE, || {
-        (start(6).status < 300).then_some(())
-    });
+    until(
+        "the shards to learn that the quota has freed up",
+        PATIENCE,
+        || (start(6).status < 300).then_some(()),
+    );
 }

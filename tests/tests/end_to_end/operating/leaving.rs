@@ -1,4 +1,4 @@
-//! What commands say of runs that they end, of messages that wait, and of messages that find nobody.
+//! Tests the notes that commands print about killed or cancelled runs, and about queued or undeliverable messages.
 
 use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{PATIENCE, until};
@@ -35,7 +35,11 @@ fn whoever_ends_a_run_hears_what_is_left() {
     assert!(cancelled.stderr.contains(line), "{}", cancelled.stderr);
     let awaited = run(&["kill", "Parent/a"]).expect_code(0);
     awaited.prints(&["was cancelled because the run was waiting for its result"]);
-    assert!(!awaited.stdout.contains("keep running") && !awaited.stdout.contains("keeps running"), "{}", awaited.stdout);
+    assert!(
+        !awaited.stdout.contains("keep running") && !awaited.stdout.contains("keeps running"),
+        "{}",
+        awaited.stdout
+    );
     run(&["kill", "Free/a"])
         .expect_code(0)
         .prints(&["keeps running; stop it with `troupe cancel Child/~"]);
@@ -56,7 +60,7 @@ fn a_message_that_waits_or_finds_nobody_is_told() {
         run(&["start", "Job", "--key", job]).expect_code(0);
         run(&["send", &format!("Job/{job}"), r#"{ "id": 1 }"#]).expect_code(0);
     }
-    until("one job waits for its place", PATIENCE, || {
+    until("one job to wait for a slot", PATIENCE, || {
         let shown = ["a", "b"].map(|job| run(&["get", &format!("Job/{job}")]).stdout);
         let at_gate = shown
             .iter()

@@ -1,4 +1,4 @@
-//! Commands return everything, or say that they did not.
+//! Tests that commands return complete results, or report that they are partial.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};

@@ -1,5 +1,4 @@
-//! Leads that are handed over on request and stay there, through an outage of their node too, until the
-//! cluster is asked to be even again; clients hardly notice.
+//! Tests leadership transfers under load. A requested leader persists, even across an outage, until a rebalance.
 
 use std::time::Duration;
 
@@ -11,9 +10,9 @@ use crate::turn;
 
 /// Adds that show that the cluster works.
 const PROGRESS: u64 = 100;
-/// How long moves, and work meanwhile, may take.
+/// The timeout for shard moves and for progress during them.
 const MOVES: Duration = Duration::from_secs(180);
-/// Shards whose lead is asked for: more than a node's share of sixteen.
+/// The number of shards to transfer: more than one node's share of sixteen.
 const ASKED: u32 = 9;
 
 #[test]
@@ -28,7 +27,7 @@ fn leads_are_handed_over_on_request_and_spread_again() {
     refuses_what_cannot_be(&cluster);
     let url = cluster.nodes[0].url();
 
-    oracle.mark("leads are handed over one by one");
+    oracle.mark("leadership is transferred shard by shard");
     for shard in 0..ASKED {
         let shard = shard.to_string();
         let asked = ["cluster", "transfer", "--shard", &shard, "--to", "node-3"];
@@ -61,7 +60,7 @@ fn leads_are_handed_over_on_request_and_spread_again() {
     let asked = ask(&["--no-wait", "--output", "json"]).json();
     let changes = asked["changes"].as_array().expect("a list of changes");
     assert!(!changes.is_empty(), "{asked}");
-    until("leads to be even", MOVES, || {
+    until("leaders to be balanced", MOVES, || {
         let view = view(&cluster.nodes[0])?;
         view.nodes.iter().all(|node| node.leads >= 5).then_some(())
     });
@@ -71,7 +70,7 @@ fn leads_are_handed_over_on_request_and_spread_again() {
             .map(|node: &MemberView| node.load)
             .sum::<u64>()
     };
-    assert!(load(&now(&cluster)) > 0, "no load is told");
+    assert!(load(&now(&cluster)) > 0, "no load is reported");
     let status = troupe(&["cluster", "status", "--url", &url]);
     status.expect_code(0).prints(&["LOAD", "MOVES"]);
     oracle.await_progress(PROGRESS, MOVES);
@@ -80,9 +79,9 @@ fn leads_are_handed_over_on_request_and_spread_again() {
     verdict.assert_holds();
 }
 
-/// Waits until every lead is where it was asked to be.
+/// Waits until node-3 leads every transferred shard.
 fn await_asked_leads(cluster: &Cluster) {
-    until("the leads to be where they were asked to be", MOVES, || {
+    until("node-3 to lead the transferred shards", MOVES, || {
         let view = view(&cluster.nodes[0])?;
         (0..ASKED)
             .all(|shard| view.leader_of(shard) == Some("node-3"))
@@ -91,9 +90,7 @@ fn await_asked_leads(cluster: &Cluster) {
 }
 
 fn now(cluster: &Cluster) -> View {
-    until("a node to say how the cluster is", PATIENCE, || {
-        view(&cluster.nodes[0])
-    })
+    until("the cluster status", PATIENCE, || view(&cluster.nodes[0]))
 }
 
 fn refuses_what_cannot_be(cluster: &Cluster) {

@@ -1,4 +1,4 @@
-//! `troupe schedules` and its requests, as operators use them.
+//! Tests `troupe schedules` and its HTTP routes.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};

@@ -1,5 +1,5 @@
-//! Other lives of workers: without a change they are the same from every step on, and with one only what follows from it
-//! differs.
+//! Tests forks. An unchanged fork matches history from any step, and a changed one differs only in the effects of the
+//! change.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
@@ -7,7 +7,7 @@ use tests::wait::{PATIENCE, assert_eventually};
 
 use crate::turn;
 
-/// Transfers between accounts, with a rest on the way and names that chance gives.
+/// Transfers between accounts, with delays and random ids.
 pub(super) const BANK: &str = "
 export const Account = act(() => withState(() => ({ balance: 100, seen: [] }), account =>
   whileLoop(() => waitFor(m => m.type, m => whenState(readState(m, m => m.type === 'PAY'),
@@ -34,7 +34,7 @@ fn fork(cluster: &Cluster, instance: &str, request: &Value) -> Value {
     cluster.any().http().post(&path, request).expect(200).body
 }
 
-/// The money of all accounts of one side of a fork.
+/// Returns the total balance on one side of a fork.
 fn sum(forked: &Value, side: &str) -> i64 {
     let instances = forked["instances"].as_array().unwrap().iter();
     let balances = instances.map(|one| one[side][0]["balance"].as_i64().unwrap_or(0));
@@ -52,7 +52,7 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
         let path = format!("/v1/workers/Transfer/messages?wait={wait}");
         node.post(&path, &message)
     };
-    // One after the other: which of two that come at once is first is not a matter of the past.
+    // Sequential, because history does not determine the order of simultaneous messages.
     for (from, to, amount) in [("ann", "bob", 10), ("bob", "carl", 20), ("carl", "ann", 5)] {
         transfer(from, to, amount, "outcome").expect(200);
     }
@@ -92,7 +92,7 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
         (300, 300),
         "{forked:#}"
     );
-    // What a sandbox does leaves no trace.
+    // A fork does not affect the cluster.
     let ann = node
         .get("/v1/workers/Account/instances/ann")
         .expect(200)

@@ -1,10 +1,10 @@
-//! What is recorded of the examples passes with their scripts, and fails with each of many bugs in them.
+//! Tests that the recordings of the examples pass with their scripts, and fail for each bug seeded in them.
 
 use std::process::Command;
 
 use tests::cluster::{Ended, repository, run, troupe_binary};
 
-/// A recording, the script that has the bug, what stands there, and what stands there instead.
+/// A recording, a script, a correct fragment of it, and the faulty replacement.
 type Bug = (&'static str, &'static str, &'static str, &'static str);
 
 const TRANSFERS: &str = "transfer/two-transfers.test.js";
@@ -83,7 +83,7 @@ fn test(folder: &std::path::Path, file: &str) -> Ended {
         .args(["test", file]))
 }
 
-/// The examples in a folder of their own.
+/// Copies the examples to a temporary directory.
 fn examples() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     let examples = repository().join("examples");

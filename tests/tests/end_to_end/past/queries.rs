@@ -1,4 +1,4 @@
-//! Instances found by their state, on all shards, now and as they were.
+//! Tests querying instances by their current and past state, across all shards.
 
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -21,7 +21,7 @@ fn troupe(cluster: &Cluster, arguments: &[&str]) -> Ended {
         .args(arguments))
 }
 
-/// All pages of a query in one: a slow machine has more of them.
+/// Merges all pages of a query. A slow machine returns more pages.
 fn whole(cluster: &Cluster, mut body: Value) -> Value {
     let node = cluster.any().http();
     let count = |value: &Value| value.as_u64().unwrap_or(0);
@@ -60,7 +60,7 @@ fn instances_are_found_counted_and_ranked_now_and_then() {
         .expect(200)
         .body;
     let then = history["events"][1]["at_ms"].as_u64().unwrap();
-    until("the next moment", PATIENCE, || {
+    until("the clock to advance", PATIENCE, || {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         (now.as_millis() as u64 > then + 1).then_some(())
     });

@@ -1,5 +1,5 @@
-//! A payment goes wrong in a cluster: `troupe debug` finds the cause in another worker, and `troupe record` makes the test
-//! that keeps it mended.
+//! Tests debugging a faulty payment: `troupe debug` finds the cause in another worker, and `troupe record` creates a
+//! regression test.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use tests::cluster::{Cluster, Ended, Options, run, troupe_binary};
 
 use crate::turn;
 
-/// An account that pays more than it has.
+/// An account that allows an overdraft.
 const BANK: &str = "
 export const Account = act((self, { config }) => withState(() => ({ balance: 100 }), account =>
   whileLoop(() => waitFor(m => m.type === 'pay', m => sequence(() => [
@@ -22,7 +22,7 @@ export const Payment = act((self, { complete }) => waitFor(m => m.to, m =>
     complete(readState(answer, a => a)))));
 ";
 
-/// The same without the fault.
+/// Returns the script with the bug fixed.
 fn mended() -> String {
     let pays = "modifyState(account, computeState([m], m => s => ({ ...s, balance: s.balance - m.amount }))),
     reply(m, computeState(account, s => ({ paid: true, left: s.balance }))),";
@@ -77,7 +77,7 @@ fn a_payment_that_went_wrong_becomes_a_test() {
     assert!(!story.contains("ann@example"), "{story}");
     assert!(
         !story.contains("\"amount\":30"),
-        "another payment is no part of it"
+        "an unrelated payment was recorded"
     );
     troupe(&["record", "--story", &wrong, "--to", "overdraft"]).expect_code(1);
 
@@ -110,9 +110,7 @@ test('an account is not overdrawn', async () => {
         .expect_code(1)
         .prints(&["E-recording", "was modified"]);
     write("overdraft.story.json", &story[..story.len() / 2]);
-    troupe(&["test"])
-        .expect_code(2)
-        .prints(&["invalid JSON"]);
+    troupe(&["test"]).expect_code(2).prints(&["invalid JSON"]);
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Several instances at one moment: money is where it was, or on its way, whichever moment is looked at.
+//! Tests that the states of several instances at one point in time are consistent: all money is in an account or in
+//! flight.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use crate::turn;
 const ACCOUNTS: [&str; 3] = ["ann", "bob", "carl"];
 const TRANSFERS: usize = 12;
 
-/// Amounts of all transfers by their ids, with who gets them.
+/// Returns the payee and amount of every transfer, by id.
 fn paid(cluster: &Cluster) -> BTreeMap<String, (String, i64)> {
     let mut paid = BTreeMap::new();
     for account in ACCOUNTS {
@@ -84,7 +85,7 @@ fn no_money_is_missing_or_there_twice_at_any_moment() {
                 let has_arrived = seen(&format!("Account/{to}"), id);
                 assert!(
                     times != 1 || !has_arrived,
-                    "{id} came from nowhere: {moment:#}"
+                    "{id} arrived before it was paid: {moment:#}"
                 );
                 if times == 1 {
                     sum += amount;
@@ -94,10 +95,7 @@ fn no_money_is_missing_or_there_twice_at_any_moment() {
             assert_eq!(sum, 100 * states.len() as i64, "{moment:#}");
         }
     }
-    assert!(
-        on_the_way > 0,
-        "some moments lie between a payment and its arrival"
-    );
+    assert!(on_the_way > 0, "no point in time had a transfer in flight");
     shown_on_the_command_line(&cluster, last["message"].as_str().unwrap());
 }
 

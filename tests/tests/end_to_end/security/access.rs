@@ -1,5 +1,5 @@
-//! Who may do what: every call of the interface is refused to strangers and to clients without the right, and files of
-//! rules are replaced while requests go on.
+//! Tests that every route rejects anonymous and unauthorized clients, and that access rules reload without interrupting
+//! requests.
 
 use std::path::Path;
 use std::process::Command;
@@ -11,10 +11,10 @@ use tests::wait;
 use crate::scripts::COUNTER;
 use crate::turn;
 
-/// Calls that need no client.
+/// Routes that need no authentication.
 const FREE: [&str; 3] = ["/healthz", "/readyz", "/openapi.json"];
 
-/// Makes a client, and gives its token.
+/// Creates a client and returns its token.
 pub(super) fn token(folder: &Path, name: &str, may: &[&str]) -> String {
     let mut command = Command::new(troupe_binary());
     command.args(["secrets", "token"]).arg(folder).arg(name);
@@ -60,10 +60,13 @@ fn every_call_is_refused_to_whom_it_is_not_allowed() {
     let mut wrong = Vec::new();
     let paths = document["paths"].as_object().unwrap();
     for prefix in ["/v1", "/v1/ns/{namespace}"] {
-        assert!(paths.contains_key(&format!("{prefix}/programs")), "{prefix}");
+        assert!(
+            paths.contains_key(&format!("{prefix}/programs")),
+            "{prefix}"
+        );
     }
     for (path, item) in paths {
-        // No such thing is there, so that what is allowed changes nothing.
+        // None of these exist, so permitted requests change nothing.
         let path = path
             .replace("{namespace}", "shop")
             .replace("{shard}", "0")
@@ -82,7 +85,7 @@ fn every_call_is_refused_to_whom_it_is_not_allowed() {
             let expected = match path.as_str() {
                 path if FREE.contains(&path) => (200, 200),
                 "/v1/whoami" => (401, 200),
-                // Whoever was given an address may answer there, and this one leads nowhere.
+                // A webhook address is its own credential, and this one is invalid.
                 "/v1/answers/{answer}" => (404, 404),
                 _ => (401, 403),
             };
@@ -91,7 +94,7 @@ fn every_call_is_refused_to_whom_it_is_not_allowed() {
             }
             let is_safe = *method == "get" && !path.ends_with("backup");
             if is_safe && matches!(call(&node, method, &path, Some(&admin)).0, 401 | 403) {
-                wrong.push(format!("{method} {path}: the administrator is refused"));
+                wrong.push(format!("{method} {path}: the administrator is rejected"));
             }
         }
     }
@@ -122,27 +125,27 @@ fn rules_are_replaced_while_requests_go_on() {
     wait::until("the new client", wait::PATIENCE, || {
         (send(&shop) == 202).then_some(())
     });
-    // Who may send also hears what came of it, and nothing else.
+    // The `send` permission also allows reading a message's outcome, but nothing else.
     let unknown = "/v1/messages/8b1000000001a302469f12212d7bad45";
     assert_eq!(call(&node, "GET", unknown, Some(&shop)).0, 200);
     let state = "/v1/workers/Counter/instances/a";
     assert_eq!(call(&node, "GET", state, Some(&shop)).0, 403);
-    // A further token; then the first one goes.
+    // Adding a second token keeps the first one valid.
     let second = token(folder.path(), "shop", &[]);
     wait::until("the second token", wait::PATIENCE, || {
-        assert_eq!(send(&shop), 202, "the first token holds");
+        assert_eq!(send(&shop), 202, "the first token is still valid");
         (send(&second) == 202).then_some(())
     });
     let path = folder.path().join("access.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, format!("{text}\n[who.wrong]\nmay = [\"rule\"]\n")).unwrap();
-    wait::until("the mistake to be told", wait::PATIENCE, || {
+    wait::until("the invalid file to be logged", wait::PATIENCE, || {
         cluster.nodes[0]
             .output()
             .contains("keeping the previous ones")
             .then_some(())
     });
-    assert_eq!(send(&second), 202, "a file with a mistake changes nothing");
+    assert_eq!(send(&second), 202, "an invalid file changes nothing");
     let audit = cluster.nodes[0].output();
     assert!(
         audit.contains("shop") && audit.contains("send default/Counter"),

@@ -1,5 +1,5 @@
-//! A bus on which each client may do what `access.toml` says: nodes find each other, a service and a client work, and
-//! nobody else hears or says anything of the cluster.
+//! Tests a bus with the permissions from `access.toml`: nodes, a service and a client work, and none of the latter can
+//! read or publish cluster traffic.
 
 use std::path::Path;
 use std::process::Command;
@@ -18,7 +18,7 @@ export const Shop = act(() => waitFor(m => m.item, order =>
   call(Prices, readState(order, m => m.item), price => reply(order, price))));
 "#;
 
-/// Calls `troupe secrets`, and gives what it prints.
+/// Runs `troupe secrets` and returns its output.
 fn secrets(arguments: &[&str], folder: &Path) -> String {
     let mut command = Command::new(troupe_binary());
     let (verb, rest) = arguments.split_first().unwrap();
@@ -26,7 +26,7 @@ fn secrets(arguments: &[&str], folder: &Path) -> String {
     run(&mut command).expect_code(0).stdout.trim().to_owned()
 }
 
-/// Whether a client hears anything on a subject while the cluster works.
+/// Returns whether a client receives anything on a subject within two seconds.
 fn hears(client: &mut NatsClient, subject: &str) -> bool {
     client.subscribe(subject, None);
     client.next(Duration::from_secs(2)).is_some()
@@ -72,24 +72,31 @@ fn each_client_of_the_bus_does_what_its_rights_say() {
         &[("Troupe-Wait", "reply")],
         r#"{"item":"tea"}"#,
     );
-    let request = service.next(PATIENCE).expect("the service is asked");
+    let request = service
+        .next(PATIENCE)
+        .expect("the service receives the request");
     assert_eq!(request.payload, r#""tea""#);
     service.publish(request.reply.as_deref().unwrap(), None, "125");
-    let answer = client.next(PATIENCE).expect("the client has its answer");
+    let answer = client
+        .next(PATIENCE)
+        .expect("the client receives the reply");
     assert_eq!(answer.payload, "125");
 
     let nodes = std::fs::read_to_string(own.join("bus.key")).unwrap();
     let mut insider = NatsClient::connect_as(port, nodes.trim());
-    assert!(hears(&mut insider, "troupe.test.node.>"), "nodes talk");
+    assert!(
+        hears(&mut insider, "troupe.test.node.>"),
+        "nodes exchange messages"
+    );
     for (who, seed) in [("the service", &prices), ("the client", &shop)] {
         let mut program = NatsClient::connect_as(port, seed);
         assert!(!hears(&mut program, "troupe.test.node.>"), "{who}");
         assert!(!hears(&mut program, ">"), "{who}");
-        // No node answers, because none heard it.
+        // NATS drops the request, so no node replies.
         let hello = program.request("troupe.test.hello", "", Duration::from_secs(1));
         assert!(hello.is_none(), "{who}: {hello:?}");
     }
-    // Nobody answers for another: the client hears no requests to the service.
+    // A client cannot receive the requests meant for a service.
     let mut thief = NatsClient::connect_as(port, &shop);
     thief.subscribe("troupe.test.default.service.Prices", None);
     client.publish(
@@ -120,7 +127,7 @@ fn a_node_that_the_bus_turns_away_says_so_and_comes_in_with_the_new_key() {
     let arguments = [arguments.as_slice(), &[own.display().to_string()]].concat();
     let mut node = Node::new("node-1", &folder.path().join("node-1"), &arguments);
     node.start();
-    wait::until("the refusal in the log", PATIENCE, || {
+    wait::until("the rejection in the log", PATIENCE, || {
         let said = node.output().to_lowercase();
         said.contains("authorization").then_some(())
     });
@@ -133,7 +140,7 @@ fn a_bus_of_another_machine_is_not_used_as_nobody() {
     let _turn = turn();
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(troupe_binary());
-    // An address for documentation, to which nothing is sent: the node refuses before it connects.
+    // This address is reserved for documentation. Nothing is sent to it, because the node exits before it connects.
     command.args([
         "node",
         "--http",

@@ -1,4 +1,4 @@
-//! A request returns only data of workers that its client may read, and only for as long as it may.
+//! Tests that a request returns only data of workers that its client may read, and only while the permission lasts.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

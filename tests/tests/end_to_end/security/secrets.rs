@@ -1,5 +1,4 @@
-//! A secret that scripts name reaches its server, and stands nowhere else: not in state, history, logs, traces, backups or on
-//! the disk.
+//! Tests that a script's secret reaches its server, but appears in no state, log, backup or data file.
 
 use std::path::Path;
 
@@ -20,7 +19,7 @@ export const Pay = act((self, { outbox }) => withState(() => null, answer => wai
   { key: m => m.key });
 "#;
 
-/// Says back what it was sent, as careless servers do.
+/// Echoes the `Authorization` header, as a careless server might.
 fn repeat(asked: &HttpAsked) -> Option<String> {
     let sent = asked.header("authorization").unwrap_or("nothing");
     let length = sent.len();
@@ -29,7 +28,7 @@ fn repeat(asked: &HttpAsked) -> Option<String> {
     ))
 }
 
-/// Files below a folder that have the text, but not the secret's own.
+/// Returns the files below a directory that contain the secret.
 fn with_secret(folder: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder).unwrap() {
@@ -76,7 +75,7 @@ fn a_secret_of_scripts_stands_in_no_state_log_or_backup() {
     node.post_with("/v1/workers/Pay/messages", &headers, &order.to_string())
         .expect(202);
 
-    let state = assert_eventually("the server's answer in the state", PATIENCE, || {
+    let state = assert_eventually("the server's response in the state", PATIENCE, || {
         let shown = node.call_with("GET", "/v1/workers/Pay/instances/a", &headers, "");
         let state = shown.body["state"][0].clone();
         state.is_string().then_some(state)
@@ -98,8 +97,11 @@ fn a_secret_of_scripts_stands_in_no_state_log_or_backup() {
     let mut windows = backup.windows(SECRET.len());
     assert!(
         !windows.any(|window| window == SECRET.as_bytes()),
-        "the backup has it"
+        "the backup contains the secret"
     );
     assert_eq!(with_secret(&cluster.any().data()), Vec::<String>::new());
-    assert!(!cluster.any().output().contains(SECRET), "the log has it");
+    assert!(
+        !cluster.any().output().contains(SECRET),
+        "the log contains the secret"
+    );
 }

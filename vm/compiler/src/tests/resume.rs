@@ -1,7 +1,7 @@
 //! Tests that saving and restoring a worker's branches at every instruction does not change the result of a turn.
 //!
-//! The scripts are those in `tests/lang`, which use every command, and random command trees. `TROUPE_TEST_SEED` sets the
-//! random seed (default 0), which is printed on failure.
+//! The scripts are those in `tests/lang`, which use every command, and random command trees. `TROUPE_TEST_SEED` sets
+//! the random seed (default 0), which is printed on failure.
 
 use std::collections::BTreeSet;
 

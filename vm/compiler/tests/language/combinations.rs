@@ -2,8 +2,8 @@
 //! match the host's.
 //!
 //! The host delivers random inputs, arms timers, restarts failed runs and encodes the worker between turns.
-//! `TROUPE_TEST_SEED` sets the random seed (default 0), which is printed on failure. `TROUPE_SCRIPTS` sets the number of
-//! scripts.
+//! `TROUPE_TEST_SEED` sets the random seed (default 0), which is printed on failure. `TROUPE_SCRIPTS` sets the
+//! number of scripts.
 
 use std::collections::BTreeSet;
 

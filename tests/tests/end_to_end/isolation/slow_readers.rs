@@ -1,5 +1,5 @@
-//! Clients that follow streams and do not read: the node holds a bounded number of events for each, the others are
-//! served as ever, and who reads at last misses nothing. `tests/bench/consumers.py` does it with a thousand.
+//! Tests stream clients that stop reading: the node's memory stays bounded, and a client that resumes misses nothing.
+//! `tests/bench/consumers.py` does the same with a thousand clients.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use tests::wait::PATIENCE;
 
 use crate::alone;
 
-/// Puts out what it gets, twenty times.
+/// Emits each message twenty times.
 const EMITTER: (&str, &str) = (
     "emitter.js",
     r#"
@@ -27,10 +27,10 @@ const MESSAGES: usize = 24;
 const OUTPUTS: usize = 20;
 const TEXT_BYTES: usize = 24 << 10;
 
-/// What the node may grow by. All that the readers have not read is more.
+/// The allowed memory growth, which is less than the total of the unread events.
 const GROWTH_BYTES_MAX: u64 = 64 << 20;
 
-/// A stream of an emitter's output, of which only the status was read.
+/// Opens an emitter's outbox stream and reads only the status line.
 fn follow(address: &str, emitter: usize) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -77,7 +77,7 @@ fn readers_that_do_not_read_cost_little_and_miss_nothing() {
     );
     assert!(growth < GROWTH_BYTES_MAX, "it grew by {} MiB", growth >> 20);
     assert!(unread as u64 > GROWTH_BYTES_MAX);
-    // One of them reads after all.
+    // One client resumes reading.
     let expected = OUTPUTS * (MESSAGES / EMITTERS + 1);
     let lines = BufReader::new(&readers[0]).lines();
     let ids = lines.filter_map(|line| {

@@ -1,5 +1,5 @@
-//! A payment provider that fails in every way: errors, connections that break after the charge, answers that come too
-//! late, and a node that is killed in the middle. Each order is charged once, because every attempt has its key.
+//! Tests that each order is charged exactly once by a payment provider that returns errors, drops connections after
+//! charging and replies late, while the node is killed. All attempts of a charge share one idempotency key.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,10 +13,10 @@ use tests::wait::{PATIENCE, assert_eventually, until};
 use crate::turn;
 
 const ORDERS: usize = 1000;
-/// How many of them hear nothing of their charges until the node is killed.
+/// The number of orders whose responses are dropped until the node is killed.
 const UNHEARD: usize = 50;
 
-/// Pays, and tries again as a whole where the call gives up.
+/// Charges an order, and retries the whole step if the call runs out of attempts.
 const ORDER: (&str, &str) = (
     "order.js",
     r#"
@@ -30,7 +30,7 @@ export const Order = act((self, { complete }) => waitFor(m => m.order, m =>
 "#,
 );
 
-/// What the provider has done.
+/// The provider's records.
 #[derive(Default)]
 struct Books {
     requests: usize,
@@ -43,7 +43,7 @@ struct Books {
 }
 
 impl Books {
-    /// Charges, unless it did so for this key.
+    /// Charges the order, unless this key was already charged.
     fn charge(&mut self, key: &str, order: u64) -> usize {
         if let Some(charge) = self.charges.get(key) {
             return *charge;
@@ -111,7 +111,7 @@ fn an_order_is_charged_once_whatever_fails() {
     send(&cluster, 0..ORDERS / 2 - UNHEARD);
     lock(&books).breaks = true;
     send(&cluster, ORDERS / 2 - UNHEARD..ORDERS / 2);
-    until("a charge that nobody hears of", PATIENCE, || {
+    until("a charge whose response is dropped", PATIENCE, || {
         let orders = &lock(&books).orders;
         let last = orders.last_key_value().map(|(order, _)| *order as usize);
         (last > Some(ORDERS / 2 - UNHEARD)).then_some(())

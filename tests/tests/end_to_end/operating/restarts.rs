@@ -1,4 +1,4 @@
-//! `troupe restart` and its request, as operators and programs use them.
+//! Tests `troupe restart` and its HTTP route.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};

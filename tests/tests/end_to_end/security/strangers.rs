@@ -1,4 +1,4 @@
-//! What a node does not tell strangers: web pages that somebody visits, and clients of another namespace.
+//! Tests that a node rejects requests from foreign web pages, and hides data from other namespaces.
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
