@@ -393,16 +393,8 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
     node.post("/v1/workers/Counter/messages?wait=turn", &add)
         .expect(200);
     let (out, _) = shell(&cluster, &["list", "--deployed"], 0);
-    has(
-        &out,
-        &[
-            "Counter",
-            "daemon, by key",
-            "counter.js",
-            "Errand",
-            "ephemeral",
-        ],
-    );
+    has(&out, &["Counter", "daemon, by key", "counter.js"]);
+    has(&out, &["Errand", "ephemeral"]);
 
     let (out, _) = shell(&cluster, &["undeploy", "Counter"], 0);
     has(

@@ -71,7 +71,11 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             refused.expect_problem(422, "E-no-reply");
         }
     }
-    let mut client = NatsClient::connect(cluster.bus().port());
+    check_replies_on_the_bus(cluster.bus().port());
+}
+
+fn check_replies_on_the_bus(port: u16) {
+    let mut client = NatsClient::connect(port);
     client.subscribe("prices.asked", None);
     let (subject, headers) = (
         "troupe.test.default.worker.Prices",

@@ -88,14 +88,8 @@ fn each_client_of_the_bus_does_what_its_rights_say() {
         hears(&mut insider, "troupe.test.node.>"),
         "nodes exchange messages"
     );
-    for (who, seed) in [("the service", &prices), ("the client", &shop)] {
-        let mut program = NatsClient::connect_as(port, seed);
-        assert!(!hears(&mut program, "troupe.test.node.>"), "{who}");
-        assert!(!hears(&mut program, ">"), "{who}");
-        // NATS drops the request, so no node replies.
-        let hello = program.request("troupe.test.hello", "", Duration::from_secs(1));
-        assert!(hello.is_none(), "{who}: {hello:?}");
-    }
+    assert_cannot_reach_nodes(port, "the service", &prices);
+    assert_cannot_reach_nodes(port, "the client", &shop);
     // A client cannot receive the requests meant for a service.
     let mut thief = NatsClient::connect_as(port, &shop);
     thief.subscribe("troupe.test.default.service.Prices", None);
@@ -106,6 +100,15 @@ fn each_client_of_the_bus_does_what_its_rights_say() {
     );
     assert!(service.next(PATIENCE).is_some());
     assert!(thief.next(Duration::from_millis(200)).is_none());
+}
+
+fn assert_cannot_reach_nodes(port: u16, who: &str, seed: &str) {
+    let mut program = NatsClient::connect_as(port, seed);
+    assert!(!hears(&mut program, "troupe.test.node.>"), "{who}");
+    assert!(!hears(&mut program, ">"), "{who}");
+    // NATS drops the request, so no node replies.
+    let hello = program.request("troupe.test.hello", "", Duration::from_secs(1));
+    assert!(hello.is_none(), "{who}: {hello:?}");
 }
 
 #[test]
