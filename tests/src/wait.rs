@@ -1,20 +1,32 @@
-//! Waiting in tests: for a condition, never for a time. Everything that a test waits for goes through here, so
-//! that a wait always has a deadline and a failure says what was waited for.
+//! Waits for conditions with a deadline. Tests use these functions instead of sleeping.
 
 use std::time::{Duration, Instant};
 
-/// How long a test waits for something that should be there within a second, on a busy machine.
+/// The timeout for something that normally takes under a second. It allows for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
 const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 
-/// Tries until there is a value, and returns it. Panics with `what` when `patience` has passed; a try that has
-/// begun is not interrupted.
+/// Polls `attempt` until it returns a value. A running attempt is not interrupted.
+///
+/// After `timeout` it panics with the prefix `TIMEOUT: `, and `./test` retries the test once. If expiry could mean a
+/// lost message or a divergence, use [`assert_eventually`].
 pub fn until<T>(what: &str, patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
-    try_until(patience, &mut attempt).unwrap_or_else(|| panic!("waited {patience:?} for {what}"))
+    try_until(patience, &mut attempt)
+        .unwrap_or_else(|| panic!("TIMEOUT: waited {patience:?} for {what}"))
 }
 
-/// As [`until`], for a caller that has more to say about a failure: `None` when `patience` has passed.
+/// Like [`until`], for a condition that Troupe guarantees: an acknowledged message arrives, a total adds up, replicas
+/// agree. Expiry may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
+pub fn assert_eventually<T>(
+    what: &str,
+    timeout: Duration,
+    attempt: impl FnMut() -> Option<T>,
+) -> T {
+    try_until(timeout, attempt).unwrap_or_else(|| panic!("expected {what} within {timeout:?}"))
+}
+
+/// Like [`until`], but returns `None` on timeout, so that the caller can report details.
 pub fn try_until<T>(patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
     let began = Instant::now();
     loop {
@@ -30,7 +42,7 @@ pub fn try_until<T>(patience: Duration, mut attempt: impl FnMut() -> Option<T>) 
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, try_until, until};
+    use super::{Duration, assert_eventually, try_until, until};
 
     #[test]
     fn returns_the_first_value() {
@@ -40,6 +52,18 @@ mod tests {
             (tries == 3).then_some(tries)
         });
         assert_eq!(value, 3);
+    }
+
+    #[test]
+    fn only_until_marks_its_panic_as_a_timeout() {
+        let message = |wait: fn()| {
+            let panic = std::panic::catch_unwind(wait).unwrap_err();
+            *panic.downcast::<String>().unwrap()
+        };
+        let retried = message(|| until("a port", Duration::ZERO, || None));
+        assert_eq!(retried, "TIMEOUT: waited 0ns for a port");
+        let fatal = message(|| assert_eventually("a total", Duration::ZERO, || None));
+        assert_eq!(fatal, "expected a total within 0ns");
     }
 
     #[test]

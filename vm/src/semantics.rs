@@ -3,7 +3,7 @@
 //!
 //! A released version never changes. New behaviour gets a predicate under [`LATEST`], and the old behaviour remains for
 //! log entries written under earlier versions. The system group agrees on the active version, and each shard switches
-//! to it at a `Follow` entry in its own log.
+//! to it at a `SetSemantics` entry in its own log.
 
 /// The newest version that this binary supports.
 pub const LATEST: u32 = 4;

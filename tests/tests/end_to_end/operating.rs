@@ -1,9 +1,9 @@
-//! What operators do and see: instances that hold still, calls from the shell, a doctor, a node that waits for
-//! its quorum, bounds at the door.
+//! Tests operator tasks: pausing, counting, metrics, `troupe doctor`, loss of quorum, and the gateway's limits.
 
 mod leaving;
 mod partial_results;
 mod rebalance;
+mod restarts;
 mod schedules;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -142,7 +142,7 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     run(&["pause", "Counter/b"]);
     run(&["send", "Counter/b", &add("b")]);
     run(&["cancel", "Counter/c"]);
-    // No host is allowed: nothing is asked.
+    // No host is allowed, so the call fails without a request.
     let refused = r#"{ "url": "http://127.0.0.1/" }"#;
     run(&["send", "Asks", refused, "--wait", "outcome"]);
     // Its `waitFor` throws.
@@ -226,22 +226,22 @@ fn a_doctor_says_what_is_wrong_and_what_to_do() {
     let found = troupe(&fit).expect_code(0);
     found.prints(&[
         "disk flush",
-        "that of a node that runs",
-        "serves the cluster",
-        "all 16 are led",
+        "is in use by a running node",
+        "serving cluster",
+        "all 16 have a leader",
     ]);
     let bus = format!("nats://127.0.0.1:{}", tests::services::free_port());
     let ill = troupe(&["doctor", "--data", &data, "--http", &http, "--bus", &bus]).expect_code(1);
-    ill.prints(&["BAD", "start a NATS server", "give another --http"]);
+    ill.prints(&["BAD", "start `nats-server`", "choose another --http"]);
     let told = troupe(&[&fit[..], &["--output", "json"]].concat()).expect_code(0);
     assert!(told.json().as_array().unwrap().len() > 8);
     let far = troupe(&["doctor", "--url", &node.url()]).expect_code(0);
-    far.prints(&["serves the cluster", "all 16 are led", "clocks"]);
+    far.prints(&["serving cluster", "all 16 have a leader", "clocks"]);
     assert!(!far.stdout.contains("disk flush"), "{}", far.stdout);
     let mut named = std::process::Command::new(tests::cluster::troupe_binary());
     named.args(["doctor", "--data", &data, "--cluster", &cluster.name]);
     let named = run(named.env("TROUPE_URL", node.url())).expect_code(0);
-    named.prints(&["disk flush", "serves the cluster", "all 16 are led"]);
+    named.prints(&["disk flush", "serving cluster", "all 16 have a leader"]);
     let nowhere = format!("127.0.0.1:{}", tests::services::free_port());
     let none = troupe(&["doctor", "--url", &nowhere]).expect_code(1);
     none.prints(&["BAD", "--url"]);
@@ -259,7 +259,7 @@ fn a_node_without_its_quorum_says_what_it_waits_for() {
     }
     cluster.nodes[0].start();
     let alone = cluster.nodes[0].http();
-    let said = until("it says that it has no quorum", PATIENCE, || {
+    let said = until("the node to report that it has no quorum", PATIENCE, || {
         let answer = alone.try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str()?.to_owned();
         reason.contains("no quorum").then_some(answer)
@@ -273,7 +273,7 @@ fn a_node_without_its_quorum_says_what_it_waits_for() {
     let url = cluster.nodes[0].url();
     let status = troupe(&["cluster", "status", "--url", &url]).expect_code(0);
     status.prints(&[
-        "does not serve yet",
+        "this node is not ready",
         "no quorum",
         "node-3",
         "silent",
@@ -301,7 +301,7 @@ fn a_node_that_is_left_without_a_quorum_says_so() {
         node.kill();
     }
     let left = &cluster.nodes[0];
-    let said = until("it names whom it misses", PATIENCE, || {
+    let said = until("the node to name the unreachable nodes", PATIENCE, || {
         let answer = left.http().try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str()?;
         let names_both = reason.contains("node-2") && reason.contains("node-3");
@@ -353,7 +353,7 @@ fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
         }
     });
     let (taken, refused) = (taken.into_inner(), refused.into_inner());
-    println!("{taken} taken, {refused} refused");
+    println!("{taken} accepted, {refused} rejected");
     assert!(taken > 0 && refused > 0);
     let counted = (0..8).map(|key| {
         let path = format!("/v1/workers/Counter/instances/k{key}");
@@ -363,6 +363,6 @@ fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
     assert_eq!(
         counted.sum::<usize>(),
         taken,
-        "who was refused left nothing"
+        "rejected requests have no effect"
     );
 }

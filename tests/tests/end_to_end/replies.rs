@@ -1,4 +1,4 @@
-//! What workers reply to clients: over HTTP at any node, on the bus, and on the command line.
+//! Tests replies from workers to clients: over HTTP on any node, on the bus, and on the command line.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
@@ -47,7 +47,11 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
         let later = json!({ "item": "lamp", "later": true });
         for _ in 0..2 {
             let answer = ask(node, "Prices", &later, &key("later")).expect(200);
-            assert_eq!(answer.body, json!({ "cents": 5 }), "a repeat has the same");
+            assert_eq!(
+                answer.body,
+                json!({ "cents": 5 }),
+                "a repeated request gets the same reply"
+            );
         }
         assert_eq!(
             ask(node, "Double", &json!(21), &key("21")).expect(200).body,
@@ -58,7 +62,7 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             (
                 "Prices",
                 json!({ "item": "lamp", "silent": true }),
-                "without a `reply`",
+                "without calling `reply`",
             ),
             ("Double", json!(-1), "too small"),
         ] {
@@ -67,7 +71,11 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             refused.expect_problem(422, "E-no-reply");
         }
     }
-    let mut client = NatsClient::connect(cluster.bus().port());
+    check_replies_on_the_bus(cluster.bus().port());
+}
+
+fn check_replies_on_the_bus(port: u16) {
+    let mut client = NatsClient::connect(port);
     client.subscribe("prices.asked", None);
     let (subject, headers) = (
         "troupe.test.default.worker.Prices",
@@ -125,7 +133,7 @@ fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
     }
 
     shell("start Folder --key top");
-    until("get names the deadlock", PATIENCE, || {
+    until("`troupe get` to report the deadlock", PATIENCE, || {
         let printed = shell("get Folder/top");
         printed
             .contains("deadlock  Folder/top waits for Folder/")
@@ -152,17 +160,17 @@ fn the_command_line_prints_a_reply_and_nothing_else() {
     ];
     assert_eq!(troupe(&sent).expect_code(0).json(), json!({ "cents": 5 }));
     let nothing = troupe(&["call", "Nothing", "{}", "--url", &url]).expect_code(1);
-    let why = "without a `reply` and without a result";
+    let why = "without a `reply` or a result";
     assert!(nothing.stderr.contains(why), "{}", nothing.stderr);
     troupe(&["pause", "Prices/one", "--url", &url]).expect_code(0);
     let lamp = r#"{ "item": "lamp" }"#;
     let late = troupe(&["call", "Prices", lamp, "--timeout", "300ms", "--url", &url]);
     let late = late.expect_code(1).stderr;
-    assert!(late.contains("gave no reply in time"), "{late}");
+    assert!(late.contains("timed out waiting for a reply"), "{late}");
     troupe(&["resume", "Prices/one", "--url", &url]).expect_code(0);
     let refused = troupe(&["call", "Prices", "{}", "--url", &url]).expect_code(1);
     assert!(
-        refused.stderr.contains("gave no reply: dropped"),
+        refused.stderr.contains("did not reply: dropped"),
         "{}",
         refused.stderr
     );

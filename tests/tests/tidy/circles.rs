@@ -1,20 +1,19 @@
-//! Fails where neighbours in one folder import each other in a circle, so that a reader can follow a crate
-//! downwards. Comes after `imports`. A folder and its own parts may know each other: that is how Rust holds a
-//! type and its methods together. `rooms` lists the circles that stand; the list may only get shorter.
+//! Rejects import cycles between sibling modules.
+//!
+//! A module and its own submodules may import each other, because Rust often spreads a type's methods over them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::imports::{Import, imports};
-use crate::rooms::CIRCLES;
 use crate::sources::{report, rust};
 
-/// Which neighbours import which, with the names for each file.
+/// The imports between pairs of siblings, with the imported names by file.
 type Edges = BTreeMap<(String, String), BTreeMap<String, Vec<String>>>;
 
 #[test]
 fn neighbours_do_not_import_each_other_in_a_circle() {
     let sources = rust();
-    let (mut new, mut gone) = (Vec::new(), Vec::new());
+    let mut cyclic = Vec::new();
     let mut seen = BTreeSet::new();
     for source in &sources {
         let root = ["/src/lib.rs", "/src/main.rs"]
@@ -26,25 +25,17 @@ fn neighbours_do_not_import_each_other_in_a_circle() {
         if !seen.insert(root.clone()) {
             continue;
         }
-        for (folder, edges) in folders(&root, &imports(&root, &sources)) {
-            compare(&folder, &edges, &mut new, &mut gone);
-            seen.insert(folder);
+        for edges in folders(&root, &imports(&root, &sources)).values() {
+            cyclic.extend(cyclic_imports(edges));
         }
     }
-    for (folder, members) in CIRCLES.iter().filter(|(folder, _)| !seen.contains(*folder)) {
-        gone.push(format!("{folder}: {members}"));
-    }
     report(
-        "imports that close a circle between neighbours (move what both need below them)",
-        &new,
-    );
-    report(
-        "circles in `rooms.rs` that are smaller now (write there what is left)",
-        &gone,
+        "import cycles between sibling modules (move the shared code into a module that both import)",
+        &cyclic,
     );
 }
 
-/// Sorts the imports by the folder in which the two ends are neighbours.
+/// Groups imports by the directory in which their two ends are siblings.
 fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
     let mut found: BTreeMap<String, Edges> = BTreeMap::new();
     for import in imports {
@@ -55,7 +46,7 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
             .take_while(|(a, b)| a == b)
             .count();
         let (Some(from), Some(to)) = (import.from.get(common), import.to.get(common)) else {
-            continue; // One lies in the other.
+            continue; // One module contains the other.
         };
         let mut folder = root.to_owned();
         for name in &import.from[..common] {
@@ -73,35 +64,27 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
     found
 }
 
-/// Holds the circles of a folder against those on the list.
-fn compare(folder: &str, edges: &Edges, new: &mut Vec<String>, gone: &mut Vec<String>) {
-    let listed: Vec<BTreeSet<&str>> = CIRCLES
-        .iter()
-        .filter(|(listed, _)| *listed == folder)
-        .map(|(_, members)| members.split_whitespace().collect())
-        .collect();
-    let found = circles(edges);
+/// Describes every import that is part of a cycle.
+fn cyclic_imports(edges: &Edges) -> Vec<String> {
+    let components = circles(edges);
+    let mut lines = Vec::new();
     for ((from, to), files) in edges {
-        let ties = |circle: &BTreeSet<&str>| circle.contains(&**from) && circle.contains(&**to);
-        if found.iter().any(ties) && !listed.iter().any(ties) {
+        if components
+            .iter()
+            .any(|cycle| cycle.contains(&**from) && cycle.contains(&**to))
+        {
             for (file, names) in files {
-                new.push(format!("{from} -> {to}: {file} names {}", names.join(", ")));
+                lines.push(format!(
+                    "{from} -> {to}: {file} imports {}",
+                    names.join(", ")
+                ));
             }
         }
     }
-    for circle in listed.iter().filter(|circle| !found.contains(circle)) {
-        let left = found.iter().filter(|found| found.is_subset(circle));
-        let left: Vec<String> = left.map(|found| joined(found)).collect();
-        gone.push(format!("{folder}: {} -> {left:?}", joined(circle)));
-    }
+    lines
 }
 
-fn joined(circle: &BTreeSet<&str>) -> String {
-    let members: Vec<&str> = circle.iter().copied().collect();
-    members.join(" ")
-}
-
-/// The largest sets of neighbours in which each reaches each other one.
+/// Returns the strongly connected components that contain a cycle.
 fn circles(edges: &Edges) -> Vec<BTreeSet<&str>> {
     let mut next: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (from, to) in edges.keys() {
@@ -143,6 +126,6 @@ fn a_circle_has_all_that_reach_each_other_and_nobody_else() {
             )
         })
         .collect();
-    let found: Vec<String> = circles(&edges).iter().map(joined).collect();
-    assert_eq!(found, ["a b c", "d e"]);
+    let expected = [BTreeSet::from(["a", "b", "c"]), BTreeSet::from(["d", "e"])];
+    assert_eq!(circles(&edges), expected);
 }

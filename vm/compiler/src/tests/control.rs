@@ -34,7 +34,7 @@ fn branches_must_be_inside_their_parallel() {
         };
         branches.pop();
     });
-    assert!(missing.contains("other branches"), "{missing}");
+    assert!(missing.contains("branches differ"), "{missing}");
     let outside = verify_error(PARALLEL, |code| code.instructions[1] = Instruction::Noop);
     assert!(
         outside.contains("join") || outside.contains("branches"),
@@ -45,7 +45,7 @@ fn branches_must_be_inside_their_parallel() {
             block: BlockIndex(2),
         };
     });
-    assert!(wrong.contains("not its own"), "{wrong}");
+    assert!(wrong.contains("last instruction of its branch"), "{wrong}");
     let left = verify_error(PARALLEL, |code| {
         code.instructions[3] = Instruction::BlockBreak {
             block: BlockIndex(1),
@@ -60,11 +60,11 @@ fn branches_must_be_inside_their_parallel() {
 fn attempts_must_start_with_attempt_begin() {
     const ATTEMPT: &str = "attempt(fail(1), { otherwise: error => send(outbox, error) })";
     let skipped = verify_error(ATTEMPT, |code| code.instructions[1] = Instruction::Noop);
-    assert!(skipped.contains("first try"), "{skipped}");
+    assert!(skipped.contains("does not start with `AttemptBegin`"), "{skipped}");
     let elsewhere = verify_error(ATTEMPT, |code| {
         code.instructions[2] = Instruction::AttemptBegin { block: B0 };
     });
-    assert!(elsewhere.contains("elsewhere"), "{elsewhere}");
+    assert!(elsewhere.contains("not the first instruction of an attempt"), "{elsewhere}");
     let itself = verify_error(ATTEMPT, |code| {
         if let BlockKind::Attempt { otherwise, .. } = &mut code.blocks[0].kind {
             *otherwise = Some(B0);
@@ -79,7 +79,7 @@ fn attempts_must_start_with_attempt_begin() {
         let error = OperandIndex(code.operands.len() as u32 - 1);
         code.instructions[2] = Instruction::TaskFail { error };
     });
-    assert!(read.contains("something else"), "{read}");
+    assert!(read.contains("wrong kind"), "{read}");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn undos_must_be_inside_their_saga_and_not_jump_out() {
         code.instructions[5] = Instruction::BlockBreak { block: B0 };
     });
     assert!(
-        endless.contains("not open") || endless.contains("does not end"),
+        endless.contains("not open") || endless.contains("lacks `UndoEnd`"),
         "{endless}"
     );
     let leaves = verify_error(SAGA, |code| {
@@ -111,7 +111,7 @@ fn undos_must_be_inside_their_saga_and_not_jump_out() {
     let early = verify_error(SAGA, |code| {
         code.instructions[4] = Instruction::UndoEnd { undo };
     });
-    assert!(early.contains("not its own"), "{early}");
+    assert!(early.contains("last instruction of its undo"), "{early}");
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn timeout_handlers_must_be_siblings_of_their_wait() {
             }
         }
     });
-    assert!(elsewhere.contains("stands elsewhere"), "{elsewhere}");
+    assert!(elsewhere.contains("has another parent"), "{elsewhere}");
     assert!(timeout.otherwise.is_some());
     let missing = verify_error(WAIT, |code| {
         for instruction in &mut code.instructions {

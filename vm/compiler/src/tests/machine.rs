@@ -82,7 +82,7 @@ fn comparisons() {
         ("1 in [7]", "false"),
         (
             "'x' in 'xyz'",
-            "E0301: TypeError: cannot use 'in' to search for 'x' in the text 'xyz'",
+            "E0301: TypeError: cannot use 'in' to search for 'x' in the string 'xyz'",
         ),
         ("[] instanceof Array", "true"),
         ("({}) instanceof Object", "true"),
@@ -187,7 +187,7 @@ fn destructuring() {
         ),
         (
             "(({ a }) => a)(null)",
-            "E0301: TypeError: cannot take null apart: it has no properties",
+            "E0301: TypeError: cannot destructure null: it has no properties",
         ),
         (
             "(([a]) => a)({})",

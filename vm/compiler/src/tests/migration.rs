@@ -302,7 +302,7 @@ fn a_state_is_not_changed_a_second_time() {
     };
     let charge = "modifyState(balance, b => b - 30),";
     let (first, last) = (order(charge, ""), order("", charge));
-    let again = Blocker::Repeated("a change of the state `balance`".to_owned());
+    let again = Blocker::Repeated("an update of the state `balance`".to_owned());
     assert_eq!(rejection(TestRun::start(&first), &last), again);
     let never = rejection(TestRun::start(&last), &first);
     assert!(matches!(never, Blocker::Skipped(_)), "{never}");
@@ -570,7 +570,7 @@ fn a_state_of_another_version_is_converted_once() {
     let Blocker::Failed(why) = rejection(again(), &nothing) else {
         panic!("expected the migration to fail")
     };
-    assert!(why.contains("`migrate` returned nothing"), "{why}");
+    assert!(why.contains("`migrate` returned `undefined`"), "{why}");
 }
 
 /// Builds a sequence in which `?a` waits for `"a"` and any other step is sent.
@@ -812,14 +812,14 @@ fn each_rejection_has_a_remedy() {
         "sequence(() => [waitFor(m => m.ok),\nsend(outbox, 1),\nwaitFor(m => m.ok), complete()])";
     let (_, which) = remedy("sequence(() => [waitFor(m => m.ok), complete()])", both);
     assert!(
-        which.contains("look alike: test.js:1, test.js:3"),
+        which.contains("similar waits are at test.js:1, test.js:3"),
         "{which}"
     );
     assert!(which.ends_with("--place 1=1 or --place 1=3"), "{which}");
 
     let page = |initial: &str| format!("withState(() => ({initial}), page => waitFor(m => m.ok))");
     let (why, version) = remedy(&page("{ n: 1 }"), &page("{ n: 1, m: 1 }"));
-    assert!(why.starts_with("the state `page` begins"), "{why}");
+    assert!(why.starts_with("the initial value of the state `page`"), "{why}");
     assert!(
         version.contains("`version`") && version.contains("--accept shape"),
         "{version}"
