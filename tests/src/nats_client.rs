@@ -126,16 +126,16 @@ impl NatsClient {
     }
 
     /// Returns the next message of any subscription, or `None` on timeout.
-    pub fn next(&mut self, patience: Duration) -> Option<Message> {
-        self.messages.recv_timeout(patience).ok()
+    pub fn next(&mut self, timeout: Duration) -> Option<Message> {
+        self.messages.recv_timeout(timeout).ok()
     }
 
     /// Sends a request and returns the reply, or `None` on timeout.
-    pub fn request(&mut self, subject: &str, payload: &str, patience: Duration) -> Option<Message> {
+    pub fn request(&mut self, subject: &str, payload: &str, timeout: Duration) -> Option<Message> {
         let inbox = format!("_INBOX.test.{}", self.subscriptions);
         self.subscribe(&inbox, None);
         self.publish(subject, Some(&inbox), payload);
-        self.next(patience)
+        self.next(timeout)
     }
 
     fn write(&mut self, text: &str) {
@@ -220,38 +220,38 @@ fn read_message(reader: &mut impl Read, words: &[&str], has_headers: bool) -> Op
 mod tests {
     use super::NatsClient;
     use crate::services::NatsServer;
-    use crate::wait::PATIENCE;
+    use crate::wait::TIMEOUT;
 
     #[test]
     fn a_request_is_answered() {
         let Some(server) = NatsServer::start() else {
             return;
         };
-        let (mut asking, mut serving) = (
+        let (mut requester, mut responder) = (
             NatsClient::connect(server.port()),
             NatsClient::connect(server.port()),
         );
-        serving.subscribe("prices", Some("workers"));
-        serving.subscribe("ready", None);
+        responder.subscribe("prices", Some("workers"));
+        responder.subscribe("ready", None);
         // The server handles one connection's commands in order, so this round trip confirms the subscriptions.
-        serving.publish("ready", None, "");
-        assert_eq!(serving.next(PATIENCE).unwrap().subject, "ready");
-        let answering = std::thread::spawn(move || {
-            let message = serving.next(PATIENCE).unwrap();
-            serving.publish(
+        responder.publish("ready", None, "");
+        assert_eq!(responder.next(TIMEOUT).unwrap().subject, "ready");
+        let responding = std::thread::spawn(move || {
+            let message = responder.next(TIMEOUT).unwrap();
+            responder.publish(
                 &message.reply.unwrap(),
                 None,
                 &format!("{}!", message.payload),
             );
-            serving
+            responder
         });
         assert_eq!(
-            asking
-                .request("prices", "apples", PATIENCE)
+            requester
+                .request("prices", "apples", TIMEOUT)
                 .unwrap()
                 .payload,
             "apples!"
         );
-        answering.join().unwrap();
+        responding.join().unwrap();
     }
 }

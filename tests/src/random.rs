@@ -30,10 +30,10 @@ impl Random {
 /// Returns and prints the seed of this run: `TROUPE_TEST_SEED`, or one derived from the clock.
 #[must_use]
 pub fn seed() -> u64 {
-    let given = std::env::var("TROUPE_TEST_SEED")
+    let configured = std::env::var("TROUPE_TEST_SEED")
         .ok()
         .and_then(|text| text.parse().ok());
-    let seed = given.unwrap_or_else(|| {
+    let seed = configured.unwrap_or_else(|| {
         let since = std::time::SystemTime::now()
             .duration_since(std::time::UNIX_EPOCH)
             .unwrap();

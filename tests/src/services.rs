@@ -10,7 +10,7 @@ mod process;
 mod traces;
 
 pub use binary::{jaeger_server, nats_server, typescript};
-pub use http_server::{HttpAsked, HttpServer};
+pub use http_server::{HttpServer, RecordedRequest};
 pub use jaeger::Jaeger;
 pub use nats::NatsServer;
 pub use process::{Process, free_port};

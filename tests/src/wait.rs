@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// The timeout for something that normally takes under a second. It allows for a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 
@@ -11,29 +11,30 @@ const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 ///
 /// After `timeout` it panics with the prefix `TIMEOUT: `, and `./test` retries the test once. If expiry could mean a
 /// lost message or a divergence, use [`assert_eventually`].
-pub fn until<T>(what: &str, patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
-    try_until(patience, &mut attempt)
-        .unwrap_or_else(|| panic!("TIMEOUT: waited {patience:?} for {what}"))
+pub fn until<T>(description: &str, timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
+    try_until(timeout, &mut attempt)
+        .unwrap_or_else(|| panic!("TIMEOUT: waited {timeout:?} for {description}"))
 }
 
 /// Like [`until`], for a condition that Troupe guarantees: an acknowledged message arrives, a total adds up, replicas
 /// agree. Expiry may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
 pub fn assert_eventually<T>(
-    what: &str,
+    description: &str,
     timeout: Duration,
     attempt: impl FnMut() -> Option<T>,
 ) -> T {
-    try_until(timeout, attempt).unwrap_or_else(|| panic!("expected {what} within {timeout:?}"))
+    try_until(timeout, attempt)
+        .unwrap_or_else(|| panic!("expected {description} within {timeout:?}"))
 }
 
 /// Like [`until`], but returns `None` on timeout, so that the caller can report details.
-pub fn try_until<T>(patience: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
-    let began = Instant::now();
+pub fn try_until<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
+    let started = Instant::now();
     loop {
         if let Some(value) = attempt() {
             return Some(value);
         }
-        if began.elapsed() >= patience {
+        if started.elapsed() >= timeout {
             return None;
         }
         std::thread::sleep(BETWEEN_TRIES);
@@ -67,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn gives_up_after_the_deadline() {
+    fn returns_none_after_the_deadline() {
         assert_eq!(try_until(Duration::ZERO, || None::<u8>), None);
     }
 }

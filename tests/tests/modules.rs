@@ -14,7 +14,7 @@ use vm::BuildLimits;
 
 const PROGRAMS: usize = 300;
 
-type Texts = BTreeMap<String, String>;
+type Sources = BTreeMap<String, String>;
 
 /// The kind of an export.
 #[derive(Clone)]
@@ -27,7 +27,7 @@ enum Kind {
 
 /// A generated file.
 #[derive(Clone, Default)]
-struct Written {
+struct GeneratedFile {
     exports: BTreeMap<String, Kind>,
     /// Whether an export is reassigned, in which case the file's namespace cannot be used as a value.
     changes: bool,
@@ -35,7 +35,7 @@ struct Written {
 
 struct Writer {
     random: Random,
-    files: Vec<Written>,
+    files: Vec<GeneratedFile>,
     names: usize,
 }
 
@@ -49,7 +49,7 @@ impl Writer {
     fn file(&mut self, last: bool) -> String {
         let own = self.files.len();
         let mut text = "import { note, trace } from './m0.js'\n".to_owned();
-        let mut written = Written::default();
+        let mut written = GeneratedFile::default();
         let mut values: Vec<String> = vec!["1".to_owned()];
         let mut namespaces: Vec<(String, usize)> = Vec::new();
         for _ in 0..=self.random.below(5) {
@@ -113,7 +113,7 @@ impl Writer {
         &mut self,
         from: usize,
         text: &mut String,
-        written: &mut Written,
+        written: &mut GeneratedFile,
         values: &mut Vec<String>,
         namespaces: &mut Vec<(String, usize)>,
     ) {
@@ -175,23 +175,23 @@ impl Writer {
 }
 
 /// Generates random files, and returns them with the name of the entry.
-fn program(seed: u64) -> (String, Texts) {
+fn program(seed: u64) -> (String, Sources) {
     let mut writer = Writer {
         random: Random::new(seed),
-        files: vec![Written::default()],
+        files: vec![GeneratedFile::default()],
         names: 0,
     };
     let base = "export const trace = []\nexport const note = x => { trace.push(x); return x }\n";
-    let mut texts = Texts::from([("m0.js".to_owned(), base.to_owned())]);
+    let mut sources = Sources::from([("m0.js".to_owned(), base.to_owned())]);
     let count = 2 + writer.random.below(5);
     for at in 1..=count {
-        texts.insert(format!("m{at}.js"), writer.file(at == count));
+        sources.insert(format!("m{at}.js"), writer.file(at == count));
     }
-    (format!("m{count}.js"), texts)
+    (format!("m{count}.js"), sources)
 }
 
-fn ours(entry: &str, texts: &Texts) -> String {
-    let compiled = match compiler::compile_files(entry, texts, &BuildLimits::default()) {
+fn ours(entry: &str, sources: &Sources) -> String {
+    let compiled = match compiler::compile_files(entry, sources, &BuildLimits::default()) {
         Ok(compiled) => compiled,
         Err(rejected) => return rejected.rendered(false).collect::<Vec<_>>().join("\n"),
     };
@@ -202,7 +202,7 @@ fn ours(entry: &str, texts: &Texts) -> String {
 }
 
 #[derive(Clone)]
-struct Memory(Texts);
+struct Memory(Sources);
 
 impl Resolver for Memory {
     fn resolve<'js>(
@@ -228,15 +228,15 @@ impl Loader for Memory {
     }
 }
 
-fn theirs(entry: &str, texts: &Texts) -> String {
+fn theirs(entry: &str, sources: &Sources) -> String {
     let runtime = Runtime::new().unwrap();
-    runtime.set_loader(Memory(texts.clone()), Memory(texts.clone()));
+    runtime.set_loader(Memory(sources.clone()), Memory(sources.clone()));
     let context = Context::full(&runtime).unwrap();
     context.with(|ctx| {
         let act = "globalThis.act = make => make({}, { complete: result => result })";
         ctx.eval::<(), _>(act).unwrap();
         let run = || -> rquickjs::Result<String> {
-            let module = Module::declare(ctx.clone(), entry, texts[entry].as_str())?;
+            let module = Module::declare(ctx.clone(), entry, sources[entry].as_str())?;
             let (module, promise) = module.eval()?;
             promise.finish::<()>()?;
             module.get("Out")
@@ -251,10 +251,10 @@ fn files_run_as_another_engine_runs_them() {
     let mut values = 0;
     for at in 0..PROGRAMS {
         let own = seed.wrapping_add(at as u64);
-        let (entry, texts) = program(own);
-        let (ours, theirs) = (ours(&entry, &texts), theirs(&entry, &texts));
+        let (entry, sources) = program(own);
+        let (ours, theirs) = (ours(&entry, &sources), theirs(&entry, &sources));
         if ours != theirs {
-            for (name, text) in &texts {
+            for (name, text) in &sources {
                 eprintln!("// {name}\n{text}");
             }
             panic!("seed {own}, {entry}\nours:   {ours}\ntheirs: {theirs}");

@@ -8,9 +8,9 @@ use tests::cluster::{repository, troupe};
 use tests::services::typescript;
 
 /// Returns the errors that `tsc` reports for a project directory or configuration file.
-fn complaints(tsc: &Path, folder: &str) -> String {
+fn type_errors(tsc: &Path, directory: &str) -> String {
     let ended = Command::new(tsc)
-        .args(["--pretty", "false", "-p", folder])
+        .args(["--pretty", "false", "-p", directory])
         .current_dir(repository())
         .output()
         .unwrap();
@@ -24,29 +24,29 @@ fn complaints(tsc: &Path, folder: &str) -> String {
 }
 
 #[test]
-fn scripts_and_mistakes_are_told_apart() {
+fn valid_scripts_compile_and_mistakes_do_not() {
     let Some(tsc) = typescript() else { return };
     // An undetected mistake leaves an unused `@ts-expect-error`, which is also an error.
-    assert_eq!(complaints(&tsc, "tests/types"), "");
+    assert_eq!(type_errors(&tsc, "tests/types"), "");
 }
 
 #[test]
 fn the_examples_have_their_types() {
     let Some(tsc) = typescript() else { return };
-    assert_eq!(complaints(&tsc, "examples"), "");
+    assert_eq!(type_errors(&tsc, "examples"), "");
 }
 
 #[test]
-fn new_folders_have_their_types() {
+fn new_projects_pass_type_checking() {
     let Some(tsc) = typescript() else { return };
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for (name, config, more) in [
         ("js", "jsconfig.json", &[][..]),
         ("ts", "tsconfig.json", &["--typescript"]),
     ] {
-        let project = folder.path().join(name).display().to_string();
+        let project = directory.path().join(name).display().to_string();
         troupe(&[&["new", &project], more].concat()).expect_code(0);
-        assert_eq!(complaints(&tsc, &format!("{project}/{config}")), "");
+        assert_eq!(type_errors(&tsc, &format!("{project}/{config}")), "");
     }
 }
 
@@ -56,12 +56,12 @@ fn typed_scripts_compile() {
     for name in ["commands.ts", "reactive.ts"] {
         let text = std::fs::read_to_string(repository().join("tests/types").join(name)).unwrap();
         let source = vm::Source::new(name, text);
-        let refused = compiler::compile(&source, &vm::BuildLimits::default())
+        let errors = compiler::compile(&source, &vm::BuildLimits::default())
             .err()
             .unwrap_or_default();
         // Features that this version does not implement may still be declared.
-        let refused = refused.iter().filter(|found| found.code.code != "E0208");
-        let refused: Vec<String> = refused.map(|found| found.render(&source, false)).collect();
-        assert!(refused.is_empty(), "{}", refused.join("\n"));
+        let errors = errors.iter().filter(|found| found.code.code != "E0208");
+        let errors: Vec<String> = errors.map(|found| found.render(&source, false)).collect();
+        assert!(errors.is_empty(), "{}", errors.join("\n"));
     }
 }

@@ -17,7 +17,7 @@ pub struct HttpClient {
 
 /// An HTTP response.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct Response {
     /// The HTTP status.
     pub status: u16,
     /// The media type, without parameters.
@@ -61,7 +61,7 @@ impl HttpClient {
     }
 
     /// Sends a `GET`. Panics if there is no response.
-    pub fn get(&self, path: &str) -> Answer {
+    pub fn get(&self, path: &str) -> Response {
         self.try_get(path)
             .unwrap_or_else(|error| panic!("GET {}{path}: {error}", self.url))
     }
@@ -70,17 +70,17 @@ impl HttpClient {
     ///
     /// # Errors
     /// If there is no response.
-    pub fn try_get(&self, path: &str) -> Result<Answer, ureq::Error> {
+    pub fn try_get(&self, path: &str) -> Result<Response, ureq::Error> {
         read(self.agent.get(format!("{}{path}", self.url)).call()?)
     }
 
     /// Sends a `POST` with a JSON body. Panics if there is no response.
-    pub fn post(&self, path: &str, body: &Value) -> Answer {
+    pub fn post(&self, path: &str, body: &Value) -> Response {
         self.post_with(path, &[], &body.to_string())
     }
 
     /// Sends a `POST` with headers and a raw body. Panics if there is no response.
-    pub fn post_with(&self, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+    pub fn post_with(&self, path: &str, headers: &[(&str, &str)], body: &str) -> Response {
         self.try_post(path, headers, body)
             .unwrap_or_else(|error| panic!("POST {}{path}: {error}", self.url))
     }
@@ -94,7 +94,7 @@ impl HttpClient {
         path: &str,
         headers: &[(&str, &str)],
         body: &str,
-    ) -> Result<Answer, ureq::Error> {
+    ) -> Result<Response, ureq::Error> {
         let mut request = self.agent.post(format!("{}{path}", self.url));
         for (name, value) in headers {
             request = request.header(*name, *value);
@@ -109,7 +109,7 @@ impl HttpClient {
         path: &str,
         headers: &[(&str, &str)],
         body: &str,
-    ) -> Answer {
+    ) -> Response {
         let method = method.to_ascii_uppercase();
         let request = ureq::http::Request::builder().method(method.as_str());
         let mut request = request.uri(format!("{}{path}", self.url));
@@ -128,7 +128,7 @@ impl HttpClient {
     }
 
     /// Sends a `DELETE`. Panics if there is no response.
-    pub fn delete(&self, path: &str) -> Answer {
+    pub fn delete(&self, path: &str) -> Response {
         let sent = self.agent.delete(format!("{}{path}", self.url)).call();
         sent.and_then(read)
             .unwrap_or_else(|error| panic!("DELETE {}{path}: {error}", self.url))
@@ -167,7 +167,7 @@ impl HttpClient {
     }
 }
 
-impl Answer {
+impl Response {
     /// Asserts the status, showing the body on failure.
     pub fn expect(self, status: u16) -> Self {
         assert_eq!(
@@ -180,24 +180,24 @@ impl Answer {
 
     /// Asserts that this is an RFC 9457 problem with the given status and code, and with a title and a detail.
     pub fn expect_problem(self, status: u16, code: &str) -> Self {
-        let answer = self.expect(status);
+        let response = self.expect(status);
         assert_eq!(
-            answer.media_type, "application/problem+json",
+            response.media_type, "application/problem+json",
             "{}",
-            answer.text
+            response.text
         );
-        assert_eq!(answer.body["code"], code, "{}", answer.text);
-        assert_eq!(answer.body["status"], status, "{}", answer.text);
+        assert_eq!(response.body["code"], code, "{}", response.text);
+        assert_eq!(response.body["status"], status, "{}", response.text);
         for field in ["type", "title", "detail"] {
             assert!(
-                answer.body[field]
+                response.body[field]
                     .as_str()
                     .is_some_and(|text| !text.is_empty()),
                 "{}",
-                answer.text
+                response.text
             );
         }
-        answer
+        response
     }
 
     /// Returns a string field of the body. Panics if there is none.
@@ -208,7 +208,7 @@ impl Answer {
     }
 }
 
-fn read(mut response: ureq::http::Response<ureq::Body>) -> Result<Answer, ureq::Error> {
+fn read(mut response: ureq::http::Response<ureq::Body>) -> Result<Response, ureq::Error> {
     let headers: Vec<(String, String)> = response
         .headers()
         .iter()
@@ -230,7 +230,7 @@ fn read(mut response: ureq::http::Response<ureq::Body>) -> Result<Answer, ureq::
         .limit(64 << 20)
         .read_to_string()?;
     let body = serde_json::from_str(&text).unwrap_or(Value::Null);
-    Ok(Answer {
+    Ok(Response {
         status: response.status().as_u16(),
         media_type,
         headers,

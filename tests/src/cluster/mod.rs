@@ -2,9 +2,9 @@
 //!
 //! Dropping a cluster kills its processes. If the test has failed, it also prints the end of each node's log.
 
+mod command;
 mod http;
 mod node;
-mod program;
 mod view;
 
 use std::sync::Arc;
@@ -14,14 +14,14 @@ use namespaces::Network;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-pub use http::{Answer, CALL_DEADLINE, Event, HttpClient};
+pub use command::{CommandOutput, repository, run, troupe, troupe_binary};
+pub use http::{CALL_DEADLINE, Event, HttpClient, Response};
 pub use node::Node;
-pub use program::{Ended, repository, run, troupe, troupe_binary};
 pub use view::{MemberView, ShardView, View};
 
 use crate::machines::Host;
 use crate::services::NatsServer;
-use crate::wait::{PATIENCE, try_until, until};
+use crate::wait::{TIMEOUT, try_until, until};
 
 /// The configuration of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub struct Options {
     /// Whether nodes connect to each other directly.
     pub direct: bool,
     /// Whether NATS and each node get their own network namespace, so that tests can partition them. NATS is machine 0.
-    pub apart: bool,
+    pub isolated: bool,
 }
 
 /// A cluster of processes.
@@ -53,7 +53,7 @@ pub struct Cluster {
     pub network: Option<Arc<Network>>,
     arguments: Vec<String>,
     direct: bool,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Cluster {
@@ -73,7 +73,7 @@ impl Cluster {
         if options.jetstream {
             arguments.push("--jetstream");
         }
-        let network = match options.apart {
+        let network = match options.isolated {
             true => Some(Host::network(count as u8 + 1)?),
             false => None,
         };
@@ -89,7 +89,7 @@ impl Cluster {
         network: Option<Arc<Network>>,
         options: &Options,
     ) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let name = "test".to_owned();
         let bus = nats.as_ref().map_or("embedded".to_owned(), NatsServer::url);
         let mut arguments: Vec<String> = [
@@ -106,7 +106,7 @@ impl Cluster {
             arguments.extend(["--otlp".to_owned(), otlp.clone()]);
         }
         if !options.settings.is_empty() {
-            let path = folder.path().join("troupe.toml");
+            let path = directory.path().join("troupe.toml");
             std::fs::write(&path, &options.settings).unwrap();
             arguments.extend(["--config".to_owned(), path.display().to_string()]);
         }
@@ -117,7 +117,7 @@ impl Cluster {
             network,
             arguments,
             direct: options.direct,
-            folder,
+            directory,
         }
     }
 
@@ -140,7 +140,7 @@ impl Cluster {
             if self.direct {
                 arguments.extend(["--direct".to_owned(), format!("{}:0", host.address())]);
             }
-            let mut node = Node::on(host, name, &self.folder.path().join(name), &arguments);
+            let mut node = Node::on(host, name, &self.directory.path().join(name), &arguments);
             node.start();
             self.nodes.push(node);
         }
@@ -207,9 +207,9 @@ impl Cluster {
     #[must_use]
     pub fn leader_of(&self, name: &str, key: &str) -> usize {
         let path = format!("/v1/workers/{name}/instances/{key}");
-        let instance = until(&format!("{name}/{key}"), PATIENCE, || {
-            let answer = self.any().http().get(&path);
-            (answer.status != 404).then(|| answer.expect(200).body)
+        let instance = until(&format!("{name}/{key}"), TIMEOUT, || {
+            let response = self.any().http().get(&path);
+            (response.status != 404).then(|| response.expect(200).body)
         });
         let shard = instance["shard"]
             .as_u64()
@@ -220,7 +220,7 @@ impl Cluster {
     /// Waits until a shard has a leader, and returns the index of that node.
     #[must_use]
     pub fn leader_of_shard(&self, shard: u32) -> usize {
-        until("a shard leader", PATIENCE, || {
+        until("a shard leader", TIMEOUT, || {
             let view = view(self.any())?;
             let leader = view.leader_of(shard)?;
             self.nodes.iter().position(|node| node.name == leader)
@@ -229,10 +229,10 @@ impl Cluster {
 
     /// Waits until the replicas of every shard have the same applied index and state hash, and returns how many were
     /// compared. Expiry may mean a divergence, so it does not count as a retryable timeout.
-    pub fn await_equal_replicas(&self, patience: Duration) -> usize {
+    pub fn await_equal_replicas(&self, timeout: Duration) -> usize {
         // A lasting difference means a stuck replica; changing differences mean that shards are still busy.
         let mut last = (String::new(), Instant::now());
-        let equal = try_until(patience, || match self.compare_replicas() {
+        let equal = try_until(timeout, || match self.compare_replicas() {
             Ok(compared) => Some(compared),
             Err(difference) => {
                 if difference != last.0 {
@@ -244,7 +244,7 @@ impl Cluster {
         equal.unwrap_or_else(|| {
             let (difference, since) = last;
             panic!(
-                "replicas differ after {patience:?} (unchanged for {:?}): {difference}",
+                "replicas differ after {timeout:?} (unchanged for {:?}): {difference}",
                 since.elapsed()
             )
         })
@@ -297,24 +297,22 @@ fn host(network: Option<&Arc<Network>>, machine: u8) -> Host {
 #[must_use]
 pub fn view(node: &Node) -> Option<View> {
     let client = HttpClient::with_deadline(&node.url(), Duration::from_secs(3));
-    let answer = client
+    let response = client
         .try_get("/v1/cluster")
         .ok()
-        .filter(|answer| answer.status == 200)?;
-    let read = serde_json::from_value(answer.body);
-    Some(
-        read.unwrap_or_else(|error| {
-            panic!("cannot parse GET /v1/cluster ({error}): {}", answer.text)
-        }),
-    )
+        .filter(|response| response.status == 200)?;
+    let read = serde_json::from_value(response.body);
+    Some(read.unwrap_or_else(|error| {
+        panic!("cannot parse GET /v1/cluster ({error}): {}", response.text)
+    }))
 }
 
 /// Returns the paths of the example scripts.
 #[must_use]
 pub fn example_files() -> Vec<std::path::PathBuf> {
     let mut files = Vec::new();
-    for folder in ["fraud", "report", "transfer"] {
-        let entries = std::fs::read_dir(repository().join("examples").join(folder)).unwrap();
+    for directory in ["fraud", "report", "transfer"] {
+        let entries = std::fs::read_dir(repository().join("examples").join(directory)).unwrap();
         files.extend(entries.map(|entry| entry.unwrap().path()));
     }
     files.retain(|path| {

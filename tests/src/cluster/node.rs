@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
+use super::command::troupe_binary;
 use super::http::HttpClient;
-use super::program::troupe_binary;
 use crate::machines::Host;
 use crate::services::{Process, free_port};
-use crate::wait::{PATIENCE, try_until};
+use crate::wait::{TIMEOUT, try_until};
 
 /// The timeout of one polling request.
-const LOOK_DEADLINE: Duration = Duration::from_secs(2);
+const POLL_DEADLINE: Duration = Duration::from_secs(2);
 /// The error that a node logs if another process has taken its port.
 const PORT_TAKEN: &str = "Address already in use";
 
@@ -23,7 +23,7 @@ pub struct Node {
     /// Environment variables for the next start.
     pub variables: Vec<(String, String)>,
     arguments: Vec<String>,
-    folder: PathBuf,
+    directory: PathBuf,
     host: Host,
     port: u16,
     process: Option<Process>,
@@ -32,19 +32,19 @@ pub struct Node {
 impl Node {
     /// Creates a node with extra arguments, whose data and log are in `directory`. Does not start it.
     #[must_use]
-    pub fn new(name: &str, folder: &Path, arguments: &[String]) -> Self {
-        Self::on(Host::default(), name, folder, arguments)
+    pub fn new(name: &str, directory: &Path, arguments: &[String]) -> Self {
+        Self::on(Host::default(), name, directory, arguments)
     }
 
     /// Like [`Node::new`], on the given host.
     #[must_use]
-    pub fn on(host: Host, name: &str, folder: &Path, arguments: &[String]) -> Self {
-        std::fs::create_dir_all(folder).unwrap();
+    pub fn on(host: Host, name: &str, directory: &Path, arguments: &[String]) -> Self {
+        std::fs::create_dir_all(directory).unwrap();
         Self {
             name: name.to_owned(),
             variables: Vec::new(),
             arguments: arguments.to_vec(),
-            folder: folder.to_path_buf(),
+            directory: directory.to_path_buf(),
             host,
             port: free_port(),
             process: None,
@@ -73,21 +73,21 @@ impl Node {
             command.arg("--open");
         }
         let mut command = self.host.command(command);
-        self.process = Some(Process::start(&mut command, &self.folder.join("log")));
+        self.process = Some(Process::start(&mut command, &self.directory.join("log")));
     }
 
     /// Waits until `/readyz` returns 200. Panics with the log if the node exits or takes too long.
     pub fn await_ready(&mut self) {
-        let client = HttpClient::with_deadline(&self.url(), LOOK_DEADLINE);
-        let ready = try_until(PATIENCE, || {
-            self.start_again_where_its_port_was_taken();
+        let client = HttpClient::with_deadline(&self.url(), POLL_DEADLINE);
+        let ready = try_until(TIMEOUT, || {
+            self.restart_if_port_was_taken();
             if let Some(status) = self.process.as_mut().and_then(Process::ended) {
                 panic!("{} exited ({status}):\n{}", self.name, self.last_output());
             }
             client
                 .try_get("/readyz")
                 .ok()
-                .filter(|answer| answer.status == 200)
+                .filter(|response| response.status == 200)
         });
         assert!(
             ready.is_some(),
@@ -98,7 +98,7 @@ impl Node {
     }
 
     /// While the node is down, any outgoing connection on this machine may briefly take its port.
-    fn start_again_where_its_port_was_taken(&mut self) {
+    fn restart_if_port_was_taken(&mut self) {
         let ended = self
             .process
             .as_mut()
@@ -135,7 +135,7 @@ impl Node {
     /// Sends `SIGTERM` and waits for the exit. Panics with the log on timeout.
     pub fn stop(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
-        let ended = process.terminate(PATIENCE);
+        let ended = process.terminate(TIMEOUT);
         ended.unwrap_or_else(|| {
             panic!(
                 "TIMEOUT: {} did not exit after SIGTERM:\n{}",
@@ -146,9 +146,9 @@ impl Node {
     }
 
     /// Waits until the process exits on its own. Panics on timeout.
-    pub fn await_end(&mut self) -> ExitStatus {
+    pub fn await_exit(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
-        let ended = try_until(PATIENCE, || process.ended());
+        let ended = try_until(TIMEOUT, || process.ended());
         ended.unwrap_or_else(|| {
             panic!(
                 "TIMEOUT: {} did not exit:\n{}",
@@ -199,13 +199,13 @@ impl Node {
     /// Returns the data directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
-        self.folder.join("data")
+        self.directory.join("data")
     }
 
     /// Returns the whole log, across restarts.
     #[must_use]
     pub fn output(&self) -> String {
-        let bytes = std::fs::read(self.folder.join("log")).unwrap_or_default();
+        let bytes = std::fs::read(self.directory.join("log")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 

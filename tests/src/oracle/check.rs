@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Add, Outcome, Shared};
 use crate::cluster::HttpClient;
-use crate::wait::{PATIENCE, until};
+use crate::wait::{TIMEOUT, until};
 
 /// The maximum number of violations to print.
 const SHOWN_MAX: usize = 20;
@@ -17,13 +17,13 @@ pub struct Verdict {
     /// Adds that were acknowledged.
     pub acknowledged: usize,
     /// Adds that were rejected.
-    pub refused: usize,
+    pub rejected: usize,
     /// Adds with an unknown outcome.
     pub unknown: usize,
     /// Adds with an unknown outcome that were applied.
     pub unknown_applied: usize,
     /// Adds that took more than one attempt.
-    pub tried_again: usize,
+    pub retried: usize,
     /// The longest wait for an acknowledgement.
     pub longest_wait: Duration,
     /// Descriptions of violated guarantees.
@@ -45,10 +45,10 @@ impl fmt::Display for Verdict {
             "{} adds acknowledged, each applied once; {} rejected, {} unknown ({} of them applied); {} retried; \
              longest wait {} ms",
             self.acknowledged,
-            self.refused,
+            self.rejected,
             self.unknown,
             self.unknown_applied,
-            self.tried_again,
+            self.retried,
             self.longest_wait.as_millis()
         )?;
         if !self.violations.is_empty() {
@@ -68,10 +68,10 @@ pub(super) fn check(shared: &Shared, adds: &[Add], violations: Vec<String>) -> V
         .filter(|add| add.outcome == Outcome::Acknowledged);
     let mut verdict = Verdict {
         acknowledged: count(Outcome::Acknowledged),
-        refused: count(Outcome::Refused),
+        rejected: count(Outcome::Rejected),
         unknown: count(Outcome::Unknown),
         unknown_applied: 0,
-        tried_again: adds.iter().filter(|add| add.attempts > 1).count(),
+        retried: adds.iter().filter(|add| add.attempts > 1).count(),
         longest_wait: acknowledged.map(|add| add.waited).max().unwrap_or_default(),
         violations,
     };
@@ -92,7 +92,7 @@ pub(super) fn check(shared: &Shared, adds: &[Add], violations: Vec<String>) -> V
 /// Returns a counter's total and ids. A message to a bare name is acknowledged before it is routed, so this waits up to
 /// ten seconds for acknowledged adds.
 fn settled(shared: &Shared, counter: usize, own: &BTreeMap<u64, &Add>) -> (u64, Vec<u64>) {
-    let node = HttpClient::with_deadline(&shared.urls[counter % shared.urls.len()], PATIENCE);
+    let node = HttpClient::with_deadline(&shared.urls[counter % shared.urls.len()], TIMEOUT);
     let path = format!("/v1/workers/Tally/instances/c{counter}");
     let expected: Vec<u64> = own
         .values()
@@ -101,11 +101,11 @@ fn settled(shared: &Shared, counter: usize, own: &BTreeMap<u64, &Add>) -> (u64, 
         .collect();
     let mut last = (0, Vec::new());
     let complete = crate::wait::try_until(Duration::from_secs(10), || {
-        let answer = until("a response to a read", PATIENCE, || {
-            let answer = node.try_get(&path).ok();
-            answer.filter(|answer| matches!(answer.status, 200 | 404))
+        let response = until("a response to a read", TIMEOUT, || {
+            let response = node.try_get(&path).ok();
+            response.filter(|response| matches!(response.status, 200 | 404))
         });
-        let state = &answer.body["state"][0];
+        let state = &response.body["state"][0];
         let ids = state["ids"].as_array().cloned().unwrap_or_default();
         let ids: Vec<u64> = ids.iter().filter_map(serde_json::Value::as_u64).collect();
         let complete = expected.iter().all(|id| ids.contains(id));
@@ -139,7 +139,7 @@ fn compare(
             (_, 2..) => verdict
                 .violations
                 .push(format!("add {id} was applied {applied} times: {add:?}")),
-            (Outcome::Refused, _) => {
+            (Outcome::Rejected, _) => {
                 verdict
                     .violations
                     .push(format!("add {id} was rejected but applied: {add:?}"));
@@ -187,10 +187,10 @@ mod tests {
         let own: BTreeMap<u64, &Add> = adds.iter().map(|add| (add.id, add)).collect();
         let mut verdict = Verdict {
             acknowledged: 0,
-            refused: 0,
+            rejected: 0,
             unknown: 0,
             unknown_applied: 0,
-            tried_again: 0,
+            retried: 0,
             longest_wait: Duration::ZERO,
             violations: Vec::new(),
         };
@@ -199,23 +199,23 @@ mod tests {
     }
 
     #[test]
-    fn what_was_promised_passes() {
-        use Outcome::{Acknowledged, Refused, Unknown};
-        let adds = [(1, Acknowledged), (2, Unknown), (3, Unknown), (4, Refused)];
+    fn a_correct_history_passes() {
+        use Outcome::{Acknowledged, Rejected, Unknown};
+        let adds = [(1, Acknowledged), (2, Unknown), (3, Unknown), (4, Rejected)];
         let verdict = violations(&adds, 20, &[1, 3]);
         assert_eq!((verdict.violations.len(), verdict.unknown_applied), (0, 1));
     }
 
     #[test]
-    fn each_broken_promise_is_found() {
-        use Outcome::{Acknowledged, Refused, Unknown};
+    fn each_violation_is_detected() {
+        use Outcome::{Acknowledged, Rejected, Unknown};
         let found = |adds: &[(u64, Outcome)], total, ids: &[u64]| {
             violations(adds, total, ids).violations.join("; ")
         };
         assert!(found(&[(1, Acknowledged)], 0, &[]).contains("is lost"));
         assert!(found(&[(1, Acknowledged)], 10, &[1, 1]).contains("2 times"));
         assert!(found(&[(1, Unknown)], 10, &[1, 1]).contains("2 times"));
-        assert!(found(&[(1, Refused)], 10, &[1]).contains("rejected but applied"));
+        assert!(found(&[(1, Rejected)], 10, &[1]).contains("rejected but applied"));
         assert!(found(&[], 10, &[1]).contains("no client added"));
         assert!(found(&[(1, Acknowledged)], 20, &[1]).contains("has the total 20"));
     }

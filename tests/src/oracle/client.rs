@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::{Add, Outcome, Shared};
-use crate::cluster::{Answer, HttpClient};
+use crate::cluster::{HttpClient, Response};
 use crate::random::Random;
 
 /// How long a client retries one add.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(20);
 /// One in this many adds without a response is not retried.
 const LEFT_UNKNOWN_ONE_IN: usize = 4;
@@ -28,13 +28,13 @@ pub(super) struct Client {
 }
 
 /// The result of one attempt.
-enum Told {
+enum AttemptResult {
     /// The counter has processed the add.
     Applied,
     /// The add is committed, but its turn may still be pending.
     Acknowledged,
-    Refused,
-    Nothing,
+    Rejected,
+    Unknown,
 }
 
 impl Client {
@@ -82,22 +82,22 @@ impl Client {
             path.push_str("?wait=turn");
         }
         let (text, key) = (body.to_string(), format!("add-{id}"));
-        let began = Instant::now();
-        let (mut attempts, mut outcome, mut is_applied) = (0, Outcome::Refused, false);
+        let started = Instant::now();
+        let (mut attempts, mut outcome, mut is_applied) = (0, Outcome::Rejected, false);
         loop {
             attempts += 1;
             let node = self.random.below(self.nodes.len());
             match self.attempt(node, &path, &key, &text) {
-                Told::Applied => {
+                AttemptResult::Applied => {
                     outcome = Outcome::Acknowledged;
                     is_applied = true;
                 }
-                Told::Acknowledged => outcome = Outcome::Acknowledged,
-                Told::Nothing => outcome = Outcome::Unknown,
-                Told::Refused => {}
+                AttemptResult::Acknowledged => outcome = Outcome::Acknowledged,
+                AttemptResult::Unknown => outcome = Outcome::Unknown,
+                AttemptResult::Rejected => {}
             }
             let left = outcome == Outcome::Unknown && self.random.below(LEFT_UNKNOWN_ONE_IN) == 0;
-            if outcome == Outcome::Acknowledged || left || began.elapsed() > PATIENCE {
+            if outcome == Outcome::Acknowledged || left || started.elapsed() > TIMEOUT {
                 break;
             }
             std::thread::sleep(BETWEEN_ATTEMPTS);
@@ -109,40 +109,40 @@ impl Client {
             amount,
             outcome,
             attempts,
-            waited: ended - began,
+            waited: ended - started,
             ended,
         };
         (add, is_applied)
     }
 
-    fn attempt(&self, node: usize, path: &str, key: &str, body: &str) -> Told {
+    fn attempt(&self, node: usize, path: &str, key: &str, body: &str) -> AttemptResult {
         let headers = [("Idempotency-Key", key)];
         match self.nodes[node].try_post(path, &headers, body) {
-            Ok(answer) => self.judge(&answer),
+            Ok(response) => self.classify(&response),
             // The connection was refused, so nothing was sent.
             Err(ureq::Error::Io(error))
                 if error.kind() == std::io::ErrorKind::ConnectionRefused =>
             {
-                Told::Refused
+                AttemptResult::Rejected
             }
-            Err(_) => Told::Nothing,
+            Err(_) => AttemptResult::Unknown,
         }
     }
 
-    fn judge(&self, answer: &Answer) -> Told {
-        let code = answer.body["code"].as_str().unwrap_or_default();
-        match (answer.status, code) {
-            (200, _) => Told::Applied,
+    fn classify(&self, response: &Response) -> AttemptResult {
+        let code = response.body["code"].as_str().unwrap_or_default();
+        match (response.status, code) {
+            (200, _) => AttemptResult::Applied,
             // Also returned if the wait for the turn timed out.
-            (202, _) => Told::Acknowledged,
-            (503, "E-unavailable" | "E-not-ready") | (429, _) => Told::Refused,
-            (503, "E-outcome-unknown") => Told::Nothing,
+            (202, _) => AttemptResult::Acknowledged,
+            (503, "E-unavailable" | "E-not-ready") | (429, _) => AttemptResult::Rejected,
+            (503, "E-outcome-unknown") => AttemptResult::Unknown,
             _ => {
                 self.violation(format!(
                     "an add returned status {}: {}",
-                    answer.status, answer.text
+                    response.status, response.text
                 ));
-                Told::Nothing
+                AttemptResult::Unknown
             }
         }
     }
@@ -153,21 +153,21 @@ impl Client {
         let before = known.load(Ordering::SeqCst);
         let node = self.random.below(self.nodes.len());
         let path = format!("/v1/workers/Tally/instances/c{}", add.counter);
-        let Some(answer) = self.nodes[node]
+        let Some(response) = self.nodes[node]
             .try_get(&path)
             .ok()
-            .filter(|answer| answer.status == 200)
+            .filter(|response| response.status == 200)
         else {
             return;
         };
-        let state = &answer.body["state"][0];
+        let state = &response.body["state"][0];
         let total = state["total"].as_u64().unwrap_or(0);
         known.fetch_max(total, Ordering::SeqCst);
         let ids = state["ids"].as_array().map_or(&[][..], Vec::as_slice);
         if !ids.iter().any(|id| id.as_u64() == Some(add.id)) {
             self.violation(format!(
                 "add {} was acknowledged and then not seen: {}",
-                add.id, answer.text
+                add.id, response.text
             ));
         }
         if total < before {
@@ -178,7 +178,7 @@ impl Client {
         }
     }
 
-    fn violation(&self, what: String) {
-        self.shared.violations.lock().unwrap().push(what);
+    fn violation(&self, description: String) {
+        self.shared.violations.lock().unwrap().push(description);
     }
 }

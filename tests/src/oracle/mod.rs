@@ -79,7 +79,7 @@ pub enum Outcome {
     /// Acknowledged, so it must have been applied.
     Acknowledged,
     /// Rejected every time, so it must not have been applied.
-    Refused,
+    Rejected,
     /// An attempt got no response, so it may have been applied once.
     Unknown,
 }
@@ -149,8 +149,8 @@ impl Oracle {
     }
 
     /// Starts a named phase. The longest wait is reported for each phase.
-    pub fn mark(&mut self, what: &str) {
-        self.marks.push((what.to_owned(), Instant::now()));
+    pub fn mark(&mut self, description: &str) {
+        self.marks.push((description.to_owned(), Instant::now()));
     }
 
     /// Returns the number of adds acknowledged so far.
@@ -161,10 +161,10 @@ impl Oracle {
 
     /// Waits until `adds` more adds have been acknowledged. A cluster that makes no progress is a failure, not a
     /// retryable timeout.
-    pub fn await_progress(&self, adds: u64, patience: Duration) {
+    pub fn await_progress(&self, adds: u64, timeout: Duration) {
         let goal = self.acknowledged() + adds;
-        let what = format!("{adds} more adds to be acknowledged");
-        crate::wait::assert_eventually(&what, patience, || {
+        let description = format!("{adds} more adds to be acknowledged");
+        crate::wait::assert_eventually(&description, timeout, || {
             (self.acknowledged() >= goal).then_some(())
         });
     }
@@ -179,9 +179,9 @@ impl Oracle {
         let waits = waits(&adds, &self.marks);
         let violations = self.shared.violations.lock().unwrap().clone();
         let verdict = check::check(&self.shared, &adds, violations);
-        for (what, count, longest) in &waits {
+        for (description, count, longest) in &waits {
             println!(
-                "longest wait {:>6} ms of {count:>6} adds: {what}",
+                "longest wait {:>6} ms of {count:>6} adds: {description}",
                 longest.as_millis()
             );
         }
@@ -202,9 +202,9 @@ fn waits(adds: &[Add], marks: &[(String, Instant)]) -> Vec<(String, usize, Durat
         *count += 1;
         *longest = add.waited.max(*longest);
     }
-    let told = marks.iter().enumerate().map(|(number, (what, _))| {
+    let phases = marks.iter().enumerate().map(|(number, (description, _))| {
         let (count, longest) = found.get(&number).copied().unwrap_or_default();
-        (what.clone(), count, longest)
+        (description.clone(), count, longest)
     });
-    told.collect()
+    phases.collect()
 }

@@ -27,13 +27,13 @@ pub fn typescript() -> Option<PathBuf> {
 
 fn find(variable: &str, name: &str) -> Option<PathBuf> {
     let cache = match std::env::var_os("TROUPE_TEST_CACHE") {
-        Some(folder) => PathBuf::from(folder),
+        Some(directory) => PathBuf::from(directory),
         None => Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache"),
     };
-    let given = std::env::var_os(variable)
+    let configured = std::env::var_os(variable)
         .filter(|path| !path.is_empty())
         .map(PathBuf::from);
-    match choose(given, &cache.join("bin").join(name)) {
+    match choose(configured, &cache.join("bin").join(name)) {
         Ok(path) => Some(path),
         Err(reason) if allows_missing() => {
             eprintln!("not tested: {reason}");
@@ -47,8 +47,8 @@ fn find(variable: &str, name: &str) -> Option<PathBuf> {
 }
 
 /// Returns the configured path if there is one, otherwise the cached one. The file must exist.
-fn choose(given: Option<PathBuf>, cached: &Path) -> Result<PathBuf, String> {
-    match given {
+fn choose(configured: Option<PathBuf>, cached: &Path) -> Result<PathBuf, String> {
+    match configured {
         Some(path) if path.is_file() => Ok(path),
         Some(path) => Err(format!("{} does not exist", path.display())),
         None if cached.is_file() => Ok(cached.to_path_buf()),
@@ -61,18 +61,24 @@ mod tests {
     use super::choose;
 
     #[test]
-    fn a_given_path_goes_first_and_must_exist() {
-        let folder = tempfile::tempdir().unwrap();
-        let (given, cached) = (folder.path().join("given"), folder.path().join("cached"));
+    fn a_configured_path_takes_precedence_and_must_exist() {
+        let directory = tempfile::tempdir().unwrap();
+        let (configured, cached) = (
+            directory.path().join("given"),
+            directory.path().join("cached"),
+        );
         assert!(choose(None, &cached).unwrap_err().contains("cached"));
         std::fs::write(&cached, "").unwrap();
         assert_eq!(choose(None, &cached).unwrap(), cached);
         assert!(
-            choose(Some(given.clone()), &cached)
+            choose(Some(configured.clone()), &cached)
                 .unwrap_err()
                 .contains("given")
         );
-        std::fs::write(&given, "").unwrap();
-        assert_eq!(choose(Some(given.clone()), &cached).unwrap(), given);
+        std::fs::write(&configured, "").unwrap();
+        assert_eq!(
+            choose(Some(configured.clone()), &cached).unwrap(),
+            configured
+        );
     }
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A received request.
 #[derive(Clone, Debug)]
-pub struct HttpAsked {
+pub struct RecordedRequest {
     /// Its method.
     pub method: String,
     /// Its path with its query.
@@ -17,7 +17,7 @@ pub struct HttpAsked {
     pub body: String,
 }
 
-impl HttpAsked {
+impl RecordedRequest {
     /// Returns the value of a header.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
@@ -32,23 +32,25 @@ impl HttpAsked {
 #[derive(Debug)]
 pub struct HttpServer {
     address: SocketAddr,
-    asked: Arc<Mutex<Vec<HttpAsked>>>,
+    requests: Arc<Mutex<Vec<RecordedRequest>>>,
 }
 
 impl HttpServer {
     /// Starts a server. `handler` returns the complete raw response, or `None` to close the connection without one.
-    pub fn start(answer: impl Fn(&HttpAsked) -> Option<String> + Send + Sync + 'static) -> Self {
+    pub fn start(
+        handler: impl Fn(&RecordedRequest) -> Option<String> + Send + Sync + 'static,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let asked: Arc<Mutex<Vec<HttpAsked>>> = Arc::default();
-        let (kept, answer) = (Arc::clone(&asked), Arc::new(answer));
+        let requests: Arc<Mutex<Vec<RecordedRequest>>> = Arc::default();
+        let (recorded, handler) = (Arc::clone(&requests), Arc::new(handler));
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let (kept, answer) = (Arc::clone(&kept), Arc::clone(&answer));
-                std::thread::spawn(move || serve(&stream, &kept, &*answer));
+                let (recorded, handler) = (Arc::clone(&recorded), Arc::clone(&handler));
+                std::thread::spawn(move || serve(&stream, &recorded, &*handler));
             }
         });
-        Self { address, asked }
+        Self { address, requests }
     }
 
     /// Returns `HOST:PORT`.
@@ -59,30 +61,30 @@ impl HttpServer {
 
     /// Returns the requests received so far.
     #[must_use]
-    pub fn asked(&self) -> Vec<HttpAsked> {
-        lock(&self.asked).clone()
+    pub fn requests(&self) -> Vec<RecordedRequest> {
+        lock(&self.requests).clone()
     }
 }
 
-fn lock(asked: &Mutex<Vec<HttpAsked>>) -> MutexGuard<'_, Vec<HttpAsked>> {
-    asked.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(requests: &Mutex<Vec<RecordedRequest>>) -> MutexGuard<'_, Vec<RecordedRequest>> {
+    requests.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn serve(
     stream: &TcpStream,
-    kept: &Mutex<Vec<HttpAsked>>,
-    answer: &(impl Fn(&HttpAsked) -> Option<String> + ?Sized),
+    recorded: &Mutex<Vec<RecordedRequest>>,
+    handler: &(impl Fn(&RecordedRequest) -> Option<String> + ?Sized),
 ) {
     // Clients may disconnect early.
-    let Ok(asked) = read(stream) else { return };
-    lock(kept).push(asked.clone());
-    if let Some(response) = answer(&asked) {
+    let Ok(request) = read(stream) else { return };
+    lock(recorded).push(request.clone());
+    if let Some(response) = handler(&request) {
         let mut stream = stream;
         let _ = stream.write_all(response.as_bytes());
     }
 }
 
-fn read(stream: &TcpStream) -> std::io::Result<HttpAsked> {
+fn read(stream: &TcpStream) -> std::io::Result<RecordedRequest> {
     let mut reader = BufReader::new(stream);
     let mut line = String::new();
     reader.read_line(&mut line)?;
@@ -104,7 +106,7 @@ fn read(stream: &TcpStream) -> std::io::Result<HttpAsked> {
     let length = length.and_then(|(_, value)| value.parse().ok());
     let mut body = vec![0; length.unwrap_or(0)];
     reader.read_exact(&mut body)?;
-    Ok(HttpAsked {
+    Ok(RecordedRequest {
         method,
         path,
         headers,

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::binary::jaeger_server;
 use super::process::{Process, free_port};
 use super::traces::{Trace, encode, from_json};
-use crate::wait::{PATIENCE, try_until, until};
+use crate::wait::{TIMEOUT, try_until, until};
 
 /// The number of start attempts, because another process may take one of the ports first.
 const STARTS: usize = 5;
@@ -19,7 +19,7 @@ const STARTS: usize = 5;
 pub struct Jaeger {
     process: Process,
     ports: Ports,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -45,27 +45,27 @@ impl Jaeger {
     }
 
     fn try_start(binary: &Path) -> Option<Self> {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let ports = Ports {
             otlp_grpc: free_port(),
             otlp_http: free_port(),
             query: free_port(),
             query_grpc: free_port(),
         };
-        let config = folder.path().join("jaeger.yaml");
+        let config = directory.path().join("jaeger.yaml");
         std::fs::write(&config, configuration(ports)).unwrap();
         let mut command = Command::new(binary);
         command.arg("--config").arg(&config);
-        let process = Process::start(&mut command, &folder.path().join("log"));
+        let process = Process::start(&mut command, &directory.path().join("log"));
         let mut server = Self {
             process,
             ports,
-            _folder: folder,
+            _directory: directory,
         };
-        let up = try_until(PATIENCE, || {
-            let answers = server.get("/api/services").is_ok();
+        let up = try_until(TIMEOUT, || {
+            let responds = server.get("/api/services").is_ok();
             let ended = server.process.ended().is_some();
-            (answers || ended).then_some(!ended)
+            (responds || ended).then_some(!ended)
         });
         match up {
             Some(true) => Some(server),
@@ -96,21 +96,21 @@ impl Jaeger {
     /// Returns the spans received so far for a trace id (32 hex digits).
     #[must_use]
     pub fn trace(&self, id: &str) -> Option<Trace> {
-        let answer = self.get(&format!("/api/traces/{id}")).ok()?;
-        from_json(&answer).into_iter().next()
+        let response = self.get(&format!("/api/traces/{id}")).ok()?;
+        from_json(&response).into_iter().next()
     }
 
     /// Waits until `complete` accepts the trace. On timeout, panics with the spans received.
     pub fn wait_for_trace(
         &self,
         id: &str,
-        patience: Duration,
+        timeout: Duration,
         complete: impl Fn(&Trace) -> bool,
     ) -> Trace {
-        let found = try_until(patience, || self.trace(id).filter(&complete));
+        let found = try_until(timeout, || self.trace(id).filter(&complete));
         found.unwrap_or_else(|| {
             panic!(
-                "TIMEOUT: trace {id} is incomplete after {patience:?}: {:#?}",
+                "TIMEOUT: trace {id} is incomplete after {timeout:?}: {:#?}",
                 self.trace(id)
             )
         })
@@ -136,19 +136,19 @@ impl Jaeger {
     fn search(&self, service: &str, filter: &str) -> Vec<Trace> {
         let service = encode(service);
         let path = format!("/api/traces?service={service}&{filter}&lookback=1h&limit=200");
-        let answer = until("a response to a trace search", PATIENCE, || {
+        let response = until("a response to a trace search", TIMEOUT, || {
             self.get(&path).ok()
         });
-        from_json(&answer)
+        from_json(&response)
     }
 
     /// Returns the names of the services that have sent spans.
     #[must_use]
     pub fn services(&self) -> Vec<String> {
-        let answer = until("the list of services", PATIENCE, || {
+        let response = until("the list of services", TIMEOUT, || {
             self.get("/api/services").ok()
         });
-        let names = answer["data"].as_array().cloned().unwrap_or_default();
+        let names = response["data"].as_array().cloned().unwrap_or_default();
         names
             .iter()
             .filter_map(|name| name.as_str().map(str::to_owned))
@@ -196,7 +196,7 @@ mod tests {
     use serde_json::json;
 
     use super::Jaeger;
-    use crate::wait::{PATIENCE, until};
+    use crate::wait::{TIMEOUT, until};
 
     const TRACE: &str = "5b8efff798038103d269b633813fc60c";
 
@@ -227,13 +227,13 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sent_is_read_back() {
+    fn exported_spans_are_read_back() {
         let Some(jaeger) = Jaeger::start() else {
             return;
         };
         assert!(jaeger.trace(TRACE).is_none());
         send_two_spans(&jaeger);
-        let trace = jaeger.wait_for_trace(TRACE, PATIENCE, |trace| trace.spans.len() == 2);
+        let trace = jaeger.wait_for_trace(TRACE, TIMEOUT, |trace| trace.spans.len() == 2);
         let (gateway, turn) = (trace.named("door"), trace.named("turn"));
         assert_eq!((gateway.len(), turn.len()), (1, 1));
         assert_eq!(turn[0].parent.as_deref(), Some(gateway[0].id.as_str()));
@@ -244,7 +244,7 @@ mod tests {
         assert_eq!(turn[0].tag("troupe.shard"), Some("7 \"é\""));
         assert_eq!(trace.instances(), ["n1"]);
 
-        until("the service in the list", PATIENCE, || {
+        until("the service in the list", TIMEOUT, || {
             jaeger
                 .services()
                 .contains(&"starter".to_owned())

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::binary::nats_server;
 use super::process::Process;
 use crate::machines::Host;
-use crate::wait::{PATIENCE, try_until};
+use crate::wait::{TIMEOUT, try_until};
 
 /// A running (or killed) server. Dropping it kills it.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub struct NatsServer {
     process: Process,
     host: Host,
     port: u16,
-    folder: TempDir,
+    directory: TempDir,
     arguments: Vec<String>,
 }
 
@@ -42,20 +42,21 @@ impl NatsServer {
     pub fn start_at(host: Host, arguments: &[&str]) -> Option<Self> {
         nats_server()?;
         let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
-        let folder = tempfile::tempdir().unwrap();
-        let mut process = spawn(&host, &folder, -1, &arguments);
-        let port = try_until(PATIENCE, || reported_port(&folder, &process)).unwrap_or_else(|| {
-            panic!(
-                "TIMEOUT: nats-server reported no port:\n{}",
-                process.last_output()
-            )
-        });
+        let directory = tempfile::tempdir().unwrap();
+        let mut process = spawn(&host, &directory, -1, &arguments);
+        let port =
+            try_until(TIMEOUT, || reported_port(&directory, &process)).unwrap_or_else(|| {
+                panic!(
+                    "TIMEOUT: nats-server reported no port:\n{}",
+                    process.last_output()
+                )
+            });
         await_greeting(&mut process, &host, port);
         Some(Self {
             process,
             host,
             port,
-            folder,
+            directory,
             arguments,
         })
     }
@@ -77,7 +78,7 @@ impl NatsServer {
 
     /// Shuts the server down gracefully. Panics if it does not exit.
     pub fn stop(&mut self) {
-        let ended = self.process.terminate(PATIENCE);
+        let ended = self.process.terminate(TIMEOUT);
         assert!(
             ended.is_some(),
             "TIMEOUT: nats-server did not exit:\n{}",
@@ -89,7 +90,7 @@ impl NatsServer {
     pub fn restart(&mut self) {
         self.process.kill();
         let port = i32::from(self.port);
-        self.process = spawn(&self.host, &self.folder, port, &self.arguments);
+        self.process = spawn(&self.host, &self.directory, port, &self.arguments);
         await_greeting(&mut self.process, &self.host, self.port);
     }
 
@@ -97,7 +98,7 @@ impl NatsServer {
     pub fn restart_empty(&mut self) {
         self.process.kill();
         // The directory exists only if JetStream was used.
-        let _ = std::fs::remove_dir_all(self.folder.path().join("jetstream"));
+        let _ = std::fs::remove_dir_all(self.directory.path().join("jetstream"));
         self.restart();
     }
 
@@ -118,15 +119,15 @@ impl NatsServer {
 }
 
 /// With port -1 the server picks a port and writes it to a file in `directory`.
-fn spawn(host: &Host, folder: &TempDir, port: i32, arguments: &[String]) -> Process {
+fn spawn(host: &Host, directory: &TempDir, port: i32, arguments: &[String]) -> Process {
     let binary = nats_server().expect("the binary was there when the server was first started");
     let mut command = Command::new(binary);
     command.args(["--addr", &host.address().to_string()]);
     command.args(["--port", &port.to_string()]);
-    command.arg("--ports_file_dir").arg(folder.path());
-    command.arg("--store_dir").arg(folder.path());
+    command.arg("--ports_file_dir").arg(directory.path());
+    command.arg("--store_dir").arg(directory.path());
     command.args(arguments);
-    Process::start(&mut host.command(command), &folder.path().join("log"))
+    Process::start(&mut host.command(command), &directory.path().join("log"))
 }
 
 #[derive(Deserialize)]
@@ -134,15 +135,15 @@ struct PortsFile {
     nats: Vec<String>,
 }
 
-fn reported_port(folder: &TempDir, process: &Process) -> Option<u16> {
+fn reported_port(directory: &TempDir, process: &Process) -> Option<u16> {
     let name = format!("nats-server_{}.ports", process.id());
-    let bytes = std::fs::read(folder.path().join(name)).ok()?;
+    let bytes = std::fs::read(directory.path().join(name)).ok()?;
     let ports: PortsFile = serde_json::from_slice(&bytes).ok()?;
     ports.nats.first()?.rsplit(':').next()?.parse().ok()
 }
 
 fn await_greeting(process: &mut Process, host: &Host, port: u16) {
-    let greets = try_until(PATIENCE, || {
+    let greets = try_until(TIMEOUT, || {
         assert!(
             process.ended().is_none(),
             "nats-server exited:\n{}",
@@ -195,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_stand_side_by_side() {
+    fn servers_get_different_ports() {
         let (Some(first), Some(second)) = (NatsServer::start(), NatsServer::start()) else {
             return;
         };

@@ -48,9 +48,9 @@ impl Process {
     }
 
     /// Sends `SIGTERM` and waits. Returns `None` if the process is still running after `timeout`.
-    pub fn terminate(&mut self, patience: Duration) -> Option<ExitStatus> {
+    pub fn terminate(&mut self, timeout: Duration) -> Option<ExitStatus> {
         self.signal("TERM");
-        try_until(patience, || self.ended())
+        try_until(timeout, || self.ended())
     }
 
     /// Suspends the process with `SIGSTOP`. Its connections stay open.
@@ -99,36 +99,39 @@ mod tests {
     use std::time::Duration;
 
     use super::Process;
-    use crate::wait::{PATIENCE, until};
+    use crate::wait::{TIMEOUT, until};
 
-    fn shell(script: &str, folder: &std::path::Path) -> Process {
-        Process::start(Command::new("sh").args(["-c", script]), &folder.join("log"))
+    fn shell(script: &str, directory: &std::path::Path) -> Process {
+        Process::start(
+            Command::new("sh").args(["-c", script]),
+            &directory.join("log"),
+        )
     }
 
     #[test]
-    fn output_and_end_are_seen() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut process = shell("echo first; echo second >&2; exit 3", folder.path());
-        let status = until("the end", PATIENCE, || process.ended());
+    fn output_and_exit_status_are_captured() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut process = shell("echo first; echo second >&2; exit 3", directory.path());
+        let status = until("the end", TIMEOUT, || process.ended());
         assert_eq!(status.code(), Some(3));
         assert_eq!(process.last_output(), "first\nsecond");
     }
 
     #[test]
-    fn a_process_can_be_ended_gently_and_hard() {
-        let folder = tempfile::tempdir().unwrap();
+    fn a_process_can_be_terminated_and_killed() {
+        let directory = tempfile::tempdir().unwrap();
         let gentle = "trap 'exit 7' TERM; echo up; while :; do sleep 0.01; done";
-        let mut process = shell(gentle, folder.path());
-        until("the trap", PATIENCE, || {
+        let mut process = shell(gentle, directory.path());
+        until("the trap", TIMEOUT, || {
             process.last_output().contains("up").then_some(())
         });
         process.pause();
         assert_eq!(process.terminate(Duration::from_millis(50)), None);
         process.resume();
-        let status = process.terminate(PATIENCE).unwrap();
+        let status = process.terminate(TIMEOUT).unwrap();
         assert_eq!(status.code(), Some(7));
 
-        let mut process = shell("exec sleep 1000", folder.path());
+        let mut process = shell("exec sleep 1000", directory.path());
         assert!(process.ended().is_none());
         process.kill();
         assert!(process.ended().is_some());

@@ -62,7 +62,7 @@ impl Span {
 
 /// The fields of an `/api/traces` response that tests read.
 #[derive(Deserialize)]
-struct Answer {
+struct Response {
     /// Null if nothing was found.
     data: Option<Vec<RawTrace>>,
 }
@@ -117,10 +117,10 @@ struct RawProcess {
 }
 
 /// Parses the traces of a response. Panics on an unexpected format, which suggests a different Jaeger version.
-pub(super) fn from_json(answer: &Value) -> Vec<Trace> {
-    let answer: Answer = serde_json::from_value(answer.clone())
-        .unwrap_or_else(|error| panic!("cannot parse Jaeger's response ({error}): {answer}"));
-    answer
+pub(super) fn from_json(response: &Value) -> Vec<Trace> {
+    let response: Response = serde_json::from_value(response.clone())
+        .unwrap_or_else(|error| panic!("cannot parse Jaeger's response ({error}): {response}"));
+    response
         .data
         .unwrap_or_default()
         .into_iter()
@@ -196,7 +196,7 @@ mod tests {
     use super::encode;
 
     #[test]
-    fn every_byte_with_a_meaning_is_encoded() {
+    fn reserved_bytes_are_encoded() {
         assert_eq!(
             encode(r#"{"a":"é & b"}"#),
             "%7B%22a%22%3A%22%C3%A9%20%26%20b%22%7D"

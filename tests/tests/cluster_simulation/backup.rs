@@ -22,13 +22,13 @@ const BACKUP_EVERY_MS: usize = 900;
 const BACKUPS_MAX: usize = 2;
 
 /// A backup in progress.
-struct UnderWay {
+struct PendingBackup {
     before: BTreeSet<u64>,
     file: oneshot::Receiver<Option<Vec<u8>>>,
 }
 
 /// A finished backup.
-struct Taken {
+struct FinishedBackup {
     file: Vec<u8>,
     /// The ids of the adds that were acknowledged before it started.
     before: BTreeSet<u64>,
@@ -38,15 +38,15 @@ pub(crate) struct Backups {
     random: Random,
     trace: Trace,
     /// Whether this run takes backups.
-    works: bool,
-    under_way: Option<UnderWay>,
-    taken: Vec<Taken>,
+    enabled: bool,
+    under_way: Option<PendingBackup>,
+    taken: Vec<FinishedBackup>,
 }
 
 impl Backups {
     pub(crate) fn new(mut random: Random, trace: Trace) -> Self {
         Self {
-            works: random.below(2) == 0,
+            enabled: random.below(2) == 0,
             random,
             trace,
             under_way: None,
@@ -66,29 +66,31 @@ impl Backups {
                 Err(oneshot::error::TryRecvError::Closed) => None,
             };
             let file_is = file.as_deref().map(digest);
-            self.trace.say(format_args!("backup {file_is:?}"));
+            self.trace.record(format_args!("backup {file_is:?}"));
             let before = under_way.before;
-            self.taken.extend(file.map(|file| Taken { file, before }));
+            self.taken
+                .extend(file.map(|file| FinishedBackup { file, before }));
             return;
         }
-        let is_enough = !self.works || self.taken.len() == BACKUPS_MAX;
+        let is_enough = !self.enabled || self.taken.len() == BACKUPS_MAX;
         if is_enough || self.random.below(BACKUP_EVERY_MS) > 0 {
             return;
         }
         let at = self.random.below(machines.len());
-        let (Some(groups), Some(life)) = (machines[at].groups(), &machines[at].life) else {
+        let (Some(groups), Some(incarnation)) = (machines[at].groups(), &machines[at].incarnation)
+        else {
             return;
         };
         let (sender, file) = oneshot::channel();
-        life.runtime.spawn(async move {
+        incarnation.runtime.spawn(async move {
             // The run may have ended.
             let _ = sender.send(read(&groups).await);
         });
         let finished = clients.iter().flat_map(|client| &client.finished);
         let known = finished.filter(|add| add.verdict == Verdict::Acknowledged);
         let before = known.map(|add| add.id).collect();
-        self.under_way = Some(UnderWay { before, file });
-        self.trace.say(format_args!("begin a backup at {at}"));
+        self.under_way = Some(PendingBackup { before, file });
+        self.trace.record(format_args!("begin a backup at {at}"));
     }
 
     /// Restores and checks each backup. Returns how many there were.
@@ -103,7 +105,7 @@ impl Backups {
                     add.verdict = Verdict::Unknown;
                 }
             }
-            checks::all_of(&mut world, &adds);
+            checks::check_adds(&mut world, &adds);
         }
         self.taken.len()
     }

@@ -3,7 +3,7 @@
 use cluster::Shard;
 use cluster::shard::Mutant;
 
-use crate::disk::Lie;
+use crate::disk::DiskBug;
 
 /// A bug injected into a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(crate) enum Bug {
     /// Distant nodes use the timeouts of nearby ones.
     ShortTimes,
     /// A restarted follower votes at once, although its leader's lease may depend on it.
-    ForgottenPledge,
+    NoLeaseGuard,
     /// A leader sends queued requests whose calls have ended.
     SendsWithdrawn,
     /// A mutation of the shard logic.
@@ -35,7 +35,7 @@ impl Bug {
         (Self::StoreDisorder, 0),
         (Self::ReusedIds, 44),
         (Self::ShortTimes, 0),
-        (Self::ForgottenPledge, 1),
+        (Self::NoLeaseGuard, 1),
         (Self::SendsWithdrawn, 0),
         (Self::Core(Mutant::SkipChannelDedup), 0),
         (Self::Core(Mutant::SkipGatewayDedup), 1),
@@ -57,11 +57,11 @@ impl Bug {
         matches!(self, Self::None | Self::SendsWithdrawn)
     }
 
-    pub(crate) fn lie(self) -> Lie {
+    pub(crate) fn disk_bug(self) -> DiskBug {
         match self {
-            Self::SkippedFlush => Lie::SkippedFlush,
-            Self::EarlyVote => Lie::EarlyVote,
-            _ => Lie::None,
+            Self::SkippedFlush => DiskBug::SkippedFlush,
+            Self::EarlyVote => DiskBug::EarlyVote,
+            _ => DiskBug::None,
         }
     }
 

@@ -12,14 +12,14 @@ use transport::{
     SubscribeOptions, Subscription,
 };
 
-use crate::network::{Life, Network, Route};
+use crate::network::{Incarnation, Network, Route};
 
 const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 
 /// The bus of one incarnation of a machine.
 pub(crate) struct SimulatedBus {
     pub(crate) network: Network,
-    pub(crate) life: Life,
+    pub(crate) incarnation: Incarnation,
 }
 
 /// Unsubscribes on drop.
@@ -40,21 +40,21 @@ struct Ticket<'n>(&'n Network, u64);
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        self.0.forget(self.1);
+        self.0.cancel_request(self.1);
     }
 }
 
 impl SimulatedBus {
     fn check(&self, payload: &Bytes) -> Result<(), BusError> {
         let (bytes, max) = (payload.len(), PAYLOAD_BYTES_MAX);
-        match self.network.is_live(self.life) {
+        match self.network.is_live(self.incarnation) {
             false => Err(BusError::Closed),
             true if bytes > max => Err(BusError::TooLarge { bytes, max }),
             true => Ok(()),
         }
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         subject: Subject,
         headers: Headers,
@@ -62,7 +62,7 @@ impl SimulatedBus {
         deadline: Duration,
     ) -> Result<BusMessage, BusError> {
         self.check(&payload)?;
-        let (request, reply, answered) = self.network.ask(self.life);
+        let (request, reply, answered) = self.network.open_request(self.incarnation);
         let _ticket = Ticket(&self.network, request);
         let message = BusMessage {
             subject: subject.clone(),
@@ -70,7 +70,7 @@ impl SimulatedBus {
             headers,
             payload,
         };
-        self.network.send(self.life, message)?;
+        self.network.send(self.incarnation, message)?;
         match tokio::time::timeout(deadline, answered).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(_)) => Err(BusError::Disconnected),
@@ -88,7 +88,7 @@ impl SimulatedBus {
         let route = self.network.next_id();
         self.network.listen(Route {
             id: route,
-            life: self.life,
+            incarnation: self.incarnation,
             pattern,
             queue: sender,
             drops: drops.clone(),
@@ -115,7 +115,7 @@ impl Bus for SimulatedBus {
                 headers,
                 payload,
             };
-            match self.network.send(self.life, message) {
+            match self.network.send(self.incarnation, message) {
                 // Publishing without subscribers is not an error.
                 Ok(()) | Err(BusError::NoResponders { .. }) => Ok(()),
                 Err(error) => Err(error),
@@ -138,10 +138,10 @@ impl Bus for SimulatedBus {
                 headers,
                 payload,
             };
-            match self.network.send(self.life, message) {
+            match self.network.send(self.incarnation, message) {
                 Err(BusError::NoResponders { .. }) => {
-                    let word = BusMessage::no_responders(reply);
-                    self.network.send(self.life, word)
+                    let notice = BusMessage::no_responders(reply);
+                    self.network.send(self.incarnation, notice)
                 }
                 sent => sent,
             }
@@ -155,7 +155,7 @@ impl Bus for SimulatedBus {
         payload: Bytes,
         deadline: Duration,
     ) -> BusFuture<'_, BusMessage> {
-        Box::pin(self.ask(subject, headers, payload, deadline))
+        Box::pin(self.send_request(subject, headers, payload, deadline))
     }
 
     fn subscribe(
@@ -170,7 +170,7 @@ impl Bus for SimulatedBus {
     }
 
     fn state(&self) -> BusState {
-        match self.network.is_live(self.life) {
+        match self.network.is_live(self.incarnation) {
             true => BusState::Connected,
             false => BusState::Closed,
         }
@@ -193,9 +193,9 @@ impl Bus for SimulatedBus {
 }
 
 /// Returns a node's three bus connections, which share one network.
-pub(crate) fn buses(network: &Network, life: Life) -> cluster_raft::rpc::Buses {
+pub(crate) fn buses(network: &Network, incarnation: Incarnation) -> cluster_raft::rpc::Buses {
     cluster_raft::rpc::Buses::shared(Arc::new(SimulatedBus {
         network: network.clone(),
-        life,
+        incarnation,
     }))
 }

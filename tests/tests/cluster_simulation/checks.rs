@@ -11,14 +11,14 @@ use transport::ShardId;
 
 use crate::SHARDS;
 use crate::client::{Add, COUNTERS, LEDGERS, Verdict};
-use crate::program::{self, Kept, address};
+use crate::program::{self, TallyState, address};
 use crate::world::World;
 
 /// The state of all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct All {
-    tallies: BTreeMap<u64, Kept>,
-    ledgers: BTreeMap<u64, Kept>,
+struct ClusterState {
+    tallies: BTreeMap<u64, TallyState>,
+    ledgers: BTreeMap<u64, TallyState>,
     /// Ids of the adds that became dead letters.
     dead: Vec<u64>,
 }
@@ -30,13 +30,13 @@ pub(crate) fn check(world: &mut World) -> usize {
         .iter()
         .flat_map(|client| client.finished.clone())
         .collect();
-    all_of(world, &adds);
+    check_adds(world, &adds);
     equal_replicas(world);
     world.backups.check(&adds)
 }
 
 /// Checks the effects of these adds, once the cluster is idle.
-pub(crate) fn all_of(world: &mut World, adds: &[Add]) {
+pub(crate) fn check_adds(world: &mut World, adds: &[Add]) {
     let all = settled(world);
     exactly_once(adds, &all);
     totals(adds, &all);
@@ -45,8 +45,8 @@ pub(crate) fn all_of(world: &mut World, adds: &[Add]) {
 
 /// Reads all shards until two readings agree and every message from a tally has arrived. Shards are read one at a time,
 /// so a single reading may be inconsistent.
-fn settled(world: &mut World) -> All {
-    let mut before = All::default();
+fn settled(world: &mut World) -> ClusterState {
+    let mut before = ClusterState::default();
     for _ in 0..60 {
         let now = read_all(world);
         let arrived: usize = now.ledgers.values().map(|kept| kept.ids.len()).sum();
@@ -64,8 +64,8 @@ fn settled(world: &mut World) -> All {
     panic!("sent messages never arrived: {before:?}");
 }
 
-fn read_all(world: &mut World) -> All {
-    let mut all = All::default();
+fn read_all(world: &mut World) -> ClusterState {
+    let mut all = ClusterState::default();
     for shard in (0..SHARDS).map(ShardId) {
         let part = read_shard(world, shard);
         all.tallies.extend(part.tallies);
@@ -75,11 +75,11 @@ fn read_all(world: &mut World) -> All {
     all
 }
 
-fn read_shard(world: &mut World, shard: ShardId) -> All {
+fn read_shard(world: &mut World, shard: ShardId) -> ClusterState {
     for attempt in 0..500 {
-        let part = world.ask(attempt % world.machines.len(), move |groups| async move {
+        let part = world.run_on(attempt % world.machines.len(), move |groups| async move {
             let reader = groups.read(shard, true).await.ok()?;
-            let mut part = All::default();
+            let mut part = ClusterState::default();
             let here = |name: String| {
                 let address = address(&name);
                 let is_here = cluster::shard_of(&address, SHARDS) == shard;
@@ -108,8 +108,8 @@ fn read_shard(world: &mut World, shard: ShardId) -> All {
     panic!("cannot read shard {shard}");
 }
 
-fn exactly_once(adds: &[Add], all: &All) {
-    let count = |kept: &BTreeMap<u64, Kept>, id: u64| {
+fn exactly_once(adds: &[Add], all: &ClusterState) {
+    let count = |kept: &BTreeMap<u64, TallyState>, id: u64| {
         let ids = kept.values().flat_map(|kept| &kept.ids);
         ids.filter(|kept| **kept == id).count()
     };
@@ -123,7 +123,7 @@ fn exactly_once(adds: &[Add], all: &All) {
         };
         let is_right = match add.verdict {
             Verdict::Acknowledged => effect == 1,
-            Verdict::Refused => effect == 0,
+            Verdict::Rejected => effect == 0,
             Verdict::Unknown => effect <= 1,
         };
         assert!(
@@ -138,7 +138,7 @@ fn exactly_once(adds: &[Add], all: &All) {
     }
 }
 
-fn totals(adds: &[Add], all: &All) {
+fn totals(adds: &[Add], all: &ClusterState) {
     let amounts: BTreeMap<u64, u64> = adds.iter().map(|add| (add.id, add.amount)).collect();
     for kept in all.tallies.values().chain(all.ledgers.values()) {
         let sum: u64 = kept.ids.iter().map(|id| amounts[id]).sum();
@@ -147,7 +147,7 @@ fn totals(adds: &[Add], all: &All) {
 }
 
 /// Checks that messages from one tally to one ledger arrived in the order sent.
-fn order(adds: &[Add], all: &All) {
+fn order(adds: &[Add], all: &ClusterState) {
     let ledger_of: BTreeMap<u64, u64> = adds.iter().map(|add| (add.id, add.ledger)).collect();
     for (counter, tally) in &all.tallies {
         for (ledger, noted) in &all.ledgers {
@@ -168,7 +168,7 @@ pub(crate) fn equal_replicas(world: &mut World) {
         found.clear();
         let mut held = 0;
         for at in 0..world.machines.len() {
-            let status = world.ask(at, |groups| async move {
+            let status = world.run_on(at, |groups| async move {
                 let shards = groups.status().await.shards;
                 // A replica that was moved away stays for a while.
                 let local = groups.local();

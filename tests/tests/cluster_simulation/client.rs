@@ -19,7 +19,7 @@ use transport::{GatewayOrigin, HybridTime, MessageId, NodeId, Stamp};
 
 use crate::SHARDS;
 use crate::machine::Machine;
-use crate::program::{self, Kept};
+use crate::program::{self, TallyState};
 use crate::trace::Trace;
 
 pub(crate) const COUNTERS: u64 = 8;
@@ -35,7 +35,7 @@ const LEFT_UNKNOWN_ONE_IN: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Acknowledged,
-    Refused,
+    Rejected,
     Unknown,
 }
 
@@ -57,16 +57,16 @@ pub(crate) struct Add {
 
 /// The latest reading of each tally. No later read may return less.
 #[derive(Default)]
-pub(crate) struct Known(BTreeMap<u64, (u64, Vec<u64>)>);
+pub(crate) struct LatestReads(BTreeMap<u64, (u64, Vec<u64>)>);
 
-type Answer = Result<Vec<Outcome>, ProposeError>;
-type Seen = Option<(u64, Kept)>;
+type Response = Result<Vec<Outcome>, ProposeError>;
+type Seen = Option<(u64, TallyState)>;
 
-enum Doing {
-    Rest(u64),
+enum Activity {
+    Idle(u64),
     Try {
         until_ms: u64,
-        answer: oneshot::Receiver<Answer>,
+        response: oneshot::Receiver<Response>,
     },
     Read {
         until_ms: u64,
@@ -83,7 +83,7 @@ pub(crate) struct Client {
     number: u64,
     random: Random,
     trace: Trace,
-    doing: Doing,
+    activity: Activity,
     current: Option<(Add, u64)>,
     left: u64,
     pub(crate) finished: Vec<Add>,
@@ -96,7 +96,7 @@ impl Client {
             number,
             random,
             trace,
-            doing: Doing::Rest(0),
+            activity: Activity::Idle(0),
             current: None,
             left: adds,
             finished: Vec::new(),
@@ -105,22 +105,22 @@ impl Client {
     }
 
     pub(crate) fn is_done(&self) -> bool {
-        self.left == 0 && self.current.is_none() && matches!(self.doing, Doing::Rest(_))
+        self.left == 0 && self.current.is_none() && matches!(self.activity, Activity::Idle(_))
     }
 
-    pub(crate) fn step(&mut self, now_ms: u64, machines: &mut [Machine], known: &mut Known) {
-        match &mut self.doing {
-            Doing::Rest(until_ms) if *until_ms > now_ms => {}
-            Doing::Rest(_) => self.go_on(now_ms, machines),
-            Doing::Try { until_ms, answer } => {
-                let answer = match answer.try_recv() {
-                    Ok(answer) => Some(answer),
+    pub(crate) fn step(&mut self, now_ms: u64, machines: &mut [Machine], known: &mut LatestReads) {
+        match &mut self.activity {
+            Activity::Idle(until_ms) if *until_ms > now_ms => {}
+            Activity::Idle(_) => self.attempt(now_ms, machines),
+            Activity::Try { until_ms, response } => {
+                let response = match response.try_recv() {
+                    Ok(response) => Some(response),
                     Err(oneshot::error::TryRecvError::Empty) if *until_ms > now_ms => return,
                     Err(_) => None,
                 };
-                self.answered(now_ms, answer.as_ref(), machines, known);
+                self.on_response(now_ms, response.as_ref(), machines, known);
             }
-            Doing::Read {
+            Activity::Read {
                 until_ms,
                 counter,
                 least,
@@ -136,18 +136,18 @@ impl Client {
                     self.reads += 1;
                     known.take(*counter, least, *added, seen);
                 }
-                self.rest(now_ms);
+                self.pause(now_ms);
             }
         }
     }
 
-    fn rest(&mut self, now_ms: u64) {
+    fn pause(&mut self, now_ms: u64) {
         let pause_ms = self.random.below(60) as u64;
-        self.doing = Doing::Rest(now_ms + pause_ms);
+        self.activity = Activity::Idle(now_ms + pause_ms);
     }
 
     /// Starts or retries an add.
-    fn go_on(&mut self, now_ms: u64, machines: &mut [Machine]) {
+    fn attempt(&mut self, now_ms: u64, machines: &mut [Machine]) {
         if self.current.is_none() {
             if self.left == 0 {
                 return;
@@ -157,19 +157,19 @@ impl Client {
             self.current = Some((add, 0));
         }
         let Some(at) = self.choose(machines) else {
-            return self.rest(now_ms);
+            return self.pause(now_ms);
         };
         let Some((add, attempts)) = &mut self.current else {
             return;
         };
         *attempts += 1;
-        let answer = send(add, &mut machines[at], now_ms);
+        let response = send(add, &mut machines[at], now_ms);
         let (client, id) = (self.number, add.id);
         self.trace
-            .say(format_args!("client {client} adds {id} at {at}"));
-        self.doing = Doing::Try {
+            .record(format_args!("client {client} adds {id} at {at}"));
+        self.activity = Activity::Try {
             until_ms: now_ms + ATTEMPT_MS,
-            answer,
+            response,
         };
     }
 
@@ -187,7 +187,7 @@ impl Client {
             },
             bare: random.below(3) == 0,
             keyed: random.below(3) > 0,
-            verdict: Verdict::Refused,
+            verdict: Verdict::Rejected,
         }
     }
 
@@ -205,33 +205,33 @@ impl Client {
         }
     }
 
-    fn answered(
+    fn on_response(
         &mut self,
         now_ms: u64,
-        answer: Option<&Answer>,
+        response: Option<&Response>,
         machines: &[Machine],
-        known: &Known,
+        known: &LatestReads,
     ) {
         let (mut add, attempts) = self.current.take().expect("an add is in progress");
-        let is_applied = judge(&mut add, answer);
+        let is_applied = update_verdict(&mut add, response);
         let left = add.verdict == Verdict::Unknown
             && (!add.keyed
                 || attempts >= ATTEMPTS_MAX
                 || self.random.below(LEFT_UNKNOWN_ONE_IN) == 0);
-        self.trace.say(format_args!(
+        self.trace.record(format_args!(
             "client {} of {}: {:?} {is_applied}",
             self.number, add.id, add.verdict
         ));
         if add.verdict != Verdict::Acknowledged && !left {
             self.current = Some((add, attempts));
-            return self.rest(now_ms);
+            return self.pause(now_ms);
         }
         let (counter, id) = (add.counter, add.id);
         self.finished.push(add);
         match self.choose(machines) {
             Some(at) if self.random.below(3) == 0 => {
                 let seen = read(&machines[at], counter);
-                self.doing = Doing::Read {
+                self.activity = Activity::Read {
                     until_ms: now_ms + ATTEMPT_MS,
                     counter,
                     least: known.0.get(&counter).cloned().unwrap_or_default(),
@@ -239,20 +239,20 @@ impl Client {
                     seen,
                 };
             }
-            _ => self.rest(now_ms),
+            _ => self.pause(now_ms),
         }
     }
 }
 
 /// Updates the add's verdict from a response. Returns true if its turn has finished successfully.
-fn judge(add: &mut Add, answer: Option<&Answer>) -> bool {
-    match answer {
+fn update_verdict(add: &mut Add, response: Option<&Response>) -> bool {
+    match response {
         Some(Ok(outcomes)) => match outcomes.first() {
             Some(Outcome::Accepted(receipt)) => {
                 add.verdict = Verdict::Acknowledged;
                 !add.bad && matches!(receipt.progress, Progress::Applied { .. })
             }
-            Some(Outcome::Rejected(refusal)) if refusal.code == codes::OUTCOME_UNKNOWN => {
+            Some(Outcome::Rejected(rejection)) if rejection.code == codes::OUTCOME_UNKNOWN => {
                 add.verdict = Verdict::Unknown;
                 false
             }
@@ -268,23 +268,23 @@ fn judge(add: &mut Add, answer: Option<&Answer>) -> bool {
 }
 
 /// Proposes an add, as the machine's gateway would.
-fn send(add: &Add, machine: &mut Machine, now_ms: u64) -> oneshot::Receiver<Answer> {
-    let (sender, answer) = oneshot::channel();
+fn send(add: &Add, machine: &mut Machine, now_ms: u64) -> oneshot::Receiver<Response> {
+    let (sender, response) = oneshot::channel();
     let groups = machine.groups().expect("the chosen machine is running");
-    let life = machine
-        .life
+    let incarnation = machine
+        .incarnation
         .as_mut()
         .expect("running groups have an incarnation");
-    life.next_sequence += 1;
-    let command = command(add, &groups, life.next_sequence, now_ms);
+    incarnation.next_sequence += 1;
+    let command = command(add, &groups, incarnation.next_sequence, now_ms);
     let to = target(add);
-    life.runtime.spawn(async move {
+    incarnation.runtime.spawn(async move {
         let shard = shard_of(&to, SHARDS);
         let done = groups.submit(shard, vec![command], Duration::from_millis(ATTEMPT_MS));
         // The client may have timed out.
         let _ = sender.send(done.await);
     });
-    answer
+    response
 }
 
 fn target(add: &Add) -> transport::Address {
@@ -337,11 +337,11 @@ fn command(add: &Add, groups: &Arc<Groups>, sequence: u64, now_ms: u64) -> Comma
 fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
     let (sender, seen) = oneshot::channel();
     let groups = machine.groups().expect("the chosen machine is running");
-    let life = machine
-        .life
+    let incarnation = machine
+        .incarnation
         .as_ref()
         .expect("running groups have an incarnation");
-    life.runtime.spawn(async move {
+    incarnation.runtime.spawn(async move {
         let address = program::address(&format!("Tally/c{counter}"));
         let reader = groups.read(shard_of(&address, SHARDS), true).await;
         let seen = reader.ok().map(|reader| {
@@ -353,13 +353,13 @@ fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
     seen
 }
 
-impl Known {
+impl LatestReads {
     fn take(
         &mut self,
         counter: u64,
         least: &(u64, Vec<u64>),
         added: Option<u64>,
-        seen: (u64, Kept),
+        seen: (u64, TallyState),
     ) {
         let (step, kept) = seen;
         assert!(

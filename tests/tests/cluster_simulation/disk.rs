@@ -16,7 +16,7 @@ const FRAME_BYTES: usize = 8;
 
 /// A seeded bug that skips flushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lie {
+pub(crate) enum DiskBug {
     /// No fault.
     None,
     /// Every third flush of the log is skipped.
@@ -26,14 +26,14 @@ pub(crate) enum Lie {
 }
 
 /// Crashes a machine after a given number of disk operations.
-pub(crate) struct Fate {
+pub(crate) struct CrashTrigger {
     doomed: AtomicBool,
     /// The disk operations that remain before the crash.
     operations_left: AtomicU64,
     flushes: AtomicU64,
 }
 
-impl Fate {
+impl CrashTrigger {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
             doomed: AtomicBool::new(false),
@@ -69,8 +69,8 @@ pub(crate) struct SimulatedDisk {
     pub(crate) inner: MemoryDisk,
     /// For the trace: machine and purpose.
     pub(crate) label: String,
-    pub(crate) fate: Arc<Fate>,
-    pub(crate) lie: Lie,
+    pub(crate) crash_trigger: Arc<CrashTrigger>,
+    pub(crate) disk_bug: DiskBug,
     pub(crate) trace: Trace,
 }
 
@@ -87,10 +87,10 @@ impl SimulatedDisk {
 
 impl Disk for SimulatedDisk {
     fn create(&self, name: &str, length_bytes: u64, fill: Fill) -> io::Result<Arc<dyn DiskFile>> {
-        self.fate.pass()?;
+        self.crash_trigger.pass()?;
         let label = &self.label;
         self.trace
-            .say(format_args!("create {label} {name} {length_bytes}"));
+            .record(format_args!("create {label} {name} {length_bytes}"));
         let file = self.inner.create(name, length_bytes, fill)?;
         Ok(self.file(name, file))
     }
@@ -101,14 +101,15 @@ impl Disk for SimulatedDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.fate.pass()?;
+        self.crash_trigger.pass()?;
         let label = &self.label;
-        self.trace.say(format_args!("rename {label} {from} {to}"));
+        self.trace
+            .record(format_args!("rename {label} {from} {to}"));
         self.inner.rename(from, to)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.fate.pass()?;
+        self.crash_trigger.pass()?;
         self.inner.remove(name)
     }
 
@@ -117,7 +118,7 @@ impl Disk for SimulatedDisk {
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        self.fate.pass()?;
+        self.crash_trigger.pass()?;
         self.inner.sync_directory()
     }
 
@@ -138,13 +139,13 @@ impl DiskFile for SimulatedFile {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let SimulatedDisk { label, trace, .. } = &self.disk;
         let (name, length, digest) = (&self.name, bytes.len(), digest(bytes));
-        trace.say(format_args!(
+        trace.record(format_args!(
             "write {label} {name} {offset}+{length} {digest}"
         ));
         // Even the write that triggers the crash may be partly persisted.
         self.inner.write_at(offset, bytes)?;
         self.voted.store(holds_vote(bytes), Ordering::Relaxed);
-        self.disk.fate.pass()
+        self.disk.crash_trigger.pass()
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
@@ -152,16 +153,20 @@ impl DiskFile for SimulatedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.disk.fate.pass()?;
-        let flushes = self.disk.fate.flushes.fetch_add(1, Ordering::Relaxed);
-        let lies = match self.disk.lie {
-            Lie::None => false,
-            Lie::SkippedFlush => flushes.is_multiple_of(3),
-            Lie::EarlyVote => self.voted.load(Ordering::Relaxed),
+        self.disk.crash_trigger.pass()?;
+        let flushes = self
+            .disk
+            .crash_trigger
+            .flushes
+            .fetch_add(1, Ordering::Relaxed);
+        let skips_flush = match self.disk.disk_bug {
+            DiskBug::None => false,
+            DiskBug::SkippedFlush => flushes.is_multiple_of(3),
+            DiskBug::EarlyVote => self.voted.load(Ordering::Relaxed),
         };
         let SimulatedDisk { label, trace, .. } = &self.disk;
-        trace.say(format_args!("flush {label} {} {lies}", self.name));
-        match lies {
+        trace.record(format_args!("flush {label} {} {skips_flush}", self.name));
+        match skips_flush {
             true => Ok(()),
             false => self.inner.sync_data(),
         }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use tests::random::Random;
 
 use crate::machine::Machine;
-use crate::network::{Network, Weather};
+use crate::network::{Conditions, Network};
 use crate::shape::Shape;
 use crate::trace::Trace;
 
@@ -19,7 +19,7 @@ const ELECTION_MS: u64 = 250;
 const STORE_FLUSH_EVERY_MS: usize = 25;
 
 /// A planned quick restart of a follower, after which its leader is isolated.
-struct Blink {
+struct QuickRestart {
     machine: usize,
     leader: usize,
     at_ms: u64,
@@ -34,12 +34,12 @@ pub(crate) struct Faults {
     /// When links, disks and network conditions return to normal.
     links_ms: u64,
     disks_ms: u64,
-    weather: Weather,
-    weather_ms: u64,
-    blink: Option<Blink>,
+    conditions: Conditions,
+    conditions_ms: u64,
+    quick_restart: Option<QuickRestart>,
     /// How long a follower honours the lease of its last leader.
     lease_ms: u64,
-    all_is_well: bool,
+    is_first_fault: bool,
     /// No new fault starts before this time.
     quiet_ms: u64,
     /// A seeded bug: stores lose a unit in the middle when they crash.
@@ -55,13 +55,13 @@ impl Faults {
         disorder: bool,
     ) -> Self {
         let mut up_to = |most: usize| random.below(most + 1) as u64;
-        let weather = Weather {
+        let conditions = Conditions {
             lost_per_thousand: up_to(30),
             repeated_per_thousand: up_to(30),
             loose_per_thousand: up_to(1) * up_to(300),
             delay_ms_max: 1 + up_to(6),
         };
-        trace.say(format_args!("{weather:?}"));
+        trace.record(format_args!("{conditions:?}"));
         Self {
             random,
             network,
@@ -69,11 +69,11 @@ impl Faults {
             restart_ms: vec![0; machines],
             links_ms: 0,
             disks_ms: 0,
-            weather,
-            weather_ms: 0,
-            blink: None,
+            conditions,
+            conditions_ms: 0,
+            quick_restart: None,
             lease_ms: shape.lease_ms(),
-            all_is_well: true,
+            is_first_fault: true,
             quiet_ms: 0,
             disorder,
         }
@@ -81,7 +81,7 @@ impl Faults {
 
     /// Applies the run's baseline network conditions.
     pub(crate) fn begin(&mut self) {
-        self.network.set_weather(self.weather);
+        self.network.set_conditions(self.conditions);
     }
 
     fn between(&mut self, least: usize, most: usize) -> u64 {
@@ -91,23 +91,26 @@ impl Faults {
     /// Advances the fault phase by one millisecond.
     pub(crate) fn step(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.flush_stores(machines);
-        if let Some(blink) = self.blink.take_if(|blink| blink.at_ms <= now_ms) {
-            self.start_again(now_ms, &blink, machines);
+        if let Some(quick_restart) = self
+            .quick_restart
+            .take_if(|quick_restart| quick_restart.at_ms <= now_ms)
+        {
+            self.start_again(now_ms, &quick_restart, machines);
         }
         self.recover(now_ms, machines);
         if now_ms < self.quiet_ms || self.random.below(FAULT_EVERY_MS) > 0 {
             return;
         }
         let at = self.random.below(machines.len());
-        if std::mem::take(&mut self.all_is_well) {
+        if std::mem::take(&mut self.is_first_fault) {
             // Goes first, because it needs three running machines.
-            return self.blink(now_ms, at, machines);
+            return self.quick_restart(now_ms, at, machines);
         }
-        self.cause(now_ms, at, machines);
+        self.inject(now_ms, at, machines);
     }
 
     /// Injects a random fault, usually on machine `at`.
-    fn cause(&mut self, now_ms: u64, at: usize, machines: &mut [Machine]) {
+    fn inject(&mut self, now_ms: u64, at: usize, machines: &mut [Machine]) {
         let machine = &mut machines[at];
         match self.random.below(13) {
             0 | 1 => {
@@ -116,8 +119,8 @@ impl Faults {
             }
             2..=4 => {
                 let operations = self.between(0, 60);
-                if let Some(life) = &machine.life {
-                    life.fate.doom_after(operations);
+                if let Some(incarnation) = &machine.incarnation {
+                    incarnation.crash_trigger.doom_after(operations);
                 }
                 self.restart_ms[at] = now_ms + self.between(20, 1_500);
             }
@@ -128,19 +131,19 @@ impl Faults {
             7 | 8 => self.partition(now_ms, at, machines.len()),
             9 => {
                 let slow_ms = self.between(20, 150);
-                self.trace.say(format_args!("slow {at} {slow_ms}"));
-                if let Some(life) = &machine.life {
-                    life.slow_ms.store(slow_ms, Ordering::Relaxed);
+                self.trace.record(format_args!("slow {at} {slow_ms}"));
+                if let Some(incarnation) = &machine.incarnation {
+                    incarnation.slow_ms.store(slow_ms, Ordering::Relaxed);
                 }
                 self.disks_ms = now_ms + self.between(200, 1_500);
             }
             10 => {
                 let ahead_ms = self.between(0, 400);
-                self.trace.say(format_args!("clock {at} {ahead_ms}"));
+                self.trace.record(format_args!("clock {at} {ahead_ms}"));
                 machine.ahead_ms.store(ahead_ms, Ordering::Relaxed);
             }
             11 => self.storm(now_ms),
-            _ => self.blink(now_ms, at, machines),
+            _ => self.quick_restart(now_ms, at, machines),
         }
     }
 
@@ -148,17 +151,17 @@ impl Faults {
         if now_ms >= self.links_ms {
             self.network.block(BTreeSet::new());
         }
-        if now_ms >= self.weather_ms {
-            self.network.set_weather(self.weather);
+        if now_ms >= self.conditions_ms {
+            self.network.set_conditions(self.conditions);
         }
         for machine in machines {
             if now_ms >= self.disks_ms
-                && let Some(life) = &machine.life
+                && let Some(incarnation) = &machine.incarnation
             {
-                life.slow_ms.store(1, Ordering::Relaxed);
+                incarnation.slow_ms.store(1, Ordering::Relaxed);
             }
-            if machine.lives > 0
-                && machine.life.is_none()
+            if machine.incarnations > 0
+                && machine.incarnation.is_none()
                 && now_ms >= self.restart_ms[machine.number]
             {
                 machine.start();
@@ -181,7 +184,7 @@ impl Faults {
             from.into_iter().chain(to)
         });
         let blocked: BTreeSet<_> = links.collect();
-        self.trace.say(format_args!("partition {blocked:?}"));
+        self.trace.record(format_args!("partition {blocked:?}"));
         self.network.block(blocked);
     }
 
@@ -190,7 +193,7 @@ impl Faults {
     ///
     /// A node opens its shards once it reaches the system group's leader, so that node is chosen as the first follower.
     /// This lets the second one return within the lease.
-    fn blink(&mut self, now_ms: u64, at: usize, machines: &[Machine]) {
+    fn quick_restart(&mut self, now_ms: u64, at: usize, machines: &[Machine]) {
         let mut awake: Vec<&Machine> = machines.iter().filter(|one| one.is_awake()).collect();
         awake.sort_by_key(|one| (one.number < at, one.number));
         let mut take = |fits: fn(&Machine) -> bool| {
@@ -202,35 +205,35 @@ impl Faults {
             return self.partition(now_ms, at, machines.len());
         };
         self.trace
-            .say(format_args!("blink {second}, {first} misses {leader}"));
+            .record(format_args!("blink {second}, {first} misses {leader}"));
         let links = [(leader, first), (first, leader)];
         self.network.block(BTreeSet::from(links));
         let at_ms = now_ms + self.lease_ms + self.between(5, 120);
         (self.links_ms, self.quiet_ms) = (at_ms, at_ms + ELECTION_MS);
-        self.blink = Some(Blink {
+        self.quick_restart = Some(QuickRestart {
             machine: second,
             leader,
             at_ms,
         });
     }
 
-    fn start_again(&mut self, now_ms: u64, blink: &Blink, machines: &mut [Machine]) {
+    fn start_again(&mut self, now_ms: u64, quick_restart: &QuickRestart, machines: &mut [Machine]) {
         // The old leader must not learn of its successor.
-        self.cut_off(blink.leader, machines.len(), (true, true));
+        self.cut_off(quick_restart.leader, machines.len(), (true, true));
         self.links_ms = now_ms + self.between(200, 700);
-        machines[blink.machine].crash(self.disorder);
-        self.restart_ms[blink.machine] = now_ms + self.between(1, 5);
+        machines[quick_restart.machine].crash(self.disorder);
+        self.restart_ms[quick_restart.machine] = now_ms + self.between(1, 5);
     }
 
     fn storm(&mut self, now_ms: u64) {
-        let weather = Weather {
+        let conditions = Conditions {
             lost_per_thousand: self.between(0, 300),
             delay_ms_max: self.between(1, 80),
-            ..self.weather
+            ..self.conditions
         };
-        self.trace.say(format_args!("storm {weather:?}"));
-        self.network.set_weather(weather);
-        self.weather_ms = now_ms + self.between(100, 1_000);
+        self.trace.record(format_args!("storm {conditions:?}"));
+        self.network.set_conditions(conditions);
+        self.conditions_ms = now_ms + self.between(100, 1_000);
     }
 
     /// Flushes stores at random times.
@@ -246,17 +249,17 @@ impl Faults {
 
     /// Ends all faults.
     pub(crate) fn heal(&mut self, now_ms: u64, machines: &mut [Machine]) {
-        self.trace.say(format_args!("heal"));
-        self.weather = Weather {
+        self.trace.record(format_args!("heal"));
+        self.conditions = Conditions {
             delay_ms_max: 1,
-            ..Weather::default()
+            ..Conditions::default()
         };
-        (self.links_ms, self.disks_ms, self.weather_ms) = (0, 0, 0);
-        self.blink = None;
+        (self.links_ms, self.disks_ms, self.conditions_ms) = (0, 0, 0);
+        self.quick_restart = None;
         self.restart_ms.fill(0);
         for machine in machines.iter_mut() {
-            if let Some(life) = &machine.life {
-                life.fate.doom_after(u64::MAX);
+            if let Some(incarnation) = &machine.incarnation {
+                incarnation.crash_trigger.doom_after(u64::MAX);
             }
         }
         self.recover(now_ms, machines);
@@ -269,7 +272,7 @@ impl Faults {
     }
 
     /// Completes the crash of a machine whose crash trigger has fired.
-    pub(crate) fn bury(&mut self, machine: &mut Machine) {
+    pub(crate) fn finish_crash(&mut self, machine: &mut Machine) {
         machine.crash(self.disorder);
     }
 }

@@ -8,7 +8,7 @@ use transport::ShardId;
 use crate::SHARDS;
 use crate::machine::Machine;
 
-const LOOK_EVERY_MS: u64 = 3;
+const SAMPLE_EVERY_MS: u64 = 3;
 
 /// A shard, and the term in which a machine held its lease.
 type Seen = (ShardId, u64);
@@ -31,13 +31,13 @@ impl Leases {
             );
             *latest = term;
         }
-        if now_ms.is_multiple_of(LOOK_EVERY_MS) {
-            machines.iter().for_each(|machine| self.look(machine));
+        if now_ms.is_multiple_of(SAMPLE_EVERY_MS) {
+            machines.iter().for_each(|machine| self.sample(machine));
         }
     }
 
-    fn look(&self, machine: &Machine) {
-        let (Some(groups), Some(life)) = (machine.groups(), &machine.life) else {
+    fn sample(&self, machine: &Machine) {
+        let (Some(groups), Some(incarnation)) = (machine.groups(), &machine.incarnation) else {
             return;
         };
         let led = (0..SHARDS)
@@ -45,7 +45,7 @@ impl Leases {
             .filter(|shard| groups.leads(*shard));
         for shard in led.collect::<Vec<_>>() {
             let (groups, seen) = (Arc::clone(&groups), Arc::clone(&self.seen));
-            life.runtime.spawn(async move {
+            incarnation.runtime.spawn(async move {
                 let term = groups.lease(shard).await;
                 seen.lock().unwrap().extend(term.map(|term| (shard, term)));
             });

@@ -25,7 +25,7 @@ use transport::{ClusterName, ShardId};
 
 use crate::apply::ApplyTasks;
 use crate::bus;
-use crate::disk::{Fate, Lie, SimulatedDisk};
+use crate::disk::{CrashTrigger, DiskBug, SimulatedDisk};
 use crate::network::{self, Network};
 use crate::shape::Shape;
 use crate::stores::TracedStores;
@@ -38,9 +38,9 @@ const EPOCH_NANOS: u64 = 1_800_000_000_000_000_000;
 /// The state of a machine that survives crashes.
 pub(crate) struct Machine {
     pub(crate) number: usize,
-    pub(crate) life: Option<Life>,
+    pub(crate) incarnation: Option<Incarnation>,
     /// How often it was started.
-    pub(crate) lives: u64,
+    pub(crate) incarnations: u64,
     pub(crate) stores: MemoryStores,
     /// How far its clock is ahead of the simulation's.
     pub(crate) ahead_ms: Arc<AtomicU64>,
@@ -50,7 +50,7 @@ pub(crate) struct Machine {
     spool: MemoryDisk,
     payloads: MemoryDisk,
     random: Random,
-    lie: Lie,
+    disk_bug: DiskBug,
     discovery: Discovery,
     shape: Shape,
     network: Network,
@@ -58,9 +58,9 @@ pub(crate) struct Machine {
 }
 
 /// A machine from one start to the next crash.
-pub(crate) struct Life {
-    pub(crate) name: network::Life,
-    pub(crate) fate: Arc<Fate>,
+pub(crate) struct Incarnation {
+    pub(crate) name: network::Incarnation,
+    pub(crate) crash_trigger: Arc<CrashTrigger>,
     /// Longest wait before a batch of the log is written, in milliseconds.
     pub(crate) slow_ms: Arc<AtomicU64>,
     /// The end of the current pause.
@@ -74,14 +74,14 @@ impl Machine {
     pub(crate) fn new(
         number: usize,
         mut random: Random,
-        (shape, lie): (Shape, Lie),
+        (shape, disk_bug): (Shape, DiskBug),
         network: Network,
         trace: Trace,
     ) -> Self {
         Self {
             number,
-            life: None,
-            lives: 0,
+            incarnation: None,
+            incarnations: 0,
             stores: MemoryStores::new(FlushMode::OnDemand),
             ahead_ms: Arc::new(AtomicU64::new(random.below(200) as u64)),
             http: Arc::new(NoHttp),
@@ -90,7 +90,7 @@ impl Machine {
             spool: MemoryDisk::default(),
             payloads: MemoryDisk::default(),
             random,
-            lie,
+            disk_bug,
             discovery: Discovery::Expect(NODES),
             shape,
             network,
@@ -100,23 +100,23 @@ impl Machine {
 
     /// Starts the node from the contents of its disks.
     pub(crate) fn start(&mut self) {
-        assert!(self.life.is_none(), "the machine is already running");
-        self.lives += 1;
-        let name = network::Life {
+        assert!(self.incarnation.is_none(), "the machine is already running");
+        self.incarnations += 1;
+        let name = network::Incarnation {
             machine: self.number,
-            count: self.lives,
+            count: self.incarnations,
         };
         self.trace
-            .say(format_args!("start {} {}", name.machine, name.count));
+            .record(format_args!("start {} {}", name.machine, name.count));
         self.network.begin(name);
         let runtime = Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
             .build()
             .unwrap();
-        let fate = Fate::new();
+        let crash_trigger = CrashTrigger::new();
         let slow_ms = Arc::new(AtomicU64::new(1));
-        let ports = self.ports(name, &fate, &slow_ms);
+        let ports = self.ports(name, &crash_trigger, &slow_ms);
         let started = Arc::new(OnceLock::new());
         let slot = Arc::clone(&started);
         let config = self.config();
@@ -128,9 +128,9 @@ impl Machine {
                 "a node starts once per incarnation"
             );
         });
-        self.life = Some(Life {
+        self.incarnation = Some(Incarnation {
             name,
-            fate,
+            crash_trigger,
             slow_ms,
             paused_until_ms: None,
             next_sequence: 0,
@@ -146,13 +146,18 @@ impl Machine {
         config
     }
 
-    fn ports(&mut self, name: network::Life, fate: &Arc<Fate>, slow_ms: &Arc<AtomicU64>) -> Ports {
-        let disk = |inner: &MemoryDisk, what: &str, lie: Lie| {
+    fn ports(
+        &mut self,
+        name: network::Incarnation,
+        crash_trigger: &Arc<CrashTrigger>,
+        slow_ms: &Arc<AtomicU64>,
+    ) -> Ports {
+        let disk = |inner: &MemoryDisk, description: &str, disk_bug: DiskBug| {
             Arc::new(SimulatedDisk {
                 inner: inner.clone(),
-                label: format!("{} {what}", name.machine),
-                fate: Arc::clone(fate),
-                lie,
+                label: format!("{} {description}", name.machine),
+                crash_trigger: Arc::clone(crash_trigger),
+                disk_bug,
                 trace: self.trace.clone(),
             })
         };
@@ -164,10 +169,10 @@ impl Machine {
                 ahead_ms: Arc::clone(&self.ahead_ms),
             }),
             entropy: Arc::new(SimulatedEntropy(Mutex::new(seed()))),
-            identity_disk: disk(&self.identity, "identity", Lie::None),
-            log_disk: disk(&self.log, "log", self.lie),
-            spool_disk: disk(&self.spool, "spool", Lie::None),
-            payload_disk: disk(&self.payloads, "payloads", Lie::None),
+            identity_disk: disk(&self.identity, "identity", DiskBug::None),
+            log_disk: disk(&self.log, "log", self.disk_bug),
+            spool_disk: disk(&self.spool, "spool", DiskBug::None),
+            payload_disk: disk(&self.payloads, "payloads", DiskBug::None),
             stores: Arc::new(TracedStores {
                 inner: self.stores.clone(),
                 machine: name.machine,
@@ -184,7 +189,10 @@ impl Machine {
     /// Restores a backup onto a machine that has never started. The log writer is a real thread during the restore, so
     /// the resulting trace is not deterministic.
     pub(crate) fn restore(&mut self, file: &[u8]) {
-        assert_eq!(self.lives, 0, "only a fresh machine can be restored onto");
+        assert_eq!(
+            self.incarnations, 0,
+            "only a fresh machine can be restored onto"
+        );
         self.discovery = Discovery::Alone;
         let new = NewCluster {
             name: None,
@@ -211,10 +219,12 @@ impl Machine {
 
     /// Crashes the machine. The seed decides which unflushed data is lost. `disorder` is a seeded bug of the store.
     pub(crate) fn crash(&mut self, disorder: bool) {
-        let Some(life) = self.life.take() else { return };
-        let name = life.name;
+        let Some(incarnation) = self.incarnation.take() else {
+            return;
+        };
+        let name = incarnation.name;
         self.trace
-            .say(format_args!("crash {} {}", name.machine, name.count));
+            .record(format_args!("crash {} {}", name.machine, name.count));
         // Disconnect first, so that no destructor can still write or send.
         self.network.end(name);
         self.identity = self.identity.crash(self.random.bits());
@@ -225,7 +235,7 @@ impl Machine {
             true => self.stores.crash_out_of_order(self.random.bits()),
             false => self.stores.crash(self.random.bits()),
         }
-        life.end();
+        incarnation.end();
     }
 
     /// Whether a replica here ever had to be repaired. No simulated fault loses flushed data, so that is a bug.
@@ -236,10 +246,10 @@ impl Machine {
 
     /// Returns the groups, once they have started.
     pub(crate) fn groups(&self) -> Option<Arc<Groups>> {
-        let life = self.life.as_ref()?;
-        match life.started.get()? {
+        let incarnation = self.incarnation.as_ref()?;
+        match incarnation.started.get()? {
             Ok(groups) => Some(Arc::clone(groups)),
-            Err(_) if life.fate.is_doomed() => None,
+            Err(_) if incarnation.crash_trigger.is_doomed() => None,
             Err(error) => panic!("machine {} does not start: {error}", self.number),
         }
     }
@@ -256,38 +266,43 @@ impl Machine {
 
     /// Whether it runs and is not paused.
     pub(crate) fn is_awake(&self) -> bool {
-        let life = self.life.as_ref();
-        life.is_some_and(|life| life.paused_until_ms.is_none())
+        let incarnation = self.incarnation.as_ref();
+        incarnation.is_some_and(|incarnation| incarnation.paused_until_ms.is_none())
     }
 
     /// Advances the machine by one millisecond.
     pub(crate) fn step(&mut self, now_ms: u64) {
-        let Some(life) = &mut self.life else { return };
-        if let Some(until_ms) = life.paused_until_ms {
+        let Some(incarnation) = &mut self.incarnation else {
+            return;
+        };
+        if let Some(until_ms) = incarnation.paused_until_ms {
             if now_ms < until_ms {
                 return;
             }
-            life.paused_until_ms = None;
-            self.trace.say(format_args!("resume {}", self.number));
+            incarnation.paused_until_ms = None;
+            self.trace.record(format_args!("resume {}", self.number));
         }
         self.network.deliver(self.number);
-        life.pass(Duration::from_millis(1));
+        incarnation.pass(Duration::from_millis(1));
     }
 
     /// Suspends the machine. Its clock keeps running.
     pub(crate) fn pause(&mut self, now_ms: u64, for_ms: u64) {
-        let Some(life) = &mut self.life else { return };
+        let Some(incarnation) = &mut self.incarnation else {
+            return;
+        };
         self.trace
-            .say(format_args!("pause {} {for_ms}", self.number));
-        life.paused_until_ms = Some(now_ms + for_ms);
+            .record(format_args!("pause {} {for_ms}", self.number));
+        incarnation.paused_until_ms = Some(now_ms + for_ms);
         // On resumption, all timers that expired meanwhile fire at once.
         let time = Duration::from_millis(for_ms);
-        life.runtime
+        incarnation
+            .runtime
             .block_on(async { tokio::time::advance(time).await });
     }
 }
 
-impl Life {
+impl Incarnation {
     fn pass(&self, time: Duration) {
         // The timer must be created inside the runtime to use its clock.
         self.runtime

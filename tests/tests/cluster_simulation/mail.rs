@@ -39,7 +39,7 @@ const MAILERS: u64 = 2;
 /// How long the server takes for a response.
 const RESPONSE_MS: u64 = 350;
 /// Between two reads of the replicas, in milliseconds.
-const LOOK_EVERY_MS: u64 = 20;
+const SAMPLE_EVERY_MS: u64 = 20;
 /// A leader confirms its leadership and then waits for its own replica before it sends. Another replica may apply the
 /// end of the call in between, so an end seen only on other machines counts after this grace period.
 const GRACE_MS: u64 = 1_000;
@@ -109,8 +109,8 @@ impl Mail {
         for machine in machines {
             if !machine.is_awake() {
                 ledger.asleep_ms.insert(machine.number, now_ms);
-            } else if now_ms.is_multiple_of(LOOK_EVERY_MS) {
-                (0..MAILERS).for_each(|number| self.look(machine, number));
+            } else if now_ms.is_multiple_of(SAMPLE_EVERY_MS) {
+                (0..MAILERS).for_each(|number| self.sample(machine, number));
             }
         }
     }
@@ -129,12 +129,12 @@ impl Mail {
         );
     }
 
-    fn look(&self, machine: &Machine, number: u64) {
-        let (Some(groups), Some(life)) = (machine.groups(), &machine.life) else {
+    fn sample(&self, machine: &Machine, number: u64) {
+        let (Some(groups), Some(incarnation)) = (machine.groups(), &machine.incarnation) else {
             return;
         };
         let (mail, machine) = (self.clone(), machine.number);
-        life.runtime.spawn(async move {
+        incarnation.runtime.spawn(async move {
             let mailer = mailer(number);
             let reader = groups.read(shard_of(&mailer, SHARDS), false).await.ok()?;
             let view = query::instance(&*reader, &mailer).ok()??;
@@ -149,7 +149,7 @@ impl Mail {
 
     fn receive(&self, machine: usize, round: Round, letter: u64) {
         self.trace
-            .say(format_args!("mail {machine} {round:?} {letter}"));
+            .record(format_args!("mail {machine} {round:?} {letter}"));
         let mut ledger = self.ledger.lock().unwrap();
         let is_first = ledger.received.insert((round, letter));
         let asleep_ms = ledger.asleep_ms.get(&machine).copied().unwrap_or(0);

@@ -10,10 +10,10 @@ mod apply;
 mod backup;
 mod bug;
 mod bus;
-mod chance;
 mod checks;
 mod client;
 mod disk;
+mod entropy;
 mod faults;
 mod leases;
 mod machine;
@@ -49,7 +49,7 @@ const MUTANT_SEEDS: u64 = 20;
 /// Concurrent processes.
 const PROCESSES: usize = 2;
 /// A run normally takes seconds.
-const PROCESS_PATIENCE: Duration = Duration::from_secs(240);
+const PROCESS_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The prefix of the line that a successful run prints.
 const REPORT: &str = "report: ";
@@ -66,8 +66,8 @@ fn one_seed() {
     }
     let trace = std::env::var_os("TROUPE_SIMULATION_TRACE");
     let run = process(seed, Bug::None, trace.as_ref().map(Path::new));
-    println!("{}", run.said);
-    assert!(run.report.is_some(), "{}", say_again(seed, &run));
+    println!("{}", run.stderr_text);
+    assert!(run.report.is_some(), "{}", failure_message(seed, &run));
     println!("{}", run.report.unwrap_or_default());
 }
 
@@ -93,10 +93,14 @@ fn run(seed: u64, bug: Bug) {
     let adds = world.clients.iter().flat_map(|client| &client.finished);
     let known = adds.filter(|add| add.verdict == client::Verdict::Acknowledged);
     let reads: u64 = world.clients.iter().map(|client| client.reads).sum();
-    let lives: u64 = world.machines.iter().map(|machine| machine.lives).sum();
+    let incarnations: u64 = world
+        .machines
+        .iter()
+        .map(|machine| machine.incarnations)
+        .sum();
     let (lines, hash) = world.trace.sum();
     println!(
-        "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {lives} incarnations, {backups} backups, {lines} \
+        "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {incarnations} incarnations, {backups} backups, {lines} \
          events, trace {hash}",
         known.count()
     );
@@ -110,7 +114,7 @@ fn number(name: &str) -> Option<u64> {
 struct Run {
     /// The report line, if the run passed.
     report: Option<String>,
-    said: String,
+    stderr_text: String,
 }
 
 fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
@@ -132,10 +136,10 @@ fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
         .stderr(Stdio::from(stderr.reopen().unwrap()))
         .spawn()
         .unwrap();
-    let began = Instant::now();
+    let started = Instant::now();
     let mut late = "";
     while child.try_wait().unwrap().is_none() {
-        if began.elapsed() > PROCESS_PATIENCE {
+        if started.elapsed() > PROCESS_TIMEOUT {
             // Simulated time advances only when a node is idle, so this indicates a busy loop.
             late = "\nthe run did not finish";
             child.kill().unwrap();
@@ -148,14 +152,14 @@ fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
         report: text(stdout)
             .lines()
             .find_map(|line| line.find(REPORT).map(|at| line[at..].to_owned())),
-        said: text(stderr) + late,
+        stderr_text: text(stderr) + late,
     }
 }
 
-fn say_again(seed: u64, run: &Run) -> String {
-    let said = &run.said;
+fn failure_message(seed: u64, run: &Run) -> String {
+    let stderr_text = &run.stderr_text;
     format!(
-        "seed {seed} failed: {said}\nagain, with its events in a file:\n  TROUPE_TEST_SEED={seed} \
+        "seed {seed} failed: {stderr_text}\nagain, with its events in a file:\n  TROUPE_TEST_SEED={seed} \
          TROUPE_SIMULATION_TRACE=/tmp/trace-{seed} cargo test -p troupe-tests --test cluster_simulation one_seed -- \
          --nocapture"
     )
@@ -163,12 +167,12 @@ fn say_again(seed: u64, run: &Run) -> String {
 
 #[test]
 fn the_same_seed_twice_gives_the_same_trace() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for seed in [1, 2, 3] {
         let traces = ["first", "second"].map(|name| {
-            let path = folder.path().join(name);
+            let path = directory.path().join(name);
             let run = process(seed, Bug::None, Some(&path));
-            assert!(run.report.is_some(), "{}", say_again(seed, &run));
+            assert!(run.report.is_some(), "{}", failure_message(seed, &run));
             std::fs::read_to_string(path).unwrap()
         });
         let [mut first, mut second] = [traces[0].lines(), traces[1].lines()];
@@ -183,12 +187,12 @@ fn the_same_seed_twice_gives_the_same_trace() {
 }
 
 /// Maps `work` over the items on `PROCESSES` threads.
-fn at_once<T: Send, R: Send>(
-    things: impl Iterator<Item = T> + Send,
+fn parallel_map<T: Send, R: Send>(
+    items: impl Iterator<Item = T> + Send,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    let things = Mutex::new(things);
-    let next = || things.lock().unwrap().next();
+    let items = Mutex::new(items);
+    let next = || items.lock().unwrap().next();
     let each = || std::iter::from_fn(next).map(&work).collect::<Vec<R>>();
     std::thread::scope(|scope| {
         let working: Vec<_> = (0..PROCESSES).map(|_| scope.spawn(each)).collect();
@@ -206,10 +210,10 @@ fn failures(seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
                 println!("{report}");
                 None
             }
-            None => Some(say_again(seed, &run)),
+            None => Some(failure_message(seed, &run)),
         }
     };
-    at_once(seeds, failure).into_iter().flatten().collect()
+    parallel_map(seeds, failure).into_iter().flatten().collect()
 }
 
 #[test]
@@ -230,7 +234,7 @@ fn seeds() {
 
 #[test]
 fn seeded_bugs_are_caught() {
-    let missed = at_once(Bug::ALL.into_iter(), |(bug, first)| {
+    let missed = parallel_map(Bug::ALL.into_iter(), |(bug, first)| {
         let fails = |seed: &u64| process(*seed, bug, None).report.is_none();
         let found = (first..first + MUTANT_SEEDS).find(fails);
         println!("{bug:?}: {found:?}");

@@ -17,7 +17,7 @@ const INBOX: &str = "_INBOX.";
 
 /// The fault rates of the network.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Weather {
+pub(crate) struct Conditions {
     pub(crate) lost_per_thousand: u64,
     pub(crate) repeated_per_thousand: u64,
     /// Packets that may overtake packets with other subjects on their link.
@@ -27,28 +27,28 @@ pub(crate) struct Weather {
 
 /// Identifies an incarnation by machine number and start count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Life {
+pub(crate) struct Incarnation {
     pub(crate) machine: usize,
     pub(crate) count: u64,
 }
 
 pub(crate) struct Route {
     pub(crate) id: u64,
-    pub(crate) life: Life,
+    pub(crate) incarnation: Incarnation,
     pub(crate) pattern: Pattern,
     pub(crate) queue: mpsc::Sender<BusMessage>,
     pub(crate) drops: DropCounter,
 }
 
 struct Open {
-    life: Life,
+    incarnation: Incarnation,
     answer: oneshot::Sender<BusMessage>,
 }
 
 struct State {
     trace: Trace,
     random: Random,
-    weather: Weather,
+    conditions: Conditions,
     distance_ms: u64,
     now_ms: u64,
     sent: u64,
@@ -58,7 +58,7 @@ struct State {
     subject_due_ms: BTreeMap<(usize, usize, String), u64>,
     /// Links that drop all packets.
     blocked: BTreeSet<(usize, usize)>,
-    lives: BTreeMap<usize, Life>,
+    incarnations: BTreeMap<usize, Incarnation>,
     routes: Vec<Route>,
     open: BTreeMap<u64, Open>,
     next_id: u64,
@@ -73,7 +73,7 @@ impl Network {
         Self(Arc::new(Mutex::new(State {
             trace,
             random,
-            weather: Weather::default(),
+            conditions: Conditions::default(),
             distance_ms: 0,
             now_ms: 0,
             sent: 0,
@@ -81,7 +81,7 @@ impl Network {
             link_due_ms: BTreeMap::new(),
             subject_due_ms: BTreeMap::new(),
             blocked: BTreeSet::new(),
-            lives: BTreeMap::new(),
+            incarnations: BTreeMap::new(),
             routes: Vec::new(),
             open: BTreeMap::new(),
             next_id: 0,
@@ -101,8 +101,8 @@ impl Network {
         self.lock().distance_ms = distance_ms;
     }
 
-    pub(crate) fn set_weather(&self, weather: Weather) {
-        self.lock().weather = weather;
+    pub(crate) fn set_conditions(&self, conditions: Conditions) {
+        self.lock().conditions = conditions;
     }
 
     /// Blocks exactly these links from now on.
@@ -111,26 +111,32 @@ impl Network {
     }
 
     /// Connects a new incarnation of a machine.
-    pub(crate) fn begin(&self, life: Life) {
-        self.lock().lives.insert(life.machine, life);
+    pub(crate) fn begin(&self, incarnation: Incarnation) {
+        self.lock()
+            .incarnations
+            .insert(incarnation.machine, incarnation);
     }
 
     /// Disconnects a machine, dropping its subscriptions and pending requests.
-    pub(crate) fn end(&self, life: Life) {
+    pub(crate) fn end(&self, incarnation: Incarnation) {
         let mut state = self.lock();
-        state.lives.remove(&life.machine);
+        state.incarnations.remove(&incarnation.machine);
         let routes = std::mem::take(&mut state.routes);
-        let (gone, kept) = routes.into_iter().partition(|route| route.life == life);
+        let (gone, kept) = routes
+            .into_iter()
+            .partition(|route| route.incarnation == incarnation);
         state.routes = kept;
-        let waited = state.open.extract_if(.., |_, open| open.life == life);
+        let waited = state
+            .open
+            .extract_if(.., |_, open| open.incarnation == incarnation);
         let waited: Vec<(u64, Open)> = waited.collect();
         drop(state);
         // Drop without the lock, because this wakes waiting tasks.
         drop::<(Vec<Route>, _)>((gone, waited));
     }
 
-    pub(crate) fn is_live(&self, life: Life) -> bool {
-        self.lock().lives.get(&life.machine) == Some(&life)
+    pub(crate) fn is_live(&self, incarnation: Incarnation) -> bool {
+        self.lock().incarnations.get(&incarnation.machine) == Some(&incarnation)
     }
 
     pub(crate) fn next_id(&self) -> u64 {
@@ -152,23 +158,32 @@ impl Network {
     }
 
     /// Registers a request. Returns its number, its reply subject and a receiver for the reply.
-    pub(crate) fn ask(&self, life: Life) -> (u64, Subject, oneshot::Receiver<BusMessage>) {
+    pub(crate) fn open_request(
+        &self,
+        incarnation: Incarnation,
+    ) -> (u64, Subject, oneshot::Receiver<BusMessage>) {
         let (answer, answered) = oneshot::channel();
         let id = self.next_id();
-        self.lock().open.insert(id, Open { life, answer });
+        self.lock().open.insert(
+            id,
+            Open {
+                incarnation,
+                answer,
+            },
+        );
         let subject = Subject::new(&format!("{INBOX}{id}")).unwrap();
         (id, subject, answered)
     }
 
-    pub(crate) fn forget(&self, request: u64) {
+    pub(crate) fn cancel_request(&self, request: u64) {
         let gone = self.lock().open.remove(&request);
         drop(gone);
     }
 
     /// Sends a message to every subscribed machine.
-    pub(crate) fn send(&self, from: Life, message: BusMessage) -> Result<(), BusError> {
+    pub(crate) fn send(&self, from: Incarnation, message: BusMessage) -> Result<(), BusError> {
         let mut state = self.lock();
-        if state.lives.get(&from.machine) != Some(&from) {
+        if state.incarnations.get(&from.machine) != Some(&from) {
             return Err(BusError::Closed);
         }
         let targets = state.targets(&message.subject);
@@ -195,7 +210,7 @@ impl Network {
                 continue;
             }
             for route in &state.routes {
-                if route.life.machine == machine
+                if route.incarnation.machine == machine
                     && route.pattern.matches(&message.subject)
                     && route.queue.try_send(message.clone()).is_err()
                 {
@@ -210,38 +225,41 @@ impl State {
     fn targets(&self, subject: &Subject) -> BTreeSet<usize> {
         if let Some(request) = request_of(subject) {
             let open = self.open.get(&request);
-            return open.map(|open| open.life.machine).into_iter().collect();
+            return open
+                .map(|open| open.incarnation.machine)
+                .into_iter()
+                .collect();
         }
         let routes = self.routes.iter();
         let matching = routes.filter(|route| route.pattern.matches(subject));
-        matching.map(|route| route.life.machine).collect()
+        matching.map(|route| route.incarnation.machine).collect()
     }
 
     fn post(&mut self, from: usize, to: usize, message: &BusMessage) {
-        let Weather {
+        let Conditions {
             lost_per_thousand,
             repeated_per_thousand,
             loose_per_thousand,
             delay_ms_max,
-        } = self.weather;
+        } = self.conditions;
         let subject = message.subject.as_str();
         let digest = digest(&message.payload);
         let link = (from, to);
-        let fate = match from == to {
+        let disposition = match from == to {
             _ if self.blocked.contains(&link) => "blocked",
-            false if self.chance(lost_per_thousand) => "lost",
+            false if self.occurs(lost_per_thousand) => "lost",
             _ => "sent",
         };
         let trace = self.trace.clone();
-        trace.say(format_args!("{fate} {from}>{to} {subject} {digest}"));
-        if fate != "sent" {
+        trace.record(format_args!("{disposition} {from}>{to} {subject} {digest}"));
+        if disposition != "sent" {
             return;
         }
         if from == to {
             return self.arrive(to, self.now_ms, message.clone());
         }
         let mut due_ms = self.now_ms + self.distance_ms + self.below(delay_ms_max + 1);
-        if !self.chance(loose_per_thousand) {
+        if !self.occurs(loose_per_thousand) {
             let last = self.link_due_ms.entry(link).or_default();
             *last = due_ms.max(*last);
             due_ms = *last;
@@ -253,7 +271,7 @@ impl State {
             due_ms = *last;
         }
         self.arrive(to, due_ms, message.clone());
-        if self.chance(repeated_per_thousand) {
+        if self.occurs(repeated_per_thousand) {
             let again_ms = due_ms + self.below(delay_ms_max + 20);
             self.arrive(to, again_ms, message.clone());
         }
@@ -275,7 +293,7 @@ impl State {
         self.open.remove(&request_of(subject)?)
     }
 
-    fn chance(&mut self, per_thousand: u64) -> bool {
+    fn occurs(&mut self, per_thousand: u64) -> bool {
         per_thousand > 0 && self.below(1_000) < per_thousand
     }
 

@@ -15,15 +15,15 @@ use crate::machine::Machine;
 use crate::trace::Trace;
 
 /// The mean time between requests, in milliseconds.
-const WISH_EVERY_MS: usize = 300;
+const REQUEST_EVERY_MS: usize = 300;
 /// The timeout of a request to the system group.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) struct Operator {
     random: Random,
     trace: Trace,
     /// Whether this run has an operator.
-    works: bool,
+    enabled: bool,
     /// Whether the run ends with a recovery.
     pub(crate) recovers: bool,
     /// Replicas of a shard.
@@ -34,7 +34,7 @@ impl Operator {
     pub(crate) fn new(mut random: Random, trace: Trace, replicas: usize) -> Self {
         Self {
             // With fewer replicas than nodes, only the operator moves them.
-            works: random.below(3) > 0 || replicas < NODES,
+            enabled: random.below(3) > 0 || replicas < NODES,
             recovers: random.below(3) == 0,
             random,
             trace,
@@ -44,28 +44,29 @@ impl Operator {
 
     /// Advances the fault phase by one millisecond.
     pub(crate) fn step(&mut self, machines: &[Machine]) {
-        if !self.works || self.random.below(WISH_EVERY_MS) > 0 {
+        if !self.enabled || self.random.below(REQUEST_EVERY_MS) > 0 {
             return;
         }
         let at = self.random.below(machines.len());
-        let (Some(groups), Some(life)) = (machines[at].groups(), &machines[at].life) else {
+        let (Some(groups), Some(incarnation)) = (machines[at].groups(), &machines[at].incarnation)
+        else {
             return;
         };
         // Load is measured with the machine's clock, which is available only inside its runtime.
-        let entered = life.runtime.enter();
-        let wish = self.wish(&groups);
+        let entered = incarnation.runtime.enter();
+        let random_command = self.random_command(&groups);
         drop(entered);
-        let Some(command) = wish else {
+        let Some(command) = random_command else {
             return;
         };
-        self.trace.say(format_args!("asks {at} for {command:?}"));
-        life.runtime.spawn(async move {
+        self.trace.record(format_args!("asks {at} for {command:?}"));
+        incarnation.runtime.spawn(async move {
             // Faults may make the request fail.
-            let _ = groups.propose_system(vec![command], PATIENCE).await;
+            let _ = groups.propose_system(vec![command], TIMEOUT).await;
         });
     }
 
-    fn wish(&mut self, groups: &Groups) -> Option<SystemCommand> {
+    fn random_command(&mut self, groups: &Groups) -> Option<SystemCommand> {
         let state = groups.system().borrow().clone();
         let members: Vec<NodeId> = state.members.keys().copied().collect();
         if members.is_empty() {
@@ -74,7 +75,7 @@ impl Operator {
         let node = members[self.random.below(members.len())];
         let shards: Vec<ShardId> = state.shards.keys().copied().collect();
         if self.replicas < NODES && self.random.below(2) == 0 {
-            return self.elsewhere(members, &shards);
+            return self.move_replicas(members, &shards);
         }
         Some(match self.random.below(8) {
             0 => SystemCommand::SetMemberState {
@@ -86,51 +87,57 @@ impl Operator {
                 state: MemberState::Active,
             },
             3 => {
-                let places = groups.even_by_load().into_iter();
+                let placements = groups.even_by_load().into_iter();
                 SystemCommand::SetPlacements(
-                    places.map(|(shard, place)| (shard, Some(place))).collect(),
+                    placements
+                        .map(|(shard, placement)| (shard, Some(placement)))
+                        .collect(),
                 )
             }
             _ => {
-                let place = Placement {
+                let placement = Placement {
                     leader: Some(node),
                     replicas: Vec::new(),
                     reason: PlacementReason::Transfer,
                 };
                 let shard = *shards.get(self.random.below(shards.len().max(1)))?;
-                SystemCommand::SetPlacements(vec![(shard, Some(place))])
+                SystemCommand::SetPlacements(vec![(shard, Some(placement))])
             }
         })
     }
 
     /// Returns a command that moves a shard's replicas to random nodes, possibly former holders.
-    fn elsewhere(&mut self, mut nodes: Vec<NodeId>, shards: &[ShardId]) -> Option<SystemCommand> {
+    fn move_replicas(
+        &mut self,
+        mut nodes: Vec<NodeId>,
+        shards: &[ShardId],
+    ) -> Option<SystemCommand> {
         while nodes.len() > self.replicas {
             nodes.remove(self.random.below(nodes.len()));
         }
-        let place = Placement {
+        let placement = Placement {
             leader: None,
             replicas: nodes,
             reason: PlacementReason::Rebalance,
         };
         let shard = *shards.get(self.random.below(shards.len().max(1)))?;
-        Some(SystemCommand::SetPlacements(vec![(shard, Some(place))]))
+        Some(SystemCommand::SetPlacements(vec![(shard, Some(placement))]))
     }
 }
 
 /// Returns the commands that revert all of the operator's requests.
-pub(crate) fn calm(state: &SystemState) -> Vec<SystemCommand> {
+pub(crate) fn revert_all(state: &SystemState) -> Vec<SystemCommand> {
     let draining = |member: &&Member| member.state == MemberState::Draining;
     let members = state.members.values().filter(draining);
     let back = members.map(|member| SystemCommand::SetMemberState {
         node: member.id,
         state: MemberState::Active,
     });
-    let asked = state
+    let placed = state
         .shards
         .iter()
         .filter(|(_, one)| one.placement.is_some());
-    let forgotten: Vec<_> = asked.map(|(shard, _)| (*shard, None)).collect();
+    let forgotten: Vec<_> = placed.map(|(shard, _)| (*shard, None)).collect();
     let forget = (!forgotten.is_empty()).then_some(SystemCommand::SetPlacements(forgotten));
     back.chain(forget).collect()
 }

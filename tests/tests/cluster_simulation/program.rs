@@ -91,13 +91,16 @@ pub(crate) fn address(text: &str) -> Address {
 
 /// The state of a tally or a ledger.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
-pub(crate) struct Kept {
+pub(crate) struct TallyState {
     pub(crate) total: u64,
     pub(crate) ids: Vec<u64>,
 }
 
 /// Returns an instance and its state, if it exists.
-pub(crate) fn kept(reader: &dyn StateRead, address: &Address) -> Option<(InstanceView, Kept)> {
+pub(crate) fn kept(
+    reader: &dyn StateRead,
+    address: &Address,
+) -> Option<(InstanceView, TallyState)> {
     let view = query::instance(reader, address).unwrap()?;
     let program = query::decoded_program(reader, view.program).unwrap();
     let states = query::open_states(&program.unwrap().0, &view).unwrap();

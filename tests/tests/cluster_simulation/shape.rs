@@ -33,12 +33,12 @@ impl Shape {
         // Each of these bugs shows only in some topologies.
         let are_distant = match bug {
             Bug::ShortTimes => true,
-            Bug::ForgottenPledge => false,
+            Bug::NoLeaseGuard => false,
             _ => are_distant,
         };
         let replicas = match replicas {
             _ if bug == Bug::ReusedIds => 1,
-            _ if bug == Bug::ForgottenPledge => NODES,
+            _ if bug == Bug::NoLeaseGuard => NODES,
             few @ 1..NODES => few,
             _ => NODES,
         };
@@ -62,7 +62,7 @@ impl Shape {
         match self.bug {
             Bug::ShortTimes => Timing::for_round_trip(NEAR_MS),
             // By default a lease is long enough for a start and an election.
-            Bug::ForgottenPledge => Timing {
+            Bug::NoLeaseGuard => Timing {
                 lease_guard: Duration::ZERO,
                 ..Timing::default()
             },

@@ -96,7 +96,7 @@ impl StateStore for TracedStore {
         let changes = self.changes.finalize().to_hex();
         let label = &self.label;
         self.trace
-            .say(format_args!("apply {label} {index} {}", &changes[..12]));
+            .record(format_args!("apply {label} {index} {}", &changes[..12]));
         self.changes = blake3::Hasher::new();
         self.inner.commit(index)
     }
@@ -140,7 +140,7 @@ impl StateStore for TracedStore {
         pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
     ) -> Result<(), StoreError> {
         let label = &self.label;
-        self.trace.say(format_args!("install {label} {index}"));
+        self.trace.record(format_args!("install {label} {index}"));
         self.inner.replace(index, pairs)
     }
 }

@@ -25,7 +25,7 @@ impl Trace {
     }
 
     /// Creates a trace that is never written to a file.
-    pub(crate) fn apart() -> Self {
+    pub(crate) fn unwritten() -> Self {
         Self::to(None)
     }
 
@@ -42,9 +42,9 @@ impl Trace {
         self.0.lock().unwrap()
     }
 
-    pub(crate) fn say(&self, what: Arguments<'_>) {
+    pub(crate) fn record(&self, description: Arguments<'_>) {
         let mut inner = self.lock();
-        let line = format!("{:>6} {what}\n", inner.now_ms);
+        let line = format!("{:>6} {description}\n", inner.now_ms);
         inner.lines += 1;
         inner.hash.update(line.as_bytes());
         if let Some(file) = &mut inner.file {

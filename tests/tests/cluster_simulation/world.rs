@@ -16,8 +16,8 @@ use transport::{NodeId, ShardId};
 use crate::backup::Backups;
 use crate::bug::Bug;
 use crate::checks;
-use crate::client::{Client, Known};
-use crate::disk::Lie;
+use crate::client::{Client, LatestReads};
+use crate::disk::DiskBug;
 use crate::faults::Faults;
 use crate::leases::Leases;
 use crate::machine::Machine;
@@ -32,9 +32,9 @@ use crate::{CLIENTS, NODES, SHARDS};
 /// Adds of each client.
 const ADDS: u64 = 30;
 /// The duration of the fault phase.
-const TROUBLED_MS: u64 = 8_000;
+const FAULTY_MS: u64 = 8_000;
 /// The timeout for anything in the healed cluster.
-const PATIENCE_MS: u64 = 60_000;
+const TIMEOUT_MS: u64 = 60_000;
 
 /// The panics that the hook has recorded in this process.
 pub(crate) static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -44,7 +44,7 @@ pub(crate) struct World {
     pub(crate) machines: Vec<Machine>,
     pub(crate) clients: Vec<Client>,
     pub(crate) shape: Shape,
-    known: Known,
+    known: LatestReads,
     leases: Leases,
     mail: Option<Mail>,
     faults: Faults,
@@ -63,7 +63,7 @@ pub(crate) struct World {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     Calm,
-    Troubled,
+    Faulty,
     Healed,
     Restored,
 }
@@ -78,11 +78,11 @@ impl World {
         let joins = own.below(3) == 0;
         let count = NODES + usize::from(joins);
         let shape = Shape::new(&mut own, bug);
-        trace.say(format_args!("{shape:?}"));
+        trace.record(format_args!("{shape:?}"));
         network.set_distance_ms(shape.distance_ms);
         let mail = Mail::new(trace.clone());
         let machine = |number| {
-            let made = (shape, bug.lie());
+            let made = (shape, bug.disk_bug());
             let mut machine = Machine::new(number, random(), made, network.clone(), trace.clone());
             machine.http = mail.client(number);
             machine
@@ -101,7 +101,7 @@ impl World {
             machines,
             clients,
             shape,
-            known: Known::default(),
+            known: LatestReads::default(),
             leases: Leases::default(),
             mail: bug.has_mail().then_some(mail),
             faults,
@@ -119,11 +119,11 @@ impl World {
 
     /// Restores a backup to a single node without faults, and waits until it is ready.
     pub(crate) fn restored(file: &[u8]) -> Self {
-        let trace = Trace::apart();
+        let trace = Trace::unwritten();
         let random = || Random::new(1);
         let network = Network::new(trace.clone(), random());
         let shape = Shape::alone();
-        let made = (shape, Lie::None);
+        let made = (shape, DiskBug::None);
         let mut machine = Machine::new(0, random(), made, network.clone(), trace.clone());
         machine.restore(file);
         machine.start();
@@ -132,7 +132,7 @@ impl World {
             machines: vec![machine],
             clients: Vec::new(),
             shape,
-            known: Known::default(),
+            known: LatestReads::default(),
             leases: Leases::default(),
             mail: None,
             faults,
@@ -163,9 +163,9 @@ impl World {
                 .all(|machine| machine.groups().is_some_and(|groups| groups.is_ready()))
         });
         self.deploy();
-        self.mode = Mode::Troubled;
+        self.mode = Mode::Faulty;
         self.faults.begin();
-        let end_ms = self.now_ms + TROUBLED_MS;
+        let end_ms = self.now_ms + FAULTY_MS;
         self.joins_ms = Some(self.now_ms + self.random.below(4_000) as u64);
         while self.now_ms < end_ms {
             self.step();
@@ -181,37 +181,37 @@ impl World {
         if let Some(mail) = self.mail.take() {
             mail.check();
         }
-        let given_up_ms = end_ms + operator::PATIENCE.as_millis() as u64;
+        let abandoned_ms = end_ms + operator::TIMEOUT.as_millis() as u64;
         self.until(
             "the operator's last request has finished or timed out",
-            |world| world.now_ms > given_up_ms,
+            |world| world.now_ms > abandoned_ms,
         );
-        self.ask_until_done(operator::calm);
+        self.propose_until_done(operator::revert_all);
         if self.operator.recovers {
             // A recovery keeps only one node's data, so the replicas must agree first.
             checks::equal_replicas(self);
             let from = self.machines[0].groups().map(|groups| groups.local());
             let from = NodeId(from.expect("all machines are running"));
-            self.trace.say(format_args!("recover from {from}"));
-            self.ask_until_done(move |state| operator::recover(state, from));
+            self.trace.record(format_args!("recover from {from}"));
+            self.propose_until_done(move |state| operator::recover(state, from));
         }
     }
 
     /// Proposes the commands that `commands_for` derives from the system state, retrying until they are committed.
-    fn ask_until_done(&mut self, wishes: impl Fn(&SystemState) -> Vec<SystemCommand>) {
+    fn propose_until_done(&mut self, commands_for: impl Fn(&SystemState) -> Vec<SystemCommand>) {
         for attempt in 0..100 {
             let at = attempt % self.machines.len();
             let Some(groups) = self.machines[at].groups() else {
                 self.step();
                 continue;
             };
-            let commands = wishes(&groups.system().borrow());
+            let commands = commands_for(&groups.system().borrow());
             if commands.is_empty() {
                 return;
             }
-            let patience = Duration::from_secs(5);
-            let done = self.ask(at, move |groups| async move {
-                groups.propose_system(commands, patience).await
+            let timeout = Duration::from_secs(5);
+            let done = self.run_on(at, move |groups| async move {
+                groups.propose_system(commands, timeout).await
             });
             if matches!(done, Some(Ok(_))) {
                 return;
@@ -220,10 +220,10 @@ impl World {
         panic!("the system group accepts no command");
     }
 
-    pub(crate) fn until(&mut self, what: &str, mut holds: impl FnMut(&Self) -> bool) {
-        let end_ms = self.now_ms + PATIENCE_MS;
+    pub(crate) fn until(&mut self, description: &str, mut holds: impl FnMut(&Self) -> bool) {
+        let end_ms = self.now_ms + TIMEOUT_MS;
         while !holds(self) {
-            assert!(self.now_ms < end_ms, "never happened: {what}");
+            assert!(self.now_ms < end_ms, "never happened: {description}");
             self.step();
         }
     }
@@ -234,7 +234,7 @@ impl World {
         self.network.set_now_ms(self.now_ms);
         match self.mode {
             Mode::Calm => {}
-            Mode::Troubled => {
+            Mode::Faulty => {
                 self.faults.step(self.now_ms, &mut self.machines);
                 self.operator.step(&self.machines);
                 self.leases.step(self.now_ms, &self.machines);
@@ -252,7 +252,7 @@ impl World {
             let at = (first + at) % self.machines.len();
             self.step_machine(at);
         }
-        if matches!(self.mode, Mode::Troubled | Mode::Healed) {
+        if matches!(self.mode, Mode::Faulty | Mode::Healed) {
             self.backups.step(&self.machines, &self.clients);
         }
         if self.mode != Mode::Calm {
@@ -263,7 +263,7 @@ impl World {
         if let Some(mail) = &self.mail {
             mail.step(self.now_ms, &self.machines);
         }
-        self.watch_leads();
+        self.trace_leaders();
     }
 
     fn step_machine(&mut self, at: usize) {
@@ -271,9 +271,9 @@ impl World {
         let machine = &mut self.machines[at];
         machine.step(self.now_ms);
         let is_doomed = machine
-            .life
+            .incarnation
             .as_ref()
-            .is_some_and(|life| life.fate.is_doomed());
+            .is_some_and(|incarnation| incarnation.crash_trigger.is_doomed());
         let panics = std::mem::take(&mut *PANICS.lock().unwrap());
         // A node whose disks have stopped may panic.
         assert!(
@@ -281,11 +281,11 @@ impl World {
             "machine {at} panicked: {panics:?}"
         );
         if is_doomed {
-            self.faults.bury(machine);
+            self.faults.finish_crash(machine);
         }
     }
 
-    fn watch_leads(&mut self) {
+    fn trace_leaders(&mut self) {
         for machine in &self.machines {
             let groups = machine.groups();
             for shard in (0..SHARDS).map(ShardId) {
@@ -293,7 +293,8 @@ impl World {
                 let key = (machine.number, shard);
                 if self.leads.insert(key, now).unwrap_or_default() != now {
                     let number = machine.number;
-                    self.trace.say(format_args!("leads {number} {shard} {now}"));
+                    self.trace
+                        .record(format_args!("leads {number} {shard} {now}"));
                 }
             }
         }
@@ -302,15 +303,15 @@ impl World {
     fn deploy(&mut self) {
         let has_mail = self.mail.is_some();
         let more = if has_mail { mail::SCRIPT } else { "" };
-        let known = self.ask(0, |groups| async move {
+        let known = self.run_on(0, |groups| async move {
             let commands = program::deploy_to_system(more);
-            let patience = Duration::from_secs(20);
-            groups.propose_system(commands, patience).await
+            let timeout = Duration::from_secs(20);
+            groups.propose_system(commands, timeout).await
         });
         let known = known.expect("no faults have started");
         assert!(known.is_ok(), "cannot register the script: {known:?}");
         for shard in (0..SHARDS).map(ShardId) {
-            let done = self.ask(0, move |groups| async move {
+            let done = self.run_on(0, move |groups| async move {
                 let mut commands = program::deploy(more);
                 if has_mail {
                     commands.extend(Mail::starts(shard));
@@ -325,19 +326,23 @@ impl World {
     }
 
     /// Runs `work` on a node and steps the world until it finishes. Returns `None` if the node is down or crashes.
-    pub(crate) fn ask<T, F>(&mut self, at: usize, work: impl FnOnce(Arc<Groups>) -> F) -> Option<T>
+    pub(crate) fn run_on<T, F>(
+        &mut self,
+        at: usize,
+        work: impl FnOnce(Arc<Groups>) -> F,
+    ) -> Option<T>
     where
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
     {
         let machine = &self.machines[at];
-        let (groups, life) = (machine.groups()?, machine.life.as_ref()?);
+        let (groups, incarnation) = (machine.groups()?, machine.incarnation.as_ref()?);
         let (sender, mut answer) = oneshot::channel();
         let work = work(groups);
-        life.runtime.spawn(async move {
+        incarnation.runtime.spawn(async move {
             let _ = sender.send(work.await);
         });
-        let end_ms = self.now_ms + PATIENCE_MS;
+        let end_ms = self.now_ms + TIMEOUT_MS;
         loop {
             match answer.try_recv() {
                 Ok(answer) => return Some(answer),

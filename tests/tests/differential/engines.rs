@@ -21,9 +21,9 @@ pub(crate) enum Outcome {
     /// The formatted value, or the name of the thrown error.
     Shown(String),
     /// The engine rejected the program, with this reason.
-    Refused(String),
+    Rejected(String),
     /// The program exceeded a limit.
-    TooMuch,
+    OverLimit,
 }
 
 const PRELUDE: &str = r"
@@ -128,7 +128,7 @@ pub(crate) fn ours(programs: &[String]) -> Vec<Outcome> {
         Ok(module) => (0..programs.len())
             .map(|at| ours_of(&module, at + 1))
             .collect(),
-        Err(error) if programs.len() == 1 => vec![Outcome::Refused(error)],
+        Err(error) if programs.len() == 1 => vec![Outcome::Rejected(error)],
         // One program was rejected, so compile each separately.
         Err(_) => programs
             .iter()
@@ -153,14 +153,14 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
     match result {
         Ok(shown) => match shown.as_text() {
             Some(text) => Outcome::Shown(text.to_string()),
-            None => Outcome::Refused("not a string".to_owned()),
+            None => Outcome::Rejected("not a string".to_owned()),
         },
         Err(trap) => {
             let error = machine.script_error(trap);
             if error.code.starts_with("E04") {
-                Outcome::TooMuch
+                Outcome::OverLimit
             } else {
-                Outcome::Refused(format!("{} {}", error.code, error.message))
+                Outcome::Rejected(format!("{} {}", error.code, error.message))
             }
         }
     }
@@ -170,19 +170,19 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
 pub(crate) struct QuickJs {
     context: Context,
     /// Counts down while a program runs.
-    patience: Arc<AtomicU64>,
+    checks_left: Arc<AtomicU64>,
 }
 
 /// The number of interrupt checks after which a program is stopped.
-const PATIENCE: u64 = 400;
+const INTERRUPT_CHECKS: u64 = 400;
 
 impl QuickJs {
     pub(crate) fn new() -> QuickJs {
         let runtime = Runtime::new().expect("QuickJS starts");
         runtime.set_memory_limit(512 << 20);
         runtime.set_max_stack_size(1 << 20);
-        let patience = Arc::new(AtomicU64::new(PATIENCE));
-        let left = patience.clone();
+        let checks_left = Arc::new(AtomicU64::new(INTERRUPT_CHECKS));
+        let left = checks_left.clone();
         runtime.set_interrupt_handler(Some(Box::new(move || {
             left.fetch_sub(1, Ordering::Relaxed) <= 1
         })));
@@ -198,23 +198,26 @@ impl QuickJs {
             ctx.eval::<(), _>(prelude)
                 .expect("the prelude is JavaScript");
         });
-        QuickJs { context, patience }
+        QuickJs {
+            context,
+            checks_left,
+        }
     }
 
     /// Evaluates a program.
     pub(crate) fn run(&self, program: &str) -> Outcome {
-        self.patience.store(PATIENCE, Ordering::Relaxed);
+        self.checks_left.store(INTERRUPT_CHECKS, Ordering::Relaxed);
         let text = format!("'use strict'; run(() => ({program}))");
         self.context
             .with(|ctx| match ctx.eval::<String, _>(text).catch(&ctx) {
-                Ok(shown) if shown.starts_with("threw InternalError") => Outcome::TooMuch,
+                Ok(shown) if shown.starts_with("threw InternalError") => Outcome::OverLimit,
                 Ok(shown) => Outcome::Shown(shown),
                 Err(error) => {
                     let message = error.to_string();
                     if message.contains("interrupted") || message.contains("out of memory") {
-                        Outcome::TooMuch
+                        Outcome::OverLimit
                     } else {
-                        Outcome::Refused(message.lines().next().unwrap_or("").to_owned())
+                        Outcome::Rejected(message.lines().next().unwrap_or("").to_owned())
                     }
                 }
             })

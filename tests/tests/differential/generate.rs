@@ -35,14 +35,14 @@ enum Piece {
     /// An expression of some kind, with the names bound inside it: letter, kind, and whether it is assignable.
     Hole(char, Vec<(char, char, bool)>),
     /// An assignable name of some kind.
-    Place(char),
+    Target(char),
 }
 
 struct Parsed {
     kind: char,
     pieces: Vec<Piece>,
     /// The kind of name that the rule assigns, if any.
-    place: Option<char>,
+    target: Option<char>,
     is_leaf: bool,
 }
 
@@ -75,11 +75,11 @@ fn parsed((kind, text): &(char, &'static str)) -> Parsed {
     let is = |test: fn(&Piece) -> bool| pieces.iter().any(test);
     Parsed {
         kind: *kind,
-        place: pieces.iter().find_map(|piece| match piece {
-            Piece::Place(kind) => Some(*kind),
+        target: pieces.iter().find_map(|piece| match piece {
+            Piece::Target(kind) => Some(*kind),
             _ => None,
         }),
-        is_leaf: !is(|piece| matches!(piece, Piece::Hole(..) | Piece::Place(_))),
+        is_leaf: !is(|piece| matches!(piece, Piece::Hole(..) | Piece::Target(_))),
         pieces,
     }
 }
@@ -88,7 +88,7 @@ fn hole(inside: &str) -> Piece {
     let (kind, names) = inside.split_once('|').unwrap_or((inside, ""));
     let mut letters = kind.chars();
     if let (Some('='), Some(kind)) = (letters.next(), letters.next()) {
-        return Piece::Place(kind);
+        return Piece::Target(kind);
     }
     let names = names.split_whitespace().filter_map(|name| {
         let mut letters = name.chars();
@@ -157,11 +157,11 @@ impl Generator {
         let rules: Vec<usize> = (0..PARSED.len())
             .filter(|rule| {
                 let rule = &PARSED[*rule];
-                let can_assign = |place| {
+                let can_assign = |target| {
                     let mut names = self.names.iter();
-                    names.any(|name| name.may_be_assigned && (place == name.kind || place == 'V'))
+                    names.any(|name| name.may_be_assigned && (target == name.kind || target == 'V'))
                 };
-                rule.kind == kind && rule.is_leaf == is_leaf && rule.place.is_none_or(can_assign)
+                rule.kind == kind && rule.is_leaf == is_leaf && rule.target.is_none_or(can_assign)
             })
             .collect();
         if rules.is_empty() {
@@ -219,12 +219,12 @@ impl Generator {
                     children.push(child);
                     self.names.truncate(outer);
                 }
-                Piece::Place(kind) => {
+                Piece::Target(kind) => {
                     let fits =
                         |name: &&Name| name.may_be_assigned && (name.kind == *kind || *kind == 'V');
-                    let places: Vec<&Name> = self.names.iter().filter(fits).collect();
-                    let place = self.random.pick(&places).name.clone();
-                    children.push(Node::Leaf('=', place));
+                    let targets: Vec<&Name> = self.names.iter().filter(fits).collect();
+                    let target = self.random.pick(&targets).name.clone();
+                    children.push(Node::Leaf('=', target));
                 }
                 Piece::Text(_) | Piece::Name(_) => {}
             }
@@ -288,7 +288,7 @@ impl Node {
                         Piece::Name(letter) => {
                             write!(out, "{letter}{id}").expect("writing to a string cannot fail");
                         }
-                        Piece::Hole(..) | Piece::Place(_) => {
+                        Piece::Hole(..) | Piece::Target(_) => {
                             if let Some(child) = children.next() {
                                 child.write(out);
                             }

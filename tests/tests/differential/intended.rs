@@ -100,15 +100,15 @@ pub(crate) fn reason(program: &str) -> Option<&'static str> {
 }
 
 #[test]
-fn intended_differences_are_what_they_were() {
+fn intended_differences_still_hold() {
     let quickjs = QuickJs::new();
     for case in DIFFERENCES {
-        let said = |outcome: &Outcome| match outcome {
-            Outcome::Shown(text) | Outcome::Refused(text) => text.clone(),
-            Outcome::TooMuch => "over a limit".to_owned(),
+        let text_of = |outcome: &Outcome| match outcome {
+            Outcome::Shown(text) | Outcome::Rejected(text) => text.clone(),
+            Outcome::OverLimit => "over a limit".to_owned(),
         };
-        let mine = said(&ours(&[case.program.to_owned()])[0]);
-        let theirs = said(&quickjs.run(case.program));
+        let mine = text_of(&ours(&[case.program.to_owned()])[0]);
+        let theirs = text_of(&quickjs.run(case.program));
         assert!(
             mine.starts_with(case.ours),
             "{}: ours gives {mine}",

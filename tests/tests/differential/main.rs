@@ -45,20 +45,20 @@ fn batches(first: u64) -> Box<dyn Iterator<Item = u64>> {
 
 /// The statistics of a run.
 #[derive(Default)]
-struct Seen {
+struct Statistics {
     equal: u64,
     threw: u64,
-    too_much: u64,
-    refused: BTreeMap<String, u64>,
+    over_limit: u64,
+    rejected: BTreeMap<String, u64>,
     intended: BTreeMap<&'static str, u64>,
     differences: Vec<String>,
 }
 
 #[test]
-fn our_machine_and_quickjs_agree() {
+fn the_vm_and_quickjs_agree() {
     let first = setting("TROUPE_TEST_SEED").unwrap_or(1);
     let quickjs = QuickJs::new();
-    let mut seen = Seen::default();
+    let mut seen = Statistics::default();
     let mut tried = 0;
     for seed in batches(first) {
         if seen.differences.len() >= DIFFERENCES_MAX {
@@ -80,7 +80,7 @@ fn our_machine_and_quickjs_agree() {
     println!(
         "{} programs from seed {first}: {} equal ({} threw), {} over a limit, rejected: {:?}, intended \
          differences: {:?}",
-        tried, seen.equal, seen.threw, seen.too_much, seen.refused, seen.intended
+        tried, seen.equal, seen.threw, seen.over_limit, seen.rejected, seen.intended
     );
     assert!(
         seen.differences.is_empty(),
@@ -96,7 +96,7 @@ fn our_machine_and_quickjs_agree() {
 }
 
 fn compare(
-    seen: &mut Seen,
+    seen: &mut Statistics,
     quickjs: &QuickJs,
     (seed, program): (u64, &Node),
     outcomes: (Outcome, Outcome),
@@ -106,9 +106,9 @@ fn compare(
             seen.equal += 1;
             seen.threw += u64::from(mine.starts_with("threw "));
         }
-        (Outcome::TooMuch, _) | (_, Outcome::TooMuch) => seen.too_much += 1,
-        (Outcome::Refused(why), Outcome::Refused(_)) => {
-            *seen.refused.entry(format!("both: {why}")).or_default() += 1;
+        (Outcome::OverLimit, _) | (_, Outcome::OverLimit) => seen.over_limit += 1,
+        (Outcome::Rejected(why), Outcome::Rejected(_)) => {
+            *seen.rejected.entry(format!("both: {why}")).or_default() += 1;
         }
         _ => {
             let whole = difference(&program.render(), quickjs);
@@ -141,10 +141,10 @@ fn difference(text: &str, quickjs: &QuickJs) -> Option<Difference> {
     let theirs = quickjs.run(text);
     let value = |shown: &str| shown.split(" after ").next().map(str::to_owned);
     match (&mine, &theirs) {
-        (Outcome::TooMuch, _) | (_, Outcome::TooMuch) => None,
-        (Outcome::Refused(_), Outcome::Refused(_)) => None,
+        (Outcome::OverLimit, _) | (_, Outcome::OverLimit) => None,
+        (Outcome::Rejected(_), Outcome::Rejected(_)) => None,
         // Only shrinking produces unbound names.
-        (Outcome::Refused(why), _) if why.starts_with("E0104") => None,
+        (Outcome::Rejected(why), _) if why.starts_with("E0104") => None,
         _ if mine == theirs => None,
         (Outcome::Shown(mine), Outcome::Shown(theirs)) if value(mine) == value(theirs) => {
             Some(Difference::Order)
@@ -195,7 +195,7 @@ const LEFT_OUT: &[&str] = &[
 ];
 
 #[test]
-fn every_built_in_stands_in_the_rules() {
+fn every_built_in_is_in_the_grammar() {
     let missing: Vec<&str> = vm::builtins::NATIVES
         .names()
         .filter(|name| {
@@ -209,7 +209,7 @@ fn every_built_in_stands_in_the_rules() {
 }
 
 #[test]
-fn what_differs_is_shrunk_to_what_matters() {
+fn shrinking_keeps_only_the_relevant_part() {
     let found = (1..).map(program).find(|program| {
         let text = program.render();
         text.contains("toFixed") && text.len() > 200

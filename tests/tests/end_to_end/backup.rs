@@ -11,14 +11,16 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::json;
-use tests::cluster::{Cluster, Ended, HttpClient, Node, Options, troupe, troupe_binary, view};
+use tests::cluster::{
+    Cluster, CommandOutput, HttpClient, Node, Options, troupe, troupe_binary, view,
+};
 use tests::services::Process;
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// How long moving shards may take.
-const MOVES: Duration = Duration::from_secs(180);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Accounts, spread over all shards.
 const ACCOUNTS: u64 = 24;
 const SHARDS: usize = 8;
@@ -66,16 +68,16 @@ fn options() -> Options {
 
 /// The transfers that clients sent and that were acknowledged, by account.
 #[derive(Default)]
-struct Told {
-    asked: BTreeMap<u64, AtomicU64>,
+struct Transfers {
+    sent: BTreeMap<u64, AtomicU64>,
     acknowledged: BTreeMap<u64, AtomicU64>,
 }
 
-impl Told {
-    fn new() -> Told {
+impl Transfers {
+    fn new() -> Transfers {
         let zeros = || (0..ACCOUNTS).map(|at| (at, AtomicU64::new(0))).collect();
-        Told {
-            asked: zeros(),
+        Transfers {
+            sent: zeros(),
             acknowledged: zeros(),
         }
     }
@@ -98,7 +100,7 @@ impl Told {
                 "to": format!("a{}", random.below(ACCOUNTS as usize)),
                 "amount": 1 + random.below(100),
             });
-            self.asked[&from].fetch_add(1, Ordering::SeqCst);
+            self.sent[&from].fetch_add(1, Ordering::SeqCst);
             let answer = http.try_post("/v1/workers/Account/messages", &[], &body.to_string());
             if answer.is_ok_and(|answer| answer.status < 300) {
                 self.acknowledged[&from].fetch_add(1, Ordering::SeqCst);
@@ -108,9 +110,9 @@ impl Told {
 }
 
 /// Stops the clients on drop, even if the test fails.
-struct Stopping<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Stopping<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::SeqCst);
     }
@@ -140,27 +142,27 @@ fn sums(node: &Node) -> Option<Sums> {
 
 /// Waits until every transfer has arrived. Accounts are read one at a time, so only two equal readings in a row are a
 /// consistent state.
-fn await_rest(node: &Node) -> Sums {
-    assert_eventually("all transfers to arrive", PATIENCE, || {
+fn await_settled(node: &Node) -> Sums {
+    assert_eventually("all transfers to arrive", TIMEOUT, || {
         let first = sums(node)?;
         let is_same = sums(node)? == first;
         (is_same && first.got == first.given.values().sum::<u64>()).then_some(first)
     })
 }
 
-fn backup(url: &str, to: &Path) -> Ended {
+fn backup(url: &str, to: &Path) -> CommandOutput {
     let to = to.display().to_string();
     troupe(&["backup", "--to", &to, "--url", url])
 }
 
-fn restore(file: &Path, data: &Path, more: &[&str]) -> Ended {
+fn restore(file: &Path, data: &Path, more: &[&str]) -> CommandOutput {
     let (file, data) = (file.display().to_string(), data.display().to_string());
     troupe(&[&["restore", &file, "--data", &data], more].concat())
 }
 
 /// Restores a backup and starts a node on it.
-fn restored(file: &Path, folder: &Path, cluster: &str, bus: &str) -> Node {
-    let mut node = node("restored", folder, cluster, bus);
+fn restored(file: &Path, directory: &Path, cluster: &str, bus: &str) -> Node {
+    let mut node = node("restored", directory, cluster, bus);
     let done = restore(file, &node.data(), &["--cluster", cluster]);
     done.expect_code(0).prints(&["restored", cluster]);
     node.start();
@@ -168,33 +170,33 @@ fn restored(file: &Path, folder: &Path, cluster: &str, bus: &str) -> Node {
     node
 }
 
-fn node(name: &str, folder: &Path, cluster: &str, bus: &str) -> Node {
+fn node(name: &str, directory: &Path, cluster: &str, bus: &str) -> Node {
     let arguments = ["--cluster", cluster, "--bus", bus].map(str::to_owned);
-    Node::new(name, &folder.join(name), &arguments)
+    Node::new(name, &directory.join(name), &arguments)
 }
 
 #[test]
-fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
-    let _turn = turn();
+fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &options()) else {
         return;
     };
     cluster.deploy(&[("bank.js", BANK)]);
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("bank.backup");
-    let (told, stop) = (Told::new(), AtomicBool::new(false));
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("bank.backup");
+    let (transfers, stop) = (Transfers::new(), AtomicBool::new(false));
     let urls = cluster.urls();
     let before = thread::scope(|scope| {
-        let stopping = Stopping(&stop);
+        let stopping = StopOnDrop(&stop);
         for client in 0..CLIENTS {
-            let (told, stop, url) = (&told, &stop, &urls[client as usize % urls.len()]);
-            scope.spawn(move || told.give(client, url, stop));
+            let (transfers, stop, url) = (&transfers, &stop, &urls[client as usize % urls.len()]);
+            scope.spawn(move || transfers.give(client, url, stop));
         }
-        until("the clients to make progress", MOVES, || {
-            let sum: u64 = Told::counts(&told.acknowledged).values().sum();
+        until("the clients to make progress", MOVE_TIMEOUT, || {
+            let sum: u64 = Transfers::counts(&transfers.acknowledged).values().sum();
             (sum > 50).then_some(())
         });
-        let before = Told::counts(&told.acknowledged);
+        let before = Transfers::counts(&transfers.acknowledged);
         backup(&urls[0], &file)
             .expect_code(0)
             .prints(&[": complete", "8 shards"]);
@@ -203,31 +205,31 @@ fn a_backup_under_load_is_one_moment_and_others_join_what_is_restored() {
     });
     // Restore on the same bus under a different name, while the old cluster is running.
     let bus = cluster.bus().url();
-    let first = restored(&file, folder.path(), "copy", &bus);
+    let first = restored(&file, directory.path(), "copy", &bus);
     // Some acknowledged messages were still in flight to their account at the cut.
     let sums = assert_eventually(
         "all transfers acknowledged before the backup",
-        PATIENCE,
+        TIMEOUT,
         || {
-            let sums = await_rest(&first);
+            let sums = await_settled(&first);
             assert_eq!(sums.balance, 0, "{sums:?}");
             let has_all = before.iter().all(|(at, given)| sums.given[at] >= *given);
             has_all.then_some(sums)
         },
     );
-    let asked = Told::counts(&told.asked);
-    let is_asked = |(at, given): (&u64, &u64)| *given <= asked[at];
-    assert!(sums.given.iter().all(is_asked), "{sums:?} of {asked:?}");
-    assert_eq!(await_rest(&cluster.nodes[0]).balance, 0);
-    another_joins(&first, folder.path(), &bus);
+    let sent = Transfers::counts(&transfers.sent);
+    let was_sent = |(at, given): (&u64, &u64)| *given <= sent[at];
+    assert!(sums.given.iter().all(was_sent), "{sums:?} of {sent:?}");
+    assert_eq!(await_settled(&cluster.nodes[0]).balance, 0);
+    another_joins(&first, directory.path(), &bus);
 }
 
 /// Checks that a second node joins the restored cluster, receives replicas and serves requests.
-fn another_joins(first: &Node, folder: &Path, bus: &str) {
-    let mut second = node("second", folder, "copy", bus);
+fn another_joins(first: &Node, directory: &Path, bus: &str) {
+    let mut second = node("second", directory, "copy", bus);
     second.start();
     second.await_ready();
-    until("every shard to have two replicas", MOVES, || {
+    until("every shard to have two replicas", MOVE_TIMEOUT, || {
         let view = view(first)?;
         let is_whole = |shard: &tests::cluster::ShardView| shard.replicas.len() == 2;
         view.shards.iter().all(is_whole).then_some(())
@@ -236,23 +238,23 @@ fn another_joins(first: &Node, folder: &Path, bus: &str) {
         view(first).unwrap().member("restored").unwrap().state,
         "live"
     );
-    let sums = assert_eventually("both nodes to return the same sums", PATIENCE, || {
-        let sums = await_rest(first);
-        (await_rest(&second) == sums).then_some(sums)
+    let sums = assert_eventually("both nodes to return the same sums", TIMEOUT, || {
+        let sums = await_settled(first);
+        (await_settled(&second) == sums).then_some(sums)
     });
     let answer = second.http().post(
         "/v1/workers/Account/messages",
         &json!({ "type": "give", "account": "a0", "to": "a1", "amount": 5 }),
     );
     assert!(answer.status < 300, "{}", answer.text);
-    assert_eventually("the new transfer to arrive", PATIENCE, || {
-        (await_rest(&second).got == sums.got + 1).then_some(())
+    assert_eventually("the new transfer to arrive", TIMEOUT, || {
+        (await_settled(&second).got == sums.got + 1).then_some(())
     });
 }
 
 #[test]
-fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
-    let _turn = turn();
+fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
+    let _guard = share_machine();
     let mut cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
     let client = cluster.nodes[0].http();
@@ -263,30 +265,30 @@ fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
     client
         .post("/v1/workers/Sleeper/messages", &json!("sleep"))
         .expect(202);
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("one.backup");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("one.backup");
     backup(&cluster.nodes[0].url(), &file).expect_code(0);
     backup(&cluster.nodes[0].url(), &file).expect_code(1);
     let run = client.get("/v1/workers/Account/instances/a0").body["run"].clone();
     cluster.nodes[0].kill();
 
-    let mut again = node("restored", folder.path(), "test", "embedded");
+    let mut again = node("restored", directory.path(), "test", "embedded");
     kill_a_restore(&file, &again.data());
     again.start();
-    assert_eq!(again.await_end().code(), Some(1));
+    assert_eq!(again.await_exit().code(), Some(1));
     assert!(again.output().contains("E-restore-unfinished"));
     restore(&file, &again.data(), &[]).expect_code(0);
-    again = node("restored", folder.path(), "test", "embedded");
+    again = node("restored", directory.path(), "test", "embedded");
     again.start();
     again.await_ready();
     let client = again.http();
     let woke =
         || client.get("/v1/workers/Sleeper/instances/default").body["state"][0]["woke"].clone();
-    assert_eventually("the sleeper to wake", PATIENCE, || {
+    assert_eventually("the sleeper to wake", TIMEOUT, || {
         (woke() == json!(1)).then_some(())
     });
     client.post_with(path, &key, &give).expect(202);
-    let sums = await_rest(&again);
+    let sums = await_settled(&again);
     assert_eq!(
         (sums.balance, sums.got),
         (0, 1),
@@ -296,7 +298,7 @@ fn timers_fire_keys_are_known_and_a_restore_that_was_killed_is_run_again() {
     assert_eq!(restored_run, run);
     again.stop();
     again.restart();
-    assert_eq!(await_rest(&again), sums);
+    assert_eq!(await_settled(&again), sums);
 }
 
 /// Kills a restore while it is in progress.
@@ -304,7 +306,7 @@ fn kill_a_restore(file: &Path, data: &Path) {
     let mut command = Command::new(troupe_binary());
     command.arg("restore").arg(file).arg("--data").arg(data);
     let mut process = Process::start(&mut command, &data.with_extension("killed"));
-    until("a restore to be under way", PATIENCE, || {
+    until("a restore to be under way", TIMEOUT, || {
         assert!(process.ended().is_none(), "{}", process.last_output());
         data.join("state").is_dir().then_some(())
     });
@@ -316,14 +318,14 @@ fn kill_a_restore(file: &Path, data: &Path) {
 }
 
 #[test]
-fn what_is_no_whole_backup_and_no_empty_folder_is_refused() {
-    let _turn = turn();
+fn damaged_backups_and_non_empty_directories_are_rejected() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
-    let folder = tempfile::tempdir().unwrap();
-    let made = backup(&cluster.nodes[0].url(), folder.path()).expect_code(0);
+    let directory = tempfile::tempdir().unwrap();
+    let made = backup(&cluster.nodes[0].url(), directory.path()).expect_code(0);
     let named = |name: &str| name.starts_with("test-") && name.ends_with(".backup");
-    let names: Vec<PathBuf> = std::fs::read_dir(folder.path())
+    let names: Vec<PathBuf> = std::fs::read_dir(directory.path())
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .collect();
@@ -333,48 +335,48 @@ fn what_is_no_whole_backup_and_no_empty_folder_is_refused() {
     assert!(named(&file.file_name().unwrap().to_string_lossy()));
     let whole = std::fs::read(file).unwrap();
     let check = |bytes: &[u8]| {
-        let path = folder.path().join("other");
+        let path = directory.path().join("other");
         std::fs::write(&path, bytes).unwrap();
         let path = path.display().to_string();
         troupe(&["restore", "--check", &path])
     };
     check(&whole).expect_code(0).prints(&[": complete", "test"]);
-    let refused = |bytes: &[u8], code: &str| {
+    let rejected = |bytes: &[u8], code: &str| {
         let ended = check(bytes).expect_code(1);
         assert!(ended.stderr.contains(code), "{code}: {}", ended.stderr);
     };
     let end = whole.len() / 2;
-    refused(
+    rejected(
         &whole[..end],
         &format!("E-backup-incomplete: the backup is truncated at byte {end}"),
     );
     let mut flipped = whole.clone();
     flipped[end] ^= 8;
-    refused(&flipped, "E-backup-damaged");
+    rejected(&flipped, "E-backup-damaged");
     let mut newer = whole.clone();
     newer[8] = 2;
-    refused(&newer, "E-backup-version");
-    refused(b"not at all", "E-backup-foreign");
+    rejected(&newer, "E-backup-version");
+    rejected(b"not at all", "E-backup-foreign");
 
-    let data = folder.path().join("data");
+    let data = directory.path().join("data");
     std::fs::create_dir(&data).unwrap();
     std::fs::write(data.join("mine"), "keep").unwrap();
     let full = restore(file, &data, &[]).expect_code(1);
     assert!(full.stderr.contains("E-restore-folder"), "{}", full.stderr);
     assert!(full.stderr.contains("`mine`"), "{}", full.stderr);
-    let empty = folder.path().join("empty");
+    let empty = directory.path().join("empty");
     restore(file, &empty, &["--cluster", "no name"]).expect_code(1);
-    let cut = folder.path().join("cut");
+    let cut = directory.path().join("cut");
     std::fs::write(&cut, &whole[..end]).unwrap();
     restore(&cut, &empty, &[]).expect_code(1);
     assert!(!empty.exists(), "a failed restore created the directory");
-    let nobody = backup("http://127.0.0.1:9", &folder.path().join("none"));
-    nobody.expect_code(1);
-    assert!(!folder.path().join("none.part").exists());
+    let unreachable = backup("http://127.0.0.1:9", &directory.path().join("none"));
+    unreachable.expect_code(1);
+    assert!(!directory.path().join("none.part").exists());
 }
 
 /// Starts a proxy to a node that cuts the nth connection after `after[n]` response bytes. It refuses later connections.
-fn cutting_off(url: &str, after: Vec<u64>) -> String {
+fn start_flaky_proxy(url: &str, after: Vec<u64>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let own = format!("http://{}", listener.local_addr().unwrap());
     let node = url.trim_start_matches("http://").to_owned();
@@ -382,8 +384,9 @@ fn cutting_off(url: &str, after: Vec<u64>) -> String {
         for bytes in after {
             let (mut client, _) = listener.accept().unwrap();
             let mut node = TcpStream::connect(&node).unwrap();
-            let (mut asks, mut asked) = (client.try_clone().unwrap(), node.try_clone().unwrap());
-            thread::spawn(move || std::io::copy(&mut asks, &mut asked));
+            let (mut from_client, mut to_node) =
+                (client.try_clone().unwrap(), node.try_clone().unwrap());
+            thread::spawn(move || std::io::copy(&mut from_client, &mut to_node));
             let _ = std::io::copy(&mut (&mut node).take(bytes), &mut client);
             // Either side may have closed already.
             let _ = client.shutdown(Shutdown::Both);
@@ -394,18 +397,18 @@ fn cutting_off(url: &str, after: Vec<u64>) -> String {
 }
 
 #[test]
-fn a_backup_goes_on_where_its_connection_broke() {
-    let _turn = turn();
+fn an_interrupted_backup_resumes() {
+    let _guard = share_machine();
     let mut cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let url = cluster.nodes[0].url();
-    let file = |name: &str| folder.path().join(name);
+    let file = |name: &str| directory.path().join(name);
     backup(&url, &file("whole")).expect_code(0);
     let bytes = std::fs::metadata(file("whole")).unwrap().len();
 
     // Resume within one command.
-    let twice = cutting_off(&url, vec![bytes / 2, bytes / 3, u64::MAX]);
+    let twice = start_flaky_proxy(&url, vec![bytes / 2, bytes / 3, u64::MAX]);
     let ended = backup(&twice, &file("twice")).expect_code(0);
     assert_eq!(
         ended.stderr.matches("; resuming").count(),
@@ -424,7 +427,7 @@ fn a_backup_goes_on_where_its_connection_broke() {
         .prints(&[": complete"]);
 
     // Resume in a second command.
-    let (once, part) = (cutting_off(&url, vec![bytes / 2]), file("later.part"));
+    let (once, part) = (start_flaky_proxy(&url, vec![bytes / 2]), file("later.part"));
     let ended = backup(&once, &file("later")).expect_code(1);
     assert!(
         ended.stderr.contains("to resume, run `troupe backup"),
@@ -441,7 +444,7 @@ fn a_backup_goes_on_where_its_connection_broke() {
     assert!(!part.exists());
 
     // After a restart the node no longer has the backup.
-    let once = cutting_off(&url, vec![bytes / 2]);
+    let once = start_flaky_proxy(&url, vec![bytes / 2]);
     backup(&once, &file("late")).expect_code(1);
     cluster.nodes[0].kill();
     cluster.nodes[0].restart();

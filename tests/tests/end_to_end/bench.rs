@@ -7,9 +7,9 @@ use serde_json::Value;
 use tests::cluster::{troupe, troupe_binary};
 use tests::machines::Host;
 use tests::services::{Process, nats_server};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::alone;
+use crate::reserve_machine;
 
 /// Runs a benchmark with tiny parameters and returns its JSON results.
 fn bench(work: &[&str], more: &[&str]) -> Value {
@@ -31,8 +31,8 @@ fn row<'a>(results: &'a Value, work: &str) -> &'a Value {
     named(results, "rows", "work", work)
 }
 
-fn figure(results: &Value, what: &str) -> f64 {
-    named(results, "figures", "what", what)["value"]
+fn figure(results: &Value, description: &str) -> f64 {
+    named(results, "figures", "what", description)["value"]
         .as_f64()
         .unwrap()
 }
@@ -44,8 +44,8 @@ fn number(row: &Value, path: &str) -> f64 {
 }
 
 #[test]
-fn adds_and_hops_are_measured_with_what_they_cost() {
-    let _turn = alone();
+fn adds_and_hops_are_measured_with_their_costs() {
+    let _guard = reserve_machine();
     let results = bench(&["adds", "ring"], &["--clients", "4", "--shards", "2"]);
     assert!(number(&results, "/machine/flush_ms") > 0.0);
     for work in ["durable add", "hop in a ring"] {
@@ -64,7 +64,7 @@ fn adds_and_hops_are_measured_with_what_they_cost() {
 
 #[test]
 fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let work = ["fan-in", "workflow", "workflow-across", "timers", "mixed"];
     let results = bench(&work, &["--rate", "10", "--clients", "8", "--shards", "2"]);
     for work in [
@@ -84,7 +84,7 @@ fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
 
 #[test]
 fn starts_restarts_and_idle_nodes_are_figures() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let results = bench(&["start", "restart", "idle"], &["--shards", "2"]);
     assert!(figure(&results, "start to first durable add") > 0.0);
     let ready = figure(&results, "kill -9, 20 workers, to ready");
@@ -94,9 +94,9 @@ fn starts_restarts_and_idle_nodes_are_figures() {
 
 #[test]
 fn a_single_node_is_killed_and_drawn() {
-    let _turn = alone();
-    let folder = tempfile::tempdir().unwrap();
-    let picture = folder.path().join("failover.svg");
+    let _guard = reserve_machine();
+    let directory = tempfile::tempdir().unwrap();
+    let picture = directory.path().join("failover.svg");
     let path = picture.display().to_string();
     let failover = ["--kills", "2", "--watch", "1", "--rate", "50"];
     let more = [&failover[..], &["--shards", "2", "--picture", &path]].concat();
@@ -113,7 +113,7 @@ fn a_single_node_is_killed_and_drawn() {
 
 #[test]
 fn nodes_of_a_cluster_are_killed_paused_and_drained() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let Some(nats) = nats_server() else { return };
     let nats = nats.display().to_string();
     let cluster = ["--nodes", "3", "--shards", "3", "--nats", &nats];
@@ -141,26 +141,26 @@ fn nodes_of_a_cluster_are_killed_paused_and_drained() {
 
 #[test]
 fn adds_are_measured_beside_backups_queries_and_large_values() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
     let results = bench(&["backup", "large", "query"], &more);
     let slow = ["a backup that is read", "values of 8 MiB"];
-    for what in slow.into_iter().chain(["a query over all workers"]) {
+    for description in slow.into_iter().chain(["a query over all workers"]) {
         for when in ["add, before", "add beside"] {
-            let row = row(&results, &format!("{when} {what}"));
+            let row = row(&results, &format!("{when} {description}"));
             assert_eq!(number(row, "/failed"), 0.0, "{row:#}");
             assert!(number(row, "/waits_ms/p99") > 0.0, "{row:#}");
         }
     }
-    for what in slow {
-        assert!(figure(&results, &format!("{what}, beside adds: done")) > 0.0);
+    for description in slow {
+        assert!(figure(&results, &format!("{description}, beside adds: done")) > 0.0);
     }
     assert!(figure(&results, "a query over all workers, beside adds: one takes") > 0.0);
 }
 
 #[test]
 fn running_workers_take_a_new_program_beside_adds() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
     let results = bench(&["migrate"], &more);
     for when in ["add, before new code", "add beside new code"] {
@@ -169,8 +169,8 @@ fn running_workers_take_a_new_program_beside_adds() {
         assert!(number(row, "/waits_ms/p99") > 0.0, "{row:#}");
     }
     let figure = |name: &str| {
-        let what = format!("new code for 20 running workers: {name}");
-        figure(&results, &what)
+        let description = format!("new code for 20 running workers: {name}");
+        figure(&results, &description)
     };
     let (took, rate) = (figure("until all have it"), figure("moved"));
     assert!(
@@ -183,7 +183,7 @@ fn running_workers_take_a_new_program_beside_adds() {
 
 #[test]
 fn adds_are_measured_beside_a_migration_and_runaway_workers() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
     let results = bench(&["isolation"], &more);
     for beside in ["a migration", "self-send loops", "multiplying children"] {
@@ -194,15 +194,15 @@ fn adds_are_measured_beside_a_migration_and_runaway_workers() {
 }
 
 #[test]
-fn a_look_at_any_past_state_is_measured() {
-    let _turn = alone();
+fn reading_past_states_is_measured() {
+    let _guard = reserve_machine();
     let results = bench(&["past"], &["--up-to", "600", "--shards", "2"]);
     assert!(figure(&results, "any past state of a worker with 600 steps: p50") > 0.0);
 }
 
 #[test]
-fn a_bus_that_is_gone_and_nodes_that_are_cut_off_are_measured() {
-    let _turn = alone();
+fn bus_outages_and_partitions_are_measured() {
+    let _guard = reserve_machine();
     let (Some(nats), Some(probe)) = (nats_server(), Host::network(1)) else {
         return;
     };
@@ -222,31 +222,31 @@ fn a_bus_that_is_gone_and_nodes_that_are_cut_off_are_measured() {
         );
     }
     let one = ["bench", "failover", "--fault", "bus", "--seconds", "1"];
-    let refused = troupe(&one).expect_code(1);
-    assert!(refused.stderr.contains("--nodes 3"), "{}", refused.stderr);
+    let rejected = troupe(&one).expect_code(1);
+    assert!(rejected.stderr.contains("--nodes 3"), "{}", rejected.stderr);
 }
 
 #[test]
-fn a_signal_ends_what_was_started() {
-    let _turn = alone();
-    let folder = tempfile::tempdir().unwrap();
+fn a_signal_stops_the_benchmark_nodes() {
+    let _guard = reserve_machine();
+    let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(troupe_binary());
     command.args(["bench", "adds", "--seconds", "60", "--data"]);
-    command.arg(folder.path());
-    let mut bench = Process::start(&mut command, &folder.path().join("log"));
-    let nodes = until("the node of the bench", PATIENCE, || {
+    command.arg(directory.path());
+    let mut bench = Process::start(&mut command, &directory.path().join("log"));
+    let nodes = until("the node of the bench", TIMEOUT, || {
         let children = children(bench.id());
         (!children.is_empty()).then_some(children)
     });
     let ended = bench
-        .terminate(PATIENCE)
+        .terminate(TIMEOUT)
         .expect("the signal stops the benchmark");
     assert_eq!(ended.code(), Some(1), "{}", bench.last_output());
     for node in nodes {
         let gone = || !std::path::Path::new("/proc").join(&node).exists();
-        until("the node to exit", PATIENCE, || gone().then_some(()));
+        until("the node to exit", TIMEOUT, || gone().then_some(()));
     }
-    let left = std::fs::read_dir(folder.path()).unwrap().count();
+    let left = std::fs::read_dir(directory.path()).unwrap().count();
     assert_eq!(left, 1, "only the log is left");
 }
 
@@ -263,8 +263,8 @@ fn children(process: u32) -> Vec<String> {
 }
 
 #[test]
-fn an_overload_says_what_is_done_and_what_is_refused() {
-    let _turn = alone();
+fn overload_reports_sent_and_completed_requests() {
+    let _guard = reserve_machine();
     let results = bench(&["overload"], &["--clients", "8", "--shards", "2"]);
     assert!(figure(&results, "overload: sent") > 0.0);
     assert!(
@@ -278,7 +278,7 @@ fn an_overload_says_what_is_done_and_what_is_refused() {
 
 #[test]
 fn curves_have_a_row_for_each_size() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let results = bench(
         &["workers", "messages"],
         &["--up-to", "10", "--shards", "2"],
@@ -302,10 +302,10 @@ fn curves_have_a_row_for_each_size() {
 }
 
 #[test]
-fn results_are_kept_and_compared() {
-    let _turn = alone();
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("before.json").display().to_string();
+fn results_are_saved_and_compared() {
+    let _guard = reserve_machine();
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("before.json").display().to_string();
     let load = ["--clients", "4", "--shards", "2"];
     bench(&["adds"], &[&load[..], &["--save", &path]].concat());
     let after = bench(&["adds"], &[&load[..], &["--compare", &path]].concat());
@@ -331,13 +331,17 @@ fn results_are_kept_and_compared() {
     shown
         .expect_code(0)
         .prints(&["| work |", "| × rate |", "| durable add |"]);
-    let missing = folder.path().join("missing.json").display().to_string();
-    let refused = troupe(&["bench", "adds", "--compare", &missing]).expect_code(1);
-    assert!(refused.stderr.contains("cannot read"), "{}", refused.stderr);
+    let missing = directory.path().join("missing.json").display().to_string();
+    let rejected = troupe(&["bench", "adds", "--compare", &missing]).expect_code(1);
+    assert!(
+        rejected.stderr.contains("cannot read"),
+        "{}",
+        rejected.stderr
+    );
 }
 
 #[test]
-fn the_help_teaches_by_examples() {
+fn the_help_has_examples() {
     let help = troupe(&["bench", "--help"]).expect_code(0);
     help.prints(&[
         "Examples:",

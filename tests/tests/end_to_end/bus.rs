@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Node, Options};
 use tests::nats_client::{Message, NatsClient};
 use tests::services::NatsServer;
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
 use crate::scripts::COUNTER;
-use crate::turn;
+use crate::share_machine;
 
 /// Requests prices from a service and stores the replies.
 const ASKER: (&str, &str) = (
@@ -40,9 +40,12 @@ fn ask(node: &HttpClient, item: &str) -> Value {
 }
 
 /// Waits until the story shows this outcome for the message to the service.
-fn await_outcome(node: &HttpClient, asked: &Value, outcome: &str) {
-    let path = format!("/v1/messages/{}/trace", asked["message"].as_str().unwrap());
-    assert_eventually(outcome, PATIENCE, || {
+fn await_outcome(node: &HttpClient, receipt: &Value, outcome: &str) {
+    let path = format!(
+        "/v1/messages/{}/trace",
+        receipt["message"].as_str().unwrap()
+    );
+    assert_eventually(outcome, TIMEOUT, || {
         let story = node.get(&path).expect(200).body;
         let messages = story["messages"].as_array().unwrap();
         let found = messages
@@ -52,9 +55,9 @@ fn await_outcome(node: &HttpClient, asked: &Value, outcome: &str) {
     });
 }
 
-fn check_headers(message: &Message, asked: &Value) {
+fn check_headers(message: &Message, receipt: &Value) {
     let cause = message.header("Troupe-Causation-Id");
-    assert_eq!(cause, asked["message"].as_str());
+    assert_eq!(cause, receipt["message"].as_str());
     assert_eq!(message.header("Troupe-Correlation-Id"), cause);
     for header in ["Troupe-Message-Id", "Troupe-Timestamp"] {
         assert!(
@@ -63,20 +66,23 @@ fn check_headers(message: &Message, asked: &Value) {
         );
     }
     let trace = message.header("traceparent").unwrap();
-    assert!(trace.contains(asked["trace"].as_str().unwrap()), "{trace}");
+    assert!(
+        trace.contains(receipt["trace"].as_str().unwrap()),
+        "{trace}"
+    );
 }
 
 #[test]
-fn a_message_that_nothing_serves_is_kept_until_a_service_comes() {
-    let _turn = turn();
+fn a_request_is_queued_until_its_service_subscribes() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
     let deployed = cluster.deploy(&[ASKER]);
     assert_eq!(deployed["unserved"], json!(["PriceService"]));
     let node = cluster.any().http();
-    let asked = ask(&node, "apples");
-    await_outcome(&node, &asked, "waiting for a service");
+    let receipt = ask(&node, "apples");
+    await_outcome(&node, &receipt, "waiting for a service");
     assert_eq!(node.get(ASKER_PATH).body["state"], json!([[]]));
     // A queued request survives a crash.
     cluster.nodes[0].kill();
@@ -84,21 +90,21 @@ fn a_message_that_nothing_serves_is_kept_until_a_service_comes() {
 
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe(SERVICE_SUBJECT, Some("prices"));
-    let message = service.next(PATIENCE).expect("the queued request");
+    let message = service.next(TIMEOUT).expect("the queued request");
     let payload: Value = serde_json::from_str(&message.payload).unwrap();
     assert_eq!(payload, json!({ "type": "price?", "item": "apples" }));
-    check_headers(&message, &asked);
+    check_headers(&message, &receipt);
     let answer = json!({ "type": "price", "item": "apples", "cents": 125 });
     service.publish(message.reply.as_deref().unwrap(), None, &answer.to_string());
-    assert_eventually("the reply in the worker's state", PATIENCE, || {
+    assert_eventually("the reply in the worker's state", TIMEOUT, || {
         (node.get(ASKER_PATH).body["state"] == json!([[answer]])).then_some(())
     });
-    await_outcome(&node, &asked, "taken by a service");
+    await_outcome(&node, &receipt, "taken by a service");
 }
 
 #[test]
-fn a_silent_service_is_asked_again_until_it_acknowledges() {
-    let _turn = turn();
+fn a_request_is_retried_until_the_service_acknowledges_it() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -106,11 +112,11 @@ fn a_silent_service_is_asked_again_until_it_acknowledges() {
     let node = cluster.any().http();
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe(SERVICE_SUBJECT, Some("prices"));
-    let asked = ask(&node, "pears");
-    let first = service.next(PATIENCE).expect("the message");
+    let receipt = ask(&node, "pears");
+    let first = service.next(TIMEOUT).expect("the message");
     // A service has 30 seconds to respond.
     let again = service
-        .next(2 * PATIENCE)
+        .next(2 * TIMEOUT)
         .expect("a retry after the timeout");
     assert_eq!(
         first.header("Troupe-Message-Id"),
@@ -118,7 +124,7 @@ fn a_silent_service_is_asked_again_until_it_acknowledges() {
     );
     // An empty reply is an acknowledgement, and the worker receives nothing.
     service.publish(again.reply.as_deref().unwrap(), None, "");
-    await_outcome(&node, &asked, "taken by a service");
+    await_outcome(&node, &receipt, "taken by a service");
     assert!(
         service.next(Duration::from_secs(2)).is_none(),
         "sent after it was acknowledged"
@@ -128,7 +134,7 @@ fn a_silent_service_is_asked_again_until_it_acknowledges() {
 
 #[test]
 fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -138,53 +144,53 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
     let answer = |text: Option<Message>| -> Value {
         serde_json::from_str(&text.expect("an answer").payload).unwrap()
     };
-    let by_name = answer(client.request("troupe.test.default.worker.Counter", &add, PATIENCE));
+    let by_name = answer(client.request("troupe.test.default.worker.Counter", &add, TIMEOUT));
     assert!(by_name["message"].is_string(), "{by_name}");
-    let by_key = answer(client.request("troupe.test.default.worker.Counter.a", &add, PATIENCE));
+    let by_key = answer(client.request("troupe.test.default.worker.Counter.a", &add, TIMEOUT));
     assert_eq!(
         (&by_key["instance"], &by_key["duplicate"]),
         (&json!("Counter/a"), &json!(false))
     );
     let node = cluster.any().http();
-    assert_eventually("both adds", PATIENCE, || {
+    assert_eventually("both adds", TIMEOUT, || {
         let view = node.get("/v1/workers/Counter/instances/a").body;
         (view["state"][0]["sum"] == 6).then_some(())
     });
-    let refused = answer(client.request("troupe.test.default.worker.Counter.a", "{ no", PATIENCE));
-    assert_eq!(refused["code"], "E-bad-body");
+    let rejected = answer(client.request("troupe.test.default.worker.Counter.a", "{ no", TIMEOUT));
+    assert_eq!(rejected["code"], "E-bad-body");
 
     // The node would publish its response to another instance with its own permissions. The sum below shows that
     // nothing was added.
     let other = Some("troupe.test.default.worker.Counter.b");
     client.publish("troupe.test.default.worker.Counter.a", other, &add);
-    until("the request to be rejected", PATIENCE, || {
+    until("the request to be rejected", TIMEOUT, || {
         let log = cluster.any().output();
         log.contains("reply subject").then_some(())
     });
 
     client.subscribe("troupe.test.default.outbox.Counter.a", None);
-    let said = answer(client.request(
+    let output = answer(client.request(
         "troupe.test.default.worker.Counter.a",
         r#"{"type":"say"}"#,
-        PATIENCE,
+        TIMEOUT,
     ));
-    let news = if said.get("asked").is_some() {
-        said
+    let emitted = if output.get("asked").is_some() {
+        output
     } else {
-        answer(client.next(PATIENCE))
+        answer(client.next(TIMEOUT))
     };
-    assert_eq!(news, json!({ "asked": "say", "sum": 6 }));
+    assert_eq!(emitted, json!({ "asked": "say", "sum": 6 }));
 }
 
 #[test]
-fn nodes_without_their_bus_say_that_they_are_not_ready() {
-    let _turn = turn();
+fn nodes_without_their_bus_are_not_ready() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.bus().kill();
     for node in &cluster.nodes {
-        until("503 with a reason", PATIENCE, || {
+        until("503 with a reason", TIMEOUT, || {
             let ready = node.http().get("/readyz");
             let reason = ready.body["reason"].as_str()?.to_owned();
             (ready.status == 503 && reason.contains("disconnected from the bus")).then_some(())
@@ -197,15 +203,15 @@ fn nodes_without_their_bus_say_that_they_are_not_ready() {
 }
 
 #[test]
-fn a_password_in_the_url_of_the_bus_is_sent_and_not_told() {
-    let _turn = turn();
+fn a_password_in_the_bus_url_is_used_but_not_logged() {
+    let _guard = share_machine();
     let Some(server) = NatsServer::start_with(&["--user", "troupe", "--pass", "s3cret"]) else {
         return;
     };
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let url = server.url().replace("//", "//troupe:s3cret@");
     let arguments = ["--cluster", "test", "--bus", &url, "--expect", "1"];
-    let mut node = Node::new("alone", folder.path(), &arguments.map(str::to_owned));
+    let mut node = Node::new("alone", directory.path(), &arguments.map(str::to_owned));
     node.start();
     node.await_ready();
     assert!(node.output().contains("nats://…@"), "{}", node.output());
@@ -213,8 +219,8 @@ fn a_password_in_the_url_of_the_bus_is_sent_and_not_told() {
 }
 
 #[test]
-fn an_output_that_is_followed_again_goes_on_after_what_its_reader_has() {
-    let _turn = turn();
+fn an_outbox_stream_resumes_after_the_last_event_id() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER]);
     let node = cluster.any().http();

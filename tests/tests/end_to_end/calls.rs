@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Each shop calls an account's ledger and then a service. If the service call fails, the debit is undone.
 const SHOP: (&str, &str) = (
@@ -38,7 +38,7 @@ const COURIER: &str = "troupe.test.default.service.Courier";
 
 #[test]
 fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -53,14 +53,14 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
         node.post(&path, &order).expect(202);
     }
     for _ in &accounts {
-        let asked = courier.next(PATIENCE).expect("a request for the courier");
-        let question: Value = serde_json::from_str(&asked.payload).unwrap();
-        let answer = json!({ "delivered": question["to"] }).to_string();
-        courier.publish(asked.reply.as_deref().unwrap(), None, &answer);
+        let request = courier.next(TIMEOUT).expect("a request for the courier");
+        let body: Value = serde_json::from_str(&request.payload).unwrap();
+        let answer = json!({ "delivered": body["to"] }).to_string();
+        courier.publish(request.reply.as_deref().unwrap(), None, &answer);
     }
     for account in &accounts {
         let shop = format!("/v1/workers/Shop/instances/{account}");
-        let ended = assert_eventually("the end of a shop", PATIENCE, || {
+        let ended = assert_eventually("the end of a shop", TIMEOUT, || {
             let view = node.get(&shop).body;
             (view["status"] == "completed").then_some(view)
         });
@@ -75,8 +75,8 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
 }
 
 #[test]
-fn what_was_done_is_undone_when_a_service_stays_silent() {
-    let _turn = turn();
+fn a_saga_is_undone_if_a_service_times_out() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -85,7 +85,7 @@ fn what_was_done_is_undone_when_a_service_stays_silent() {
     let order = json!({ "account": "x", "patience": 300 });
     let shop = "/v1/workers/Shop/instances/x";
     node.post(&format!("{shop}/messages"), &order).expect(202);
-    assert_eventually("the debit", PATIENCE, || {
+    assert_eventually("the debit", TIMEOUT, || {
         let ledger = node.get("/v1/workers/Ledger/instances/x").body;
         (ledger["state"] == json!([70])).then_some(())
     });
@@ -93,7 +93,7 @@ fn what_was_done_is_undone_when_a_service_stays_silent() {
     cluster.nodes[0].kill();
     std::thread::sleep(Duration::from_millis(50));
     cluster.nodes[0].restart();
-    let ended = assert_eventually("the end of the shop", PATIENCE, || {
+    let ended = assert_eventually("the end of the shop", TIMEOUT, || {
         let view = node.get(shop).body;
         (view["status"] == "completed").then_some(view)
     });

@@ -21,17 +21,17 @@ export const Doubler = act((self, { outbox, complete }) => sequence(() => [
 ";
 const LIBRARY: &str = "export const double = n => n * 2; // troupe-ignore W0003: no longer so\n";
 
-fn folder() -> (tempfile::TempDir, String) {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("doubler.js"), BEFORE).unwrap();
-    std::fs::write(folder.path().join("lib.js"), LIBRARY).unwrap();
-    let file = folder.path().join("doubler.js").display().to_string();
-    (folder, file)
+fn directory() -> (tempfile::TempDir, String) {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("doubler.js"), BEFORE).unwrap();
+    std::fs::write(directory.path().join("lib.js"), LIBRARY).unwrap();
+    let file = directory.path().join("doubler.js").display().to_string();
+    (directory, file)
 }
 
 #[test]
 fn fixes_are_shown_or_written() {
-    let (folder, file) = folder();
+    let (folder, file) = directory();
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
     let mode = std::fs::Permissions::from_mode(0o640);
     std::fs::set_permissions(&file, mode).unwrap();
@@ -89,8 +89,8 @@ fn fixes_are_shown_or_written() {
 }
 
 #[test]
-fn editors_get_places_and_fixes() {
-    let (folder, file) = folder();
+fn editors_get_locations_and_fixes() {
+    let (folder, file) = directory();
     let found = troupe(&["check", &file, "--output", "json"])
         .expect_code(2)
         .json();
@@ -148,9 +148,9 @@ fn types_are_printed() {
 
 #[test]
 fn waits_are_compared_with_an_earlier_version() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         std::fs::write(&path, text).unwrap();
         path.display().to_string()
     };
@@ -174,14 +174,14 @@ export const Former = act(() => waitFor(m => m.x));
   complete(page)])));
 ";
     let found = waits(moved);
-    let goes_on = json!({ "worker": "Order", "at": "old.js:2", "text": "waitFor(m => m.type === 'PAID'),",
+    let continues = json!({ "worker": "Order", "at": "old.js:2", "text": "waitFor(m => m.type === 'PAID'),",
         "to": "new.js:3", "why": null, "accept": null, "remedy": null });
     let gone = json!({ "worker": "Order", "at": "old.js:3", "text": "waitFor(m => m.type === 'DONE'),",
         "to": null, "why": "no wait in the new script is an unambiguous match", "accept": null,
         "remedy": "give the new line of this wait with --place 3=LINE, or restart the run with --restart" });
     let former = json!({ "worker": "Former", "at": "", "text": "", "to": null,
         "why": "the new program has no worker `Former`", "accept": null, "remedy": null });
-    assert_eq!(found, json!([goes_on, gone, former]));
+    assert_eq!(found, json!([continues, gone, former]));
     let shape = &waits(&before.replace("n: 0", "n: 0, m: 0"))[0];
     assert_eq!(
         shape["why"],
@@ -189,7 +189,7 @@ export const Former = act(() => waitFor(m => m.x));
     );
     assert_eq!(shape["accept"], "shape");
 
-    let new = folder.path().join("new.js").display().to_string();
+    let new = directory.path().join("new.js").display().to_string();
     let shown = troupe(&["check", &new, "--against", &old]).expect_code(0);
     for word in [
         "old.js:2  waitFor(",
@@ -199,12 +199,12 @@ export const Former = act(() => waitFor(m => m.x));
         assert!(shown.stderr.contains(word), "{}", shown.stderr);
     }
     let broken = write("broken.js", "act(");
-    let refused = troupe(&["check", &new, "--against", &broken]).expect_code(1);
+    let rejected = troupe(&["check", &new, "--against", &broken]).expect_code(1);
     assert!(
-        refused
+        rejected
             .stderr
             .contains("`broken.js` because it does not compile"),
         "{}",
-        refused.stderr
+        rejected.stderr
     );
 }

@@ -1,31 +1,31 @@
 //! Tests the command line: text and JSON output, exit codes and errors.
 
 use serde_json::json;
-use tests::cluster::{Cluster, Ended, Options, troupe};
+use tests::cluster::{Cluster, CommandOutput, Options, troupe};
 use tests::services::free_port;
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::turn;
+use crate::share_machine;
 
 /// Writes the files to a temporary directory.
-fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
+fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
-        std::fs::write(folder.path().join(name), text).unwrap();
+        std::fs::write(directory.path().join(name), text).unwrap();
     }
-    folder
+    directory
 }
 
-fn path(folder: &tempfile::TempDir, name: &str) -> String {
-    folder.path().join(name).display().to_string()
+fn path(directory: &tempfile::TempDir, name: &str) -> String {
+    directory.path().join(name).display().to_string()
 }
 
 /// Runs `troupe` against one node.
 struct Shell(String);
 
 impl Shell {
-    fn run(&self, arguments: &[&str]) -> Ended {
+    fn run(&self, arguments: &[&str]) -> CommandOutput {
         let mut all = arguments.to_vec();
         all.extend(["--url", &self.0]);
         troupe(&all)
@@ -33,7 +33,7 @@ impl Shell {
 }
 
 /// Starts a node with the shared scripts deployed.
-fn journey() -> (Cluster, Shell) {
+fn start_node() -> (Cluster, Shell) {
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, ERRAND]);
     let shell = Shell(cluster.any().url());
@@ -43,14 +43,14 @@ fn journey() -> (Cluster, Shell) {
 const ADD: &str = r#"{ "type": "add", "name": "apples", "amount": 3 }"#;
 
 #[test]
-fn deploy_says_what_is_there_and_what_nothing_serves() {
-    let _turn = turn();
+fn deploy_lists_workers_and_names_without_a_service() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let asks = (
         "asks.js",
         "export const Asks = act(() => sequence(() => [send(Nobody, 1), send(Conter, 1)]));",
     );
-    let scripts = folder(&[COUNTER, ERRAND, asks]);
+    let scripts = directory(&[COUNTER, ERRAND, asks]);
     let shell = Shell(cluster.any().url());
     let files = ["counter.js", "errand.js", "asks.js"].map(|name| path(&scripts, name));
     let deployed = shell
@@ -89,8 +89,8 @@ fn deploy_says_what_is_there_and_what_nothing_serves() {
 
 #[test]
 fn runs_are_started_sent_to_and_killed() {
-    let _turn = turn();
-    let (_cluster, shell) = journey();
+    let _guard = share_machine();
+    let (_cluster, shell) = start_node();
     let started = shell
         .run(&["start", "Errand", "--key", "e1", "--config", "[1]"])
         .expect_code(0);
@@ -128,9 +128,9 @@ fn runs_are_started_sent_to_and_killed() {
 }
 
 #[test]
-fn a_dead_letter_is_named_only_where_there_is_one() {
-    let _turn = turn();
-    let (cluster, shell) = journey();
+fn a_dead_letter_is_mentioned_only_if_there_is_one() {
+    let _guard = share_machine();
+    let (cluster, shell) = start_node();
     let parents = "const Bad = act((self, { fail }) => fail('no money'));
 export const First = act(() => spawn(Bad, {}, { result: noop() }));
 export const Later = act(() => waitFor(m => m.sum, m => spawn(Bad, m, { result: noop() })));";
@@ -146,8 +146,8 @@ export const Later = act(() => waitFor(m => m.sum, m => spawn(Bad, m, { result: 
         assert!(failed.stderr.contains("E0331"), "{}", failed.stderr);
         assert!(!failed.stderr.contains("dead letter"), "{}", failed.stderr);
     }
-    let refused = r#"{ "type": "add", "name": "pears", "amount": -1 }"#;
-    let thrown = shell.run(&["send", "Counter", refused, "--wait", "turn"]);
+    let rejected = r#"{ "type": "add", "name": "pears", "amount": -1 }"#;
+    let thrown = shell.run(&["send", "Counter", rejected, "--wait", "turn"]);
     let thrown = thrown.expect_code(1).stderr;
     assert!(
         thrown.contains("the message is now a dead letter"),
@@ -156,9 +156,9 @@ export const Later = act(() => waitFor(m => m.sum, m => spawn(Bad, m, { result: 
 }
 
 #[test]
-fn an_instance_is_looked_at_from_all_sides() {
-    let _turn = turn();
-    let (_cluster, shell) = journey();
+fn inspection_commands_print_tables_and_json() {
+    let _guard = share_machine();
+    let (_cluster, shell) = start_node();
     let sent = shell.run(&["send", "Counter", ADD, "--wait", "turn", "--output", "json"]);
     let message = sent.expect_code(0).json()["message"]
         .as_str()
@@ -222,8 +222,8 @@ fn an_instance_is_looked_at_from_all_sides() {
 }
 
 #[test]
-fn failures_say_what_and_what_to_do() {
-    let _turn = turn();
+fn errors_state_the_problem_and_the_fix() {
+    let _guard = share_machine();
     let nowhere = format!("http://127.0.0.1:{}", free_port());
     let failed = troupe(&["list", "--url", &nowhere]).expect_code(1);
     assert!(
@@ -272,9 +272,9 @@ fn failures_say_what_and_what_to_do() {
 }
 
 #[test]
-fn dead_letters_are_listed_shown_sent_again_and_discarded() {
-    let _turn = turn();
-    let (_cluster, shell) = journey();
+fn dead_letters_are_listed_shown_retried_and_discarded() {
+    let _guard = share_machine();
+    let (_cluster, shell) = start_node();
     let wrong = r#"{ "type": "add", "name": "apples", "amount": -3 }"#;
     shell
         .run(&["send", "Counter/apples", wrong, "--wait", "turn"])
@@ -291,7 +291,7 @@ fn dead_letters_are_listed_shown_sent_again_and_discarded() {
     // The message fails again and gets a new number.
     let again = shell.run(&["dead-letters", "retry", letter]).expect_code(0);
     again.prints(&["resent"]);
-    let other = assert_eventually("the dead letter of the retry", PATIENCE, || {
+    let other = assert_eventually("the dead letter of the retry", TIMEOUT, || {
         let listed = shell.run(&["dead-letters", "list"]).expect_code(0);
         let row = listed.stdout.lines().nth(1)?.to_owned();
         let other = row.split_whitespace().next()?.to_owned();
@@ -323,7 +323,7 @@ fn dead_letters_are_listed_shown_sent_again_and_discarded() {
         all("retry", &["--to", "Counter/pears"]),
         "1 dead letter resent"
     );
-    let listed = assert_eventually("three letters again", PATIENCE, || {
+    let listed = assert_eventually("three letters again", TIMEOUT, || {
         let listed = shell.run(&["dead-letters", "list", "--to", "Counter"]);
         let listed = listed.expect_code(0).stdout;
         (listed.lines().count() == 4).then_some(listed)
@@ -335,10 +335,10 @@ fn dead_letters_are_listed_shown_sent_again_and_discarded() {
 
 #[test]
 fn a_script_with_an_error_is_shown_with_its_line() {
-    let _turn = turn();
+    let _guard = share_machine();
     let bad =
         "export const Bad = act((self) =>\n  sequence(() => [\n    send(outbox, 1),\n  ]));\n";
-    let scripts = folder(&[
+    let scripts = directory(&[
         ("bad.js", bad),
         ("good.js", "export const Good = act(() => noop());"),
     ]);
@@ -404,7 +404,7 @@ export const Timed = act((self, { outbox, complete }) =>
 "#,
 );
 
-fn lines(ended: &Ended) -> Vec<serde_json::Value> {
+fn lines(ended: &CommandOutput) -> Vec<serde_json::Value> {
     ended
         .stdout
         .lines()
@@ -414,9 +414,9 @@ fn lines(ended: &Ended) -> Vec<serde_json::Value> {
 
 #[test]
 fn a_local_run_prints_a_line_for_each_send_and_the_end() {
-    let _turn = turn();
+    let _guard = share_machine();
     let messages = "{\"no\": 1}\n{\"$at\": 5000, \"$message\": {\"ok\": \"yes\"}}\n";
-    let scripts = folder(&[TIMED, ("messages.jsonl", messages)]);
+    let scripts = directory(&[TIMED, ("messages.jsonl", messages)]);
     let timed = path(&scripts, "timed.js");
     let arguments = [
         "run",
@@ -443,11 +443,11 @@ fn a_local_run_prints_a_line_for_each_send_and_the_end() {
 }
 
 #[test]
-fn the_exit_code_of_a_local_run_says_how_it_ended() {
-    let _turn = turn();
+fn the_exit_code_of_a_local_run_reflects_its_outcome() {
+    let _guard = share_machine();
     let fails = ("break.jsonl", "{\"type\":\"break\",\"by\":\"me\"}\n");
     let backwards = "{\"$at\": 5, \"$message\": 1}\n{\"$at\": 4, \"$message\": 1}\n";
-    let scripts = folder(&[TIMED, ERRAND, fails, ("back.jsonl", backwards)]);
+    let scripts = directory(&[TIMED, ERRAND, fails, ("back.jsonl", backwards)]);
     let run = |script: &str, messages: &str| {
         troupe(&[
             "run",

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use tests::cluster::{Cluster, Node, Options, troupe, view};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
-use crate::turn;
+use crate::share_machine;
 
 /// Flips a bit in the written part of the node's first log segment, and returns the segment's path.
 fn flip_a_byte(node: &Node) -> PathBuf {
@@ -27,18 +27,18 @@ fn flip_a_byte(node: &Node) -> PathBuf {
         .iter()
         .rposition(|byte| *byte != 0)
         .expect("a segment holds something");
-    let place = used / 3;
-    file.seek(SeekFrom::Start(u64::try_from(place).unwrap()))
+    let position = used / 3;
+    file.seek(SeekFrom::Start(u64::try_from(position).unwrap()))
         .unwrap();
-    file.write_all(&[bytes[place] ^ 0x40]).unwrap();
+    file.write_all(&[bytes[position] ^ 0x40]).unwrap();
     file.sync_all().unwrap();
-    println!("byte {place} of {used} flipped in {}", path.display());
+    println!("byte {position} of {used} flipped in {}", path.display());
     path
 }
 
 /// Returns the oldest log segment that contains records.
-fn first_segment(folder: &Path) -> PathBuf {
-    let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
+fn first_segment(directory: &Path) -> PathBuf {
+    let mut files: Vec<PathBuf> = std::fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .collect();
@@ -55,8 +55,8 @@ fn first_segment(folder: &Path) -> PathBuf {
 }
 
 #[test]
-fn a_node_with_a_damaged_log_does_not_start_and_the_others_go_on() {
-    let _turn = turn();
+fn a_node_with_a_corrupt_log_does_not_start_and_the_others_continue() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -76,15 +76,18 @@ fn a_node_with_a_damaged_log_does_not_start_and_the_others_go_on() {
     let segment = flip_a_byte(&cluster.nodes[2]);
     let before = cluster.nodes[2].output().len();
     cluster.nodes[2].start();
-    let status = cluster.nodes[2].await_end();
-    let said = cluster.nodes[2].output()[before..].to_owned();
-    println!("{}", said.trim_end());
-    assert_eq!(status.code(), Some(1), "{said}");
+    let status = cluster.nodes[2].await_exit();
+    let output = cluster.nodes[2].output()[before..].to_owned();
+    println!("{}", output.trim_end());
+    assert_eq!(status.code(), Some(1), "{output}");
     let name = segment.file_name().unwrap().to_string_lossy().into_owned();
-    assert!(said.contains(&name), "the file {name} is not named: {said}");
     assert!(
-        said.contains("offset") && !said.contains("panicked"),
-        "{said}"
+        output.contains(&name),
+        "the file {name} is not named: {output}"
+    );
+    assert!(
+        output.contains("offset") && !output.contains("panicked"),
+        "{output}"
     );
 
     for number in 0..20 {
@@ -97,7 +100,7 @@ fn a_node_with_a_damaged_log_does_not_start_and_the_others_go_on() {
             3
         );
     }
-    until("the other nodes to report it as silent", PATIENCE, || {
+    until("the other nodes to report it as silent", TIMEOUT, || {
         let view = view(&cluster.nodes[0])?;
         (view.member("node-3")?.state == "silent").then_some(())
     });
@@ -113,11 +116,11 @@ fn replace_it(cluster: &mut Cluster) {
     cluster.nodes[2].restart();
     let url = cluster.nodes[0].url();
     troupe(&["cluster", "drain", &old, "--url", &url]).expect_code(0);
-    until("the old node to be removed", PATIENCE, || {
+    until("the old node to be removed", TIMEOUT, || {
         let removed = troupe(&["cluster", "remove", &old, "--url", &url]);
         (removed.code == 0).then_some(())
     });
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
     let after = view(&cluster.nodes[0]).unwrap();
     assert_eq!(after.nodes.len(), 3);
     let new = after.member("node-3").unwrap();

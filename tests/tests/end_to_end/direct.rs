@@ -2,10 +2,10 @@
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
-use crate::turn;
+use crate::share_machine;
 
 /// Keys that are spread over all shards, so that every node leads some of them.
 const KEYS: usize = 48;
@@ -30,8 +30,8 @@ fn sums(cluster: &Cluster, node: usize) -> Vec<u64> {
 }
 
 #[test]
-fn commits_go_on_while_the_bus_is_down() {
-    let _turn = turn();
+fn commits_continue_while_the_bus_is_down() {
+    let _guard = share_machine();
     let options = Options {
         settings: "direct = \"127.0.0.1:0\"\n".to_owned(),
         ..Options::default()
@@ -41,13 +41,13 @@ fn commits_go_on_while_the_bus_is_down() {
     };
     cluster.deploy(&[COUNTER]);
     add_to_all(&cluster, &[0, 1, 2]);
-    until("all nodes to connect directly", PATIENCE, || {
-        let connections = |place: usize| {
-            let output = cluster.nodes[place].output();
+    until("all nodes to connect directly", TIMEOUT, || {
+        let connections = |index: usize| {
+            let output = cluster.nodes[index].output();
             output.matches("connected directly").count()
         };
         // Two others, three kinds of traffic.
-        (0..3).all(|place| connections(place) >= 6).then_some(())
+        (0..3).all(|index| connections(index) >= 6).then_some(())
     });
 
     cluster.bus().kill();
@@ -64,6 +64,6 @@ fn commits_go_on_while_the_bus_is_down() {
     cluster.bus().restart();
     cluster.nodes[2].restart();
     add_to_all(&cluster, &[0, 1, 2]);
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
     assert_eq!(sums(&cluster, 2), [4; KEYS]);
 }

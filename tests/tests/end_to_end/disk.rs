@@ -2,24 +2,28 @@
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
-use crate::turn;
+use crate::share_machine;
 
 /// More than any disk has left: one exbibyte.
-const NO_ROOM_MIB: u64 = 1 << 40;
+const HUGE_RESERVE_MIB: u64 = 1 << 40;
 
 /// Writes settings under which the disk counts as full, and returns their path.
-fn full(folder: &tempfile::TempDir) -> String {
-    let settings = folder.path().join("full.toml");
-    std::fs::write(&settings, format!("disk_reserve_mib = {NO_ROOM_MIB}\n")).unwrap();
+fn full(directory: &tempfile::TempDir) -> String {
+    let settings = directory.path().join("full.toml");
+    std::fs::write(
+        &settings,
+        format!("disk_reserve_mib = {HUGE_RESERVE_MIB}\n"),
+    )
+    .unwrap();
     settings.display().to_string()
 }
 
 #[test]
 fn a_full_disk_refuses_work_and_loses_nothing() {
-    let _turn = turn();
+    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER]);
     let node = cluster.any().http();
@@ -28,13 +32,13 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
     node.post(path, &add).expect(200);
     let before = node.get("/v1/workers/Counter/instances/a").expect(200).body;
 
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     cluster.nodes[0].stop();
-    cluster.nodes[0].start_with(&["--config", &full(&folder)]);
-    until("the node to listen", PATIENCE, || {
+    cluster.nodes[0].start_with(&["--config", &full(&directory)]);
+    until("the node to listen", TIMEOUT, || {
         node.try_get("/healthz").ok()
     });
-    let refused = until("a rejection that mentions the disk", PATIENCE, || {
+    let rejected = until("a rejection that mentions the disk", TIMEOUT, || {
         let answer = node.post("/v1/workers/Counter/messages", &add);
         assert_ne!(
             answer.status, 202,
@@ -43,9 +47,9 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
         );
         answer.text.contains("disk").then_some(answer)
     });
-    println!("{} {}", refused.status, refused.text);
-    assert_eq!(refused.media_type, "application/problem+json");
-    assert!(matches!(refused.status, 503 | 507), "{}", refused.text);
+    println!("{} {}", rejected.status, rejected.text);
+    assert_eq!(rejected.media_type, "application/problem+json");
+    assert!(matches!(rejected.status, 503 | 507), "{}", rejected.text);
     let local = node
         .get("/v1/workers/Counter/instances/a?consistency=local")
         .expect(200)
@@ -64,22 +68,22 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
 }
 
 #[test]
-fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
-    let _turn = turn();
+fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.deploy(&[COUNTER]);
     let (full_node, other) = (cluster.nodes[0].http(), cluster.nodes[1].http());
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     cluster.nodes[0].stop();
-    cluster.nodes[0].start_with(&["--config", &full(&folder)]);
-    let said = until("the node to report a full disk", PATIENCE, || {
+    cluster.nodes[0].start_with(&["--config", &full(&directory)]);
+    let readiness = until("the node to report a full disk", TIMEOUT, || {
         let answer = full_node.try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str().unwrap_or("").to_owned();
         reason.contains("E-disk-full").then_some(answer)
     });
-    assert_eq!(said.status, 503, "{}", said.text);
+    assert_eq!(readiness.status, 503, "{}", readiness.text);
     assert!(
         full_node
             .get("/metrics")
@@ -94,13 +98,13 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
         let mine = nodes.into_iter().find(|node| node["name"] == "node-1");
         mine.map(|node| node["leads"].clone())
     };
-    until("the full node to lead no shard", PATIENCE, || {
+    until("the full node to lead no shard", TIMEOUT, || {
         (leads() == Some(json!(0))).then_some(())
     });
     for _ in 0..20 {
         let path = "/v1/workers/Counter/messages?wait=turn";
         // While it happens to lead the shard, it rejects the add without applying it.
-        until("an add to be accepted", PATIENCE, || {
+        until("an add to be accepted", TIMEOUT, || {
             let answer = full_node.post(path, &add);
             match answer.body["code"].as_str() {
                 Some("E-disk-full") => None,
@@ -108,18 +112,18 @@ fn a_node_with_a_full_disk_says_so_and_leads_nothing() {
             }
         });
     }
-    until("the full node to lead no shard", PATIENCE, || {
+    until("the full node to lead no shard", TIMEOUT, || {
         (leads() == Some(json!(0))).then_some(())
     });
     let lines = cluster.nodes[0].output();
-    let told = lines
+    let warnings = lines
         .lines()
         .filter(|line| line.contains("rejects new work"));
-    assert_eq!(told.count(), 1, "{lines}");
+    assert_eq!(warnings.count(), 1, "{lines}");
 
     cluster.nodes[0].stop();
     cluster.nodes[0].restart();
-    until("the node to lead shards again", PATIENCE, || {
+    until("the node to lead shards again", TIMEOUT, || {
         (leads()?.as_u64()? > 0).then_some(())
     });
 }

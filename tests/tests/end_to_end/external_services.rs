@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::{Message, NatsClient};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const WORKERS: (&str, &str) = (
     "workers.js",
@@ -45,7 +45,7 @@ fn start(cluster: &Cluster, name: &str, key: &str, config: &Value) {
 fn result(cluster: &Cluster, of: &str) -> Value {
     let (name, key) = of.split_once('/').unwrap();
     let path = format!("/v1/workers/{name}/instances/{key}");
-    assert_eventually("the end of a run", 2 * PATIENCE, || {
+    assert_eventually("the end of a run", 2 * TIMEOUT, || {
         let view = cluster.any().http().try_get(&path).ok()?.body;
         (view["status"] == "completed").then(|| view["result"].clone())
     })
@@ -57,8 +57,8 @@ fn key(message: &Message) -> &str {
 }
 
 #[test]
-fn deploy_says_who_listens_also_where_a_script_names_what_no_service_can_be() {
-    let _turn = turn();
+fn deploy_lists_services_even_if_a_script_uses_an_invalid_name() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("far.js", &with_long_name())]);
     let deployed = cluster.deploy(&[WORKERS]);
@@ -74,8 +74,8 @@ fn deploy_says_who_listens_also_where_a_script_names_what_no_service_can_be() {
 }
 
 #[test]
-fn what_an_instance_sends_arrives_in_order_also_where_one_is_refused_for_now() {
-    let _turn = turn();
+fn sends_arrive_in_order_despite_retryable_errors() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -88,13 +88,13 @@ fn what_an_instance_sends_arrives_in_order_also_where_one_is_refused_for_now() {
         start(&cluster, "Six", row, &json!(row));
     }
     let mut taken: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-    let mut refused: BTreeSet<String> = BTreeSet::new();
+    let mut rejected: BTreeSet<String> = BTreeSet::new();
     while taken.values().map(Vec::len).sum::<usize>() < 6 * rows.len() {
-        let message = service.next(PATIENCE).expect("another message");
+        let message = service.next(TIMEOUT).expect("another message");
         let body: Value = serde_json::from_str(&message.payload).unwrap();
         let (row, n) = (body["row"].as_str().unwrap(), body["n"].as_u64().unwrap());
         let reply = message.reply.as_deref().unwrap();
-        if n == 3 && refused.insert(row.to_owned()) {
+        if n == 3 && rejected.insert(row.to_owned()) {
             let error = [("Nats-Service-Error-Code", "503")];
             service.publish_with(reply, None, &error, "");
             continue;
@@ -111,8 +111,8 @@ fn what_an_instance_sends_arrives_in_order_also_where_one_is_refused_for_now() {
 }
 
 #[test]
-fn attempts_have_one_key_and_errors_are_no_answers() {
-    let _turn = turn();
+fn attempts_share_a_key_and_permanent_errors_are_not_retried() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -120,7 +120,7 @@ fn attempts_have_one_key_and_errors_are_no_answers() {
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe(&subject(&cluster, "Slow"), None);
     start(&cluster, "Asker", "silent", &json!(1));
-    let seen: Vec<Message> = (0..3).map(|_| service.next(PATIENCE).unwrap()).collect();
+    let seen: Vec<Message> = (0..3).map(|_| service.next(TIMEOUT).unwrap()).collect();
     let attempts = seen
         .iter()
         .map(|message| message.header("Troupe-Attempt").unwrap());
@@ -133,7 +133,7 @@ fn attempts_have_one_key_and_errors_are_no_answers() {
     assert_eq!(result(&cluster, "Asker/silent")["code"], "E0317");
 
     start(&cluster, "Asker", "refused", &json!(2));
-    let message = service.next(PATIENCE).unwrap();
+    let message = service.next(TIMEOUT).unwrap();
     let error = [("Nats-Service-Error-Code", "404")];
     service.publish_with(message.reply.as_deref().unwrap(), None, &error, "");
     assert_eq!(result(&cluster, "Asker/refused")["status"], 404);
@@ -144,8 +144,8 @@ fn attempts_have_one_key_and_errors_are_no_answers() {
 }
 
 #[test]
-fn work_of_days_is_answered_by_another_process_after_the_leader_has_died() {
-    let _turn = turn();
+fn another_process_can_reply_to_long_work_after_a_failover() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -154,7 +154,7 @@ fn work_of_days_is_answered_by_another_process_after_the_leader_has_died() {
     let mut service = NatsClient::connect(port);
     service.subscribe(&subject(&cluster, "Slow"), None);
     start(&cluster, "Patient", "a", &json!("video"));
-    let message = service.next(PATIENCE).unwrap();
+    let message = service.next(TIMEOUT).unwrap();
     let reply = message.reply.unwrap();
     service.publish_with(&reply, None, &[("Troupe-Working", "2d")], "");
     // `troupe.CLUSTER.answer.SHARD.TOKEN`
@@ -165,7 +165,7 @@ fn work_of_days_is_answered_by_another_process_after_the_leader_has_died() {
         serde_json::from_str::<Value>(&answer.payload).ok()
     };
     let leader = cluster.leader_of_shard(shard);
-    until("the progress report to be confirmed", PATIENCE, || {
+    until("the progress report to be confirmed", TIMEOUT, || {
         let working = [("Troupe-Working", "2d")];
         service.subscribe("_INBOX.note", None);
         service.publish_with(&reply, Some("_INBOX.note"), &working, "");
@@ -173,13 +173,13 @@ fn work_of_days_is_answered_by_another_process_after_the_leader_has_died() {
     });
     cluster.nodes[leader].kill();
     drop(service);
-    let said = until("the reply to be confirmed", 2 * PATIENCE, || {
+    let confirmation = until("the reply to be confirmed", 2 * TIMEOUT, || {
         let mut other = NatsClient::connect(port);
         confirmed(other.request(&reply, "{\"done\":true}", Duration::from_secs(1)))
     });
-    assert_eq!(said, json!({ "wanted": true }));
+    assert_eq!(confirmation, json!({ "wanted": true }));
     assert_eq!(result(&cluster, "Patient/a"), json!({ "done": true }));
-    let late = until("the late reply to be confirmed", PATIENCE, || {
+    let late = until("the late reply to be confirmed", TIMEOUT, || {
         let mut other = NatsClient::connect(port);
         confirmed(other.request(&reply, "{\"done\":false}", Duration::from_secs(1)))
     });

@@ -7,12 +7,12 @@ use tests::cluster::{Cluster, Options};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::seed;
 
-use crate::alone;
+use crate::reserve_machine;
 
 /// Adds that show that the cluster works again.
 const PROGRESS: u64 = 100;
 /// The timeout for those adds, which allows for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a node is suspended: longer than a lease, shorter than a client's timeout.
 const PAUSE: Duration = Duration::from_secs(2);
 /// The duration of the NATS outage.
@@ -20,37 +20,37 @@ const OUTAGE: Duration = Duration::from_secs(1);
 
 #[test]
 fn every_acknowledged_add_survives_faults_and_is_applied_once() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.deploy(&[(FILE, WORKER)]);
-    let began = Instant::now();
+    let started = Instant::now();
     let load = Load {
         seed: seed(),
         ..Load::default()
     };
     let mut oracle = Oracle::start(&cluster.urls(), load);
-    oracle.await_progress(2 * PROGRESS, PATIENCE);
+    oracle.await_progress(2 * PROGRESS, TIMEOUT);
     for fault in [
         kill_a_leader,
         kill_each,
         lose_the_bus,
-        hold_a_leader_still,
+        suspend_a_leader,
         kill_all,
     ] {
         fault(&mut cluster, &mut oracle);
-        oracle.await_progress(PROGRESS, PATIENCE);
+        oracle.await_progress(PROGRESS, TIMEOUT);
     }
     oracle.mark("no fault, after all of them");
-    oracle.await_progress(PROGRESS, PATIENCE);
+    oracle.await_progress(PROGRESS, TIMEOUT);
     println!(
         "faults and load took {:.1} s",
-        began.elapsed().as_secs_f64()
+        started.elapsed().as_secs_f64()
     );
     let verdict = oracle.finish();
-    let compared = cluster.await_equal_replicas(PATIENCE);
-    let took = began.elapsed().as_secs_f64();
+    let compared = cluster.await_equal_replicas(TIMEOUT);
+    let took = started.elapsed().as_secs_f64();
     println!("{compared} replicas compared, all equal; {took:.1} s in all");
     for node in &cluster.nodes {
         let output = node.output();
@@ -71,7 +71,7 @@ fn kill_a_leader(cluster: &mut Cluster, oracle: &mut Oracle) {
         cluster.nodes[busy].name
     ));
     cluster.nodes[busy].kill();
-    oracle.await_progress(PROGRESS, PATIENCE);
+    oracle.await_progress(PROGRESS, TIMEOUT);
     oracle.mark("its restart");
     cluster.nodes[busy].restart();
 }
@@ -81,7 +81,7 @@ fn kill_each(cluster: &mut Cluster, oracle: &mut Oracle) {
         oracle.mark(&format!("kill -9 of {} and its restart at once", node.name));
         node.kill();
         node.restart();
-        oracle.await_progress(PROGRESS, PATIENCE);
+        oracle.await_progress(PROGRESS, TIMEOUT);
     }
 }
 
@@ -92,7 +92,7 @@ fn lose_the_bus(cluster: &mut Cluster, oracle: &mut Oracle) {
     cluster.bus().restart();
 }
 
-fn hold_a_leader_still(cluster: &mut Cluster, oracle: &mut Oracle) {
+fn suspend_a_leader(cluster: &mut Cluster, oracle: &mut Oracle) {
     let paused = cluster.leader_of("Tally", "c1");
     oracle.mark(&format!(
         "{} is suspended for {PAUSE:?}",
@@ -119,9 +119,9 @@ fn kill_all(cluster: &mut Cluster, oracle: &mut Oracle) {
 /// Returns the lines that start at a panic.
 fn panic_of(output: &str) -> String {
     let lines: Vec<&str> = output.lines().collect();
-    let place = lines
+    let start = lines
         .iter()
         .position(|line| line.contains("panicked"))
         .unwrap_or(0);
-    lines[place..lines.len().min(place + 8)].join("\n")
+    lines[start..lines.len().min(start + 8)].join("\n")
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::turn;
+use crate::share_machine;
 
 /// Daemons without `key`. Some of their instances are in a different shard from their name.
 const DAEMONS: (&str, &str) = (
@@ -56,8 +56,8 @@ fn has(text: &str, words: &[&str]) {
 }
 
 #[test]
-fn a_daemon_that_runs_is_not_started_again_wherever_it_lives() {
-    let _turn = turn();
+fn a_running_daemon_cannot_be_started_again_on_any_shard() {
+    let _guard = share_machine();
     let (cluster, node) = start();
     for name in ["Ada", "Bea", "Cleo", "Dora", "Emma"] {
         let path = format!("/v1/workers/{name}/instances");
@@ -75,7 +75,7 @@ fn a_daemon_that_runs_is_not_started_again_wherever_it_lives() {
 
 #[test]
 fn a_start_waits_for_the_turn_of_its_message() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (_cluster, node) = start();
     let path = "/v1/workers/Slow/instances?wait=turn";
     let message = |kind: &str, key: &str| json!({ "key": key, "message": { "type": kind } });
@@ -95,7 +95,7 @@ fn a_start_waits_for_the_turn_of_its_message() {
 
 #[test]
 fn a_start_takes_its_key_from_its_message() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (cluster, node) = start();
     let add = r#"{ "type": "add", "name": "k1", "amount": 2 }"#;
     let start = &["start", "Counter", "--message", add];
@@ -123,7 +123,7 @@ fn a_start_takes_its_key_from_its_message() {
 
 #[test]
 fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (cluster, node) = start();
     let (_, errors) = shell(&cluster, &["send", "Deep", r#"{ "type": "a" }"#], 1);
     has(
@@ -141,8 +141,8 @@ fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
 }
 
 #[test]
-fn a_dead_letter_is_told_to_who_sent_it() {
-    let _turn = turn();
+fn a_dead_letter_is_reported_to_its_sender() {
+    let _guard = share_machine();
     let (cluster, node) = start();
     let go = r#"{ "type": "go", "by": "me" }"#;
     let ended = &[
@@ -167,8 +167,8 @@ fn a_dead_letter_is_told_to_who_sent_it() {
 }
 
 #[test]
-fn a_repeated_request_is_told_what_came_of_the_first() {
-    let _turn = turn();
+fn a_repeated_request_returns_the_original_outcome() {
+    let _guard = share_machine();
     let (cluster, node) = start();
     let add = r#"{ "type": "add", "name": "a", "amount": 1 }"#;
     let send = &["send", "Counter", add, "--idempotency-key", "k"];
@@ -194,7 +194,7 @@ fn a_repeated_request_is_told_what_came_of_the_first() {
 
 #[test]
 fn names_statuses_and_addresses_are_guessed() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (cluster, node) = start();
     let add = r#"{ "type": "add", "name": "apples", "amount": 1 }"#;
     shell(&cluster, &["send", "Counter", add, "--wait", "turn"], 0);
@@ -232,9 +232,9 @@ fn names_statuses_and_addresses_are_guessed() {
     );
     let (_, errors) = shell(&cluster, &["list", "--status", "waitin"], 2);
     has(&errors, &["'waiting'", "backing-off", "completed"]);
-    let refused = node.get("/v1/instances?status=waitin");
-    let refused = refused.expect_problem(400, "E-bad-request").text;
-    has(&refused, &["did you mean `waiting`?", "backing-off"]);
+    let rejected = node.get("/v1/instances?status=waitin");
+    let rejected = rejected.expect_problem(400, "E-bad-request").text;
+    has(&rejected, &["did you mean `waiting`?", "backing-off"]);
     // The scheme may be omitted, but other schemes are rejected.
     let bare = cluster.any().url().replace("http://", "");
     troupe(&["list", "--url", &bare]).expect_code(0);
@@ -243,140 +243,143 @@ fn names_statuses_and_addresses_are_guessed() {
 }
 
 #[test]
-fn waiting_for_the_end_of_a_daemon_is_said_at_once() {
-    let _turn = turn();
+fn waiting_for_a_daemon_to_end_prints_a_note() {
+    let _guard = share_machine();
     let (cluster, _node) = start();
     let url = cluster.any().url();
     let script = format!(
         "{} send Counter '{{\"type\":\"add\",\"name\":\"a\",\"amount\":1}}' --wait outcome --url {url}",
         tests::cluster::troupe_binary().display()
     );
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut command = std::process::Command::new("sh");
     command.args(["-c", &format!("exec {script}")]);
-    let process = tests::services::Process::start(&mut command, &folder.path().join("log"));
-    tests::wait::until("the note", tests::wait::PATIENCE, || {
-        let said = process.last_output();
-        (said.contains("Counter is a daemon") && said.contains("--wait turn")).then_some(())
+    let process = tests::services::Process::start(&mut command, &directory.path().join("log"));
+    tests::wait::until("the note", tests::wait::TIMEOUT, || {
+        let output = process.last_output();
+        (output.contains("Counter is a daemon") && output.contains("--wait turn")).then_some(())
     });
 }
 
 #[test]
-fn a_node_for_development_prints_what_workers_write_and_how_they_fail() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
+fn dev_prints_the_logs_and_failures_of_workers() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
     let script = "export const Says = act((self, { outbox }) => whileLoop(() => waitFor(() => true, m =>
   send(outbox, readState(m, m => { console.log('got', m.item.name); return 1; })))), { daemon: true })";
-    std::fs::write(folder.path().join("says.js"), script).unwrap();
+    std::fs::write(directory.path().join("says.js"), script).unwrap();
     let address = format!("127.0.0.1:{}", tests::services::free_port());
     let mut command = std::process::Command::new(tests::cluster::troupe_binary());
     command.args(["dev", "says.js", "--http", &address]);
-    command.current_dir(folder.path());
-    let mut dev = tests::services::Process::start(&mut command, &folder.path().join("log"));
-    let said = |words: &[&str]| {
+    command.current_dir(directory.path());
+    let mut dev = tests::services::Process::start(&mut command, &directory.path().join("log"));
+    let await_output = |words: &[&str]| {
         tests::wait::until(
             "the expected output of `troupe dev`",
-            tests::wait::PATIENCE,
+            tests::wait::TIMEOUT,
             || {
-                let said = dev.last_output();
-                words.iter().all(|word| said.contains(word)).then_some(())
+                let await_output = dev.last_output();
+                words
+                    .iter()
+                    .all(|word| await_output.contains(word))
+                    .then_some(())
             },
         );
     };
-    said(&["deployed Says"]);
+    await_output(&["deployed Says"]);
     let send = |message: &str| troupe(&["send", "Says", message, "--url", &address]).expect_code(0);
     send(r#"{ "item": { "name": "pear" } }"#);
-    said(&["Says/default: got pear"]);
+    await_output(&["Says/default: got pear"]);
     send(r#"{ "thing": 1 }"#);
-    said(&[
+    await_output(&[
         "Says/default: [E0301] TypeError",
         "at says.js:2:",
         r#"Says/default: turn rolled back; the message is now a dead letter: {"thing":1}"#,
     ]);
     // The process must handle `SIGTERM` even while it is processing a file change.
     for round in 0..20 {
-        std::fs::write(folder.path().join("other.txt"), round.to_string()).unwrap();
+        std::fs::write(directory.path().join("other.txt"), round.to_string()).unwrap();
         std::thread::sleep(std::time::Duration::from_millis(1));
     }
-    let ended = dev.terminate(tests::wait::PATIENCE);
+    let ended = dev.terminate(tests::wait::TIMEOUT);
     assert!(ended.is_some_and(|status| status.success()));
 }
 
 #[test]
-fn a_node_for_development_reaches_services_of_a_real_bus_and_joins_no_cluster() {
-    let _turn = turn();
+fn dev_reaches_services_on_a_real_bus_and_joins_no_cluster() {
+    let _guard = share_machine();
     let Some(nats) = tests::services::NatsServer::start() else {
         return;
     };
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let script = "export const Shop = act(() => waitFor(m => m.item, order => call(Prices, readState(order, m => m.item), \
                   price => reply(order, price))), { key: m => m.item });";
-    std::fs::write(folder.path().join("shop.js"), script).unwrap();
+    std::fs::write(directory.path().join("shop.js"), script).unwrap();
     let address = format!("127.0.0.1:{}", tests::services::free_port());
     let dev = || {
         let mut command = std::process::Command::new(tests::cluster::troupe_binary());
         command.args(["dev", "shop.js", "--http", &address, "--bus", &nats.url()]);
         command
             .args(["--cluster", "shop"])
-            .current_dir(folder.path());
+            .current_dir(directory.path());
         command
     };
     let mut service = tests::nats_client::NatsClient::connect(nats.port());
     service.subscribe("troupe.shop.default.service.Prices", Some("prices"));
-    let log = folder.path().join("log");
+    let log = directory.path().join("log");
     let running = tests::services::Process::start(&mut dev(), &log);
-    tests::wait::until("the deploy", tests::wait::PATIENCE, || {
+    tests::wait::until("the deploy", tests::wait::TIMEOUT, || {
         running
             .last_output()
             .contains("deployed Shop")
             .then_some(())
     });
-    let asked = std::thread::spawn(move || {
-        let request = service.next(tests::wait::PATIENCE).unwrap();
+    let service_thread = std::thread::spawn(move || {
+        let request = service.next(tests::wait::TIMEOUT).unwrap();
         service.publish(request.reply.as_deref().unwrap(), None, "125");
         request.payload
     });
     let call = troupe(&["call", "Shop", r#"{ "item": "tea" }"#, "--url", &address]);
     assert_eq!(call.expect_code(0).stdout.trim(), "125");
-    assert_eq!(asked.join().unwrap(), r#""tea""#);
-    let said = std::fs::read_to_string(&log).unwrap();
-    assert!(!said.contains("no worker or service yet"), "{said}");
+    assert_eq!(service_thread.join().unwrap(), r#""tea""#);
+    let output = std::fs::read_to_string(&log).unwrap();
+    assert!(!output.contains("no worker or service yet"), "{output}");
 
     let mut second = dev();
     second.args(["--data", "other"]);
-    let refused = run(&mut second).expect_code(1);
+    let rejected = run(&mut second).expect_code(1);
     has(
-        &refused.stderr,
+        &rejected.stderr,
         &["nodes of the cluster `shop`", "--cluster"],
     );
 }
 
 #[test]
-fn a_node_for_development_names_the_workers_that_its_files_no_longer_make() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
+fn dev_lists_workers_that_its_files_no_longer_define() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
     for (file, worker) in [("shop.js", "Shop"), ("prices.js", "Prices")] {
         let script =
             format!("export const {worker} = act(() => waitFor(m => true, m => reply(m, 1)));");
-        std::fs::write(folder.path().join(file), script).unwrap();
+        std::fs::write(directory.path().join(file), script).unwrap();
     }
     let address = format!("127.0.0.1:{}", tests::services::free_port());
-    let said_of = |files: &[&str]| {
+    let output_of = |files: &[&str]| {
         let mut command = std::process::Command::new(tests::cluster::troupe_binary());
         command.arg("dev").args(files).args(["--http", &address]);
-        command.current_dir(folder.path());
-        let log = folder.path().join(format!("{}.log", files.join("-")));
+        command.current_dir(directory.path());
+        let log = directory.path().join(format!("{}.log", files.join("-")));
         let mut dev = tests::services::Process::start(&mut command, &log);
-        let said = || std::fs::read_to_string(&log).unwrap();
-        tests::wait::until("the deploy", tests::wait::PATIENCE, || {
-            said().contains("deployed ").then_some(())
+        let output = || std::fs::read_to_string(&log).unwrap();
+        tests::wait::until("the deploy", tests::wait::TIMEOUT, || {
+            output().contains("deployed ").then_some(())
         });
-        assert!(dev.terminate(tests::wait::PATIENCE).is_some());
-        said()
+        assert!(dev.terminate(tests::wait::TIMEOUT).is_some());
+        output()
     };
-    let both = said_of(&["shop.js", "prices.js"]);
+    let both = output_of(&["shop.js", "prices.js"]);
     assert!(!both.contains("from an earlier version"), "{both}");
-    let one = said_of(&["shop.js"]);
+    let one = output_of(&["shop.js"]);
     has(
         &one,
         &["still deployed from an earlier version: Prices; remove with `troupe undeploy Prices`"],
@@ -384,8 +387,8 @@ fn a_node_for_development_names_the_workers_that_its_files_no_longer_make() {
 }
 
 #[test]
-fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
-    let _turn = turn();
+fn an_undeployed_name_can_be_deployed_again() {
+    let _guard = share_machine();
     let (cluster, node) = start();
     let relay = "export const Relay = act(() => whileLoop(() => waitFor(() => true, m => send(Counter, m))), { daemon: true });";
     cluster.deploy(&[("relay.js", relay)]);
@@ -433,13 +436,13 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
         messages.into_iter().find(waits)
     };
     let since = |one: &Value| one["at_ms"].clone();
-    let patience = tests::wait::PATIENCE;
-    let first = tests::wait::assert_eventually("the message to be queued", patience, waiting);
+    let timeout = tests::wait::TIMEOUT;
+    let first = tests::wait::assert_eventually("the message to be queued", timeout, waiting);
     // The time at which it was queued does not change between reads or attempts.
     assert_eq!(waiting().as_ref().map(since), Some(since(&first)));
 
     cluster.deploy(&[COUNTER]);
-    tests::wait::assert_eventually("the queued message to arrive", patience, || {
+    tests::wait::assert_eventually("the queued message to arrive", timeout, || {
         (sum("pears") == 5).then_some(())
     });
     node.post("/v1/workers/Counter/messages?wait=turn", &add)
@@ -449,7 +452,7 @@ fn a_name_that_is_taken_away_comes_back_with_a_deploy() {
 
 #[test]
 fn results_and_logs_are_printed() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (cluster, _node) = start();
     let noisy = "export const Noisy = act((self, { complete }) => withState(() => 0, n => sequence(() => [
   waitFor(() => true, m => modifyState(n, computeState([m], m => n => { console.log('got', m.a, '\\nsecond line'); return n + m.a; }))),
@@ -484,8 +487,8 @@ fn results_and_logs_are_printed() {
 }
 
 #[test]
-fn what_json_cannot_say_of_a_state_is_said_beside_it() {
-    let _turn = turn();
+fn non_finite_numbers_in_a_state_get_a_note() {
+    let _guard = share_machine();
     let (cluster, _node) = start();
     let average = "export const Average = act(() => withState(() => ({ sum: 0, average: 0 / 0 }), s => whileLoop(() => waitFor(() => true))), { daemon: true });
 export const Twice = reactive((get, n) => n * 2);";
@@ -508,8 +511,8 @@ export const Twice = reactive((get, n) => n * 2);";
 }
 
 #[test]
-fn the_interface_describes_itself() {
-    let _turn = turn();
+fn responses_conform_to_the_openapi_document() {
+    let _guard = share_machine();
     let (_cluster, node) = start();
     let add = json!({ "type": "add", "name": "a", "amount": 1 });
     let sent = node

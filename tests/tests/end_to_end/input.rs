@@ -5,10 +5,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use serde_json::json;
-use tests::cluster::{Cluster, Ended, HttpClient, Options, troupe};
-use tests::wait::PATIENCE;
+use tests::cluster::{Cluster, CommandOutput, HttpClient, Options, troupe};
+use tests::wait::TIMEOUT;
 
-use crate::turn;
+use crate::share_machine;
 
 /// Stores and emits the first seven UTF-16 units of each string, which may end in a lone surrogate.
 const TITLE: (&str, &str) = (
@@ -33,19 +33,19 @@ fn start(files: &[(&str, &str)]) -> (Cluster, HttpClient) {
     (cluster, node)
 }
 
-fn shell(cluster: &Cluster, arguments: &[&str]) -> Ended {
+fn shell(cluster: &Cluster, arguments: &[&str]) -> CommandOutput {
     let url = cluster.any().url();
     troupe(&[arguments, &["--url", &url]].concat())
 }
 
-fn folder(files: &[(&str, &[u8])]) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
+fn directory(files: &[(&str, &[u8])]) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
     for (name, bytes) in files {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, bytes).unwrap();
     }
-    folder
+    directory
 }
 
 /// Reads an event stream until it contains `text`.
@@ -53,25 +53,25 @@ fn stream_until(cluster: &Cluster, path: &str, text: &str) -> String {
     let url = cluster.any().url();
     let host = url.strip_prefix("http://").unwrap();
     let mut stream = TcpStream::connect(host).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     write!(
         stream,
         "GET {path} HTTP/1.1\r\nHost: {host}\r\nAccept: text/Event-Stream\r\n\r\n"
     )
     .unwrap();
-    let mut said = String::new();
-    while !said.contains(text) {
+    let mut output = String::new();
+    while !output.contains(text) {
         let mut part = [0; 4096];
         let count = stream.read(&mut part).unwrap();
-        assert!(count > 0, "the stream ended: {said}");
-        said.push_str(&String::from_utf8_lossy(&part[..count]));
+        assert!(count > 0, "the stream ended: {output}");
+        output.push_str(&String::from_utf8_lossy(&part[..count]));
     }
-    said
+    output
 }
 
 #[test]
-fn what_was_accepted_can_be_shown_from_all_sides() {
-    let _turn = turn();
+fn every_accepted_value_can_be_displayed() {
+    let _guard = share_machine();
     let (cluster, node) = start(&[TITLE]);
     let deep = format!("{}{}", "[".repeat(128), "]".repeat(128));
     let send = |name: &str, body: &str| {
@@ -107,14 +107,14 @@ fn what_was_accepted_can_be_shown_from_all_sides() {
         .iter()
         .for_each(|text| whole("/v1/dead-letters", text));
 
-    let said = |arguments: &[&str], texts: &[&str]| {
+    let assert_prints = |arguments: &[&str], texts: &[&str]| {
         shell(&cluster, arguments).expect_code(0).prints(texts);
     };
-    said(&["get", "Title"], &[&deep]);
-    said(&["outbox", "Title"], &["before", half, &deep]);
-    said(&["history", "Title"], &["before", "[[[["]);
-    said(&["history", "Title", "--output", "json"], &["before", "🎉"]);
-    said(
+    assert_prints(&["get", "Title"], &[&deep]);
+    assert_prints(&["outbox", "Title"], &["before", half, &deep]);
+    assert_prints(&["history", "Title"], &["before", "[[[["]);
+    assert_prints(&["history", "Title", "--output", "json"], &["before", "🎉"]);
+    assert_prints(
         &["dead-letters", "list"],
         &["caf\\ud83d", "[[[[", "{\"late\":1}"],
     );
@@ -129,27 +129,27 @@ fn what_was_accepted_can_be_shown_from_all_sides() {
             .unwrap()
     };
     let name = format!("{}/{}", number("\"shard\":"), number("\"number\":"));
-    said(
+    assert_prints(
         &["dead-letters", "show", &name],
         &["message  {\"text\":\"caf\\ud83d\"}"],
     );
 }
 
 #[test]
-fn numbers_and_texts_arrive_as_they_were_sent() {
-    let _turn = turn();
+fn numbers_and_strings_arrive_unchanged() {
+    let _guard = share_machine();
     let (cluster, node) = start(&[TITLE]);
     let path = "/v1/workers/Title/messages?wait=turn";
     node.post_with(path, &[], "\u{feff}{\"text\":\"marked\"}")
         .expect(200);
-    let refused = node.post_with(path, &[], "{\"id\":3544790567247868102}");
-    let refused = refused.expect_problem(400, "E-bad-body").text_of("detail");
+    let rejected = node.post_with(path, &[], "{\"id\":3544790567247868102}");
+    let rejected = rejected.expect_problem(400, "E-bad-body").text_of("detail");
     assert!(
-        refused.contains("3544790567247868102 is beyond 2^53"),
-        "{refused}"
+        rejected.contains("3544790567247868102 is beyond 2^53"),
+        "{rejected}"
     );
-    let said = shell(&cluster, &["send", "Title", "{\"id\":3544790567247868102}"]);
-    assert!(said.expect_code(1).stderr.contains("send it as a string"));
+    let output = shell(&cluster, &["send", "Title", "{\"id\":3544790567247868102}"]);
+    assert!(output.expect_code(1).stderr.contains("send it as a string"));
     let start = "{\"message\":{\"id\":9007199254740993}}";
     let start = node.post_with("/v1/workers/Title/instances", &[], start);
     start.expect_problem(400, "E-bad-body");
@@ -161,8 +161,8 @@ fn numbers_and_texts_arrive_as_they_were_sent() {
 }
 
 #[test]
-fn a_request_is_known_again_with_its_properties_in_another_order() {
-    let _turn = turn();
+fn idempotency_ignores_the_order_of_properties() {
+    let _guard = share_machine();
     let (_cluster, node) = start(&[PURSE]);
     let pay = |body: &str| {
         let key = [("Idempotency-Key", "pay-7")];
@@ -180,10 +180,10 @@ fn a_request_is_known_again_with_its_properties_in_another_order() {
 }
 
 #[test]
-fn a_namespace_is_what_was_typed() {
-    let _turn = turn();
+fn a_namespace_is_taken_literally() {
+    let _guard = share_machine();
     let (cluster, node) = start(&[PURSE]);
-    let scripts = folder(&[("purse.js", PURSE.1.as_bytes())]);
+    let scripts = directory(&[("purse.js", PURSE.1.as_bytes())]);
     let file = scripts.path().join("purse.js").display().to_string();
     let deploy = |namespace: &str| shell(&cluster, &["deploy", &file, "--namespace", namespace]);
     deploy("team a").expect_code(0);
@@ -191,19 +191,19 @@ fn a_namespace_is_what_was_typed() {
     node.get("/v1/ns/team%20a/programs/Purse").expect(200);
     node.get("/v1/ns/a%2520b/programs/Purse").expect(200);
     node.get("/v1/ns/a%20b/programs/Purse").expect(404);
-    let refused = deploy("team/shop").expect_code(1).stderr;
+    let rejected = deploy("team/shop").expect_code(1).stderr;
     assert!(
-        refused.contains("a namespace must not hold '/'"),
-        "{refused}"
+        rejected.contains("a namespace must not hold '/'"),
+        "{rejected}"
     );
 }
 
 #[test]
-fn messages_are_read_as_people_save_them() {
-    let _turn = turn();
+fn message_files_are_read_in_common_formats() {
+    let _guard = share_machine();
     let utf16 = "\u{feff}{\"amount\":2}\r\n{\"amount\":3}\r\n".encode_utf16();
     let utf16: Vec<u8> = utf16.flat_map(u16::to_le_bytes).collect();
-    let scripts = folder(&[
+    let scripts = directory(&[
         ("purse.js", PURSE.1.as_bytes()),
         (
             "lines.jsonl",
@@ -230,22 +230,22 @@ fn messages_are_read_as_people_save_them() {
     }
     let note = run("array.json").stderr;
     assert!(note.contains("each of its 2 items is a message"), "{note}");
-    let refused = run("ids.jsonl").expect_code(2).stderr;
+    let rejected = run("ids.jsonl").expect_code(2).stderr;
     assert!(
-        refused.contains("line 2, column 11: the integer 1234567890123456789"),
-        "{refused}"
+        rejected.contains("line 2, column 11: the integer 1234567890123456789"),
+        "{rejected}"
     );
 }
 
 #[test]
-fn a_deploy_says_what_it_replaces_and_what_goes_on() {
-    let _turn = turn();
+fn a_deploy_reports_replaced_workers_and_outdated_instances() {
+    let _guard = share_machine();
     let basket =
         "export const Cart = act(() => whileLoop(() => waitFor(() => true)), { key: m => m.id });";
     let offer = "export const Cart = act(() => whileLoop(() => waitFor(() => true)));";
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
-    let scripts = folder(&[
+    let scripts = directory(&[
         ("baskets.js", basket.as_bytes()),
         ("offers.js", offer.as_bytes()),
     ]);
@@ -266,13 +266,13 @@ fn a_deploy_says_what_it_replaces_and_what_goes_on() {
         let path = "/v1/workers/Cart/messages?wait=turn";
         node.post(path, &json!({ "id": id })).expect(200);
     }
-    let said = deploy(&["offers.js"]).expect_code(0).stderr;
+    let output = deploy(&["offers.js"]).expect_code(0).stderr;
     for text in [
         "Cart from baskets.js was replaced by Cart from offers.js",
         "Cart no longer has the option `key`",
         "2 running instances of Cart stay on the older program",
     ] {
-        assert!(said.contains(text), "no `{text}` in {said}");
+        assert!(output.contains(text), "no `{text}` in {output}");
     }
     assert!(
         !deploy(&["offers.js"])
@@ -289,7 +289,7 @@ fn mistakes_in_files_and_options_are_named_with_their_cause() {
         worker("schedule: '0\u{a0}6 * * *'"),
         worker("subscribe: 'orders.f\u{fc}r'"),
     );
-    let folder = folder(&[
+    let folder = directory(&[
         ("zone.js", zone.as_bytes()),
         ("subject.js", subject.as_bytes()),
         ("data/orders.json", b"{\n  \"a\": 1,\n}"),
@@ -303,8 +303,8 @@ fn mistakes_in_files_and_options_are_named_with_their_cause() {
         (["list", "--url="], "the URL is empty"),
     ] {
         let ended = troupe(&arguments);
-        let said = format!("{}{}", ended.stdout, ended.stderr);
-        assert!(said.contains(cause), "{arguments:?}: {said}");
+        let output = format!("{}{}", ended.stdout, ended.stderr);
+        assert!(output.contains(cause), "{arguments:?}: {output}");
     }
 }
 
@@ -322,7 +322,7 @@ export const Order = act((self, { complete }) => call(Account, {}, a => call(Pri
 });";
     let accent = "import Cafe from './cafe\u{301}.js';
 test('accent', () => expect(new Cafe().address.split('/')[0]).toBe('caf\u{e9}'));";
-    let folder = folder(&[
+    let folder = directory(&[
         (
             "account.js",
             b"export const Account = act(() => waitFor(m => true), { daemon: true });",

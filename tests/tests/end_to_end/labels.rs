@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
 
-use crate::turn;
+use crate::share_machine;
 
 const ORDERS: &str = r#"
 export const Order = act(() => withState(() => ({ phase: "new" }), order => whileLoop(() =>
@@ -13,7 +13,7 @@ export const Order = act(() => withState(() => ({ phase: "new" }), order => whil
 
 #[test]
 fn orders_are_found_by_labels() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("orders.js", ORDERS)]);
     let url = cluster.any().url();

@@ -16,9 +16,10 @@ mod external_services;
 mod faults;
 mod generated_client;
 mod guidance;
+mod http_api;
 mod input;
+mod invalid_requests;
 mod isolation;
-mod journey;
 mod labels;
 mod membership;
 mod migration;
@@ -30,14 +31,13 @@ mod payloads;
 mod reactive;
 mod readme;
 mod recovery;
-mod refusals;
 mod released;
 mod replies;
 mod scripts;
 mod security;
 mod services;
-mod standing_still;
 mod subscriptions;
+mod suspension;
 mod telemetry;
 mod testing;
 mod tracing;
@@ -48,12 +48,12 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// Takes a shared lock on the machine. Hold the guard until the test ends.
-fn turn() -> RwLockReadGuard<'static, ()> {
+fn share_machine() -> RwLockReadGuard<'static, ()> {
     // A failed test poisons the lock, but has released the machine.
     MACHINE.read().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Takes an exclusive lock on the machine, for a test that measures time or partitions the network.
-fn alone() -> RwLockWriteGuard<'static, ()> {
+fn reserve_machine() -> RwLockWriteGuard<'static, ()> {
     MACHINE.write().unwrap_or_else(PoisonError::into_inner)
 }

@@ -7,10 +7,10 @@ use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::seed;
 
-use crate::{alone, turn};
+use crate::{reserve_machine, share_machine};
 
 const PROGRESS: u64 = 50;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Deploys a script, migrates all instances, and returns the migration report.
 fn migrate(node: &HttpClient, source: &str) -> Value {
@@ -20,8 +20,8 @@ fn migrate(node: &HttpClient, source: &str) -> Value {
 }
 
 #[test]
-fn workers_take_new_code_under_load_and_lose_nothing() {
-    let _turn = alone();
+fn migration_under_load_loses_nothing() {
+    let _guard = reserve_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -31,7 +31,7 @@ fn workers_take_new_code_under_load_and_lose_nothing() {
         ..Load::default()
     };
     let mut oracle = Oracle::start(&cluster.urls(), load);
-    oracle.await_progress(2 * PROGRESS, PATIENCE);
+    oracle.await_progress(2 * PROGRESS, TIMEOUT);
     for round in 1..=3 {
         // The new script is different but equivalent.
         let source = WORKER.replace(
@@ -42,15 +42,15 @@ fn workers_take_new_code_under_load_and_lose_nothing() {
         let migrated = migrate(&cluster.nodes[round % 3].http(), &source);
         assert!(migrated[0]["moved"].as_u64() > Some(0), "{migrated}");
         assert_eq!(migrated[0]["waits"], json!([]), "all moved");
-        oracle.await_progress(PROGRESS, PATIENCE);
+        oracle.await_progress(PROGRESS, TIMEOUT);
         let leader = cluster.leader_of("Tally", "c0");
         oracle.mark("kill -9 of a leader");
         cluster.nodes[leader].kill();
-        oracle.await_progress(PROGRESS, PATIENCE);
+        oracle.await_progress(PROGRESS, TIMEOUT);
         cluster.nodes[leader].restart();
     }
     let verdict = oracle.finish();
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
     verdict.assert_holds();
     let verified = troupe(&["verify", "Tally", "--url", &cluster.any().url()]);
     verified.expect_code(0).prints(&["all as recorded"]);
@@ -63,16 +63,16 @@ export const Basket = act((self, { outbox }) => withState(() => ({ items: 0 }), 
 "#;
 
 #[test]
-fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
-    let _turn = turn();
+fn a_dry_run_reports_outcomes_and_remedies() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let url = cluster.any().url();
     let deploy = |source: &str, arguments: &[&str]| {
-        std::fs::write(folder.path().join("basket.js"), source).unwrap();
+        std::fs::write(directory.path().join("basket.js"), source).unwrap();
         let mut command = std::process::Command::new(tests::cluster::troupe_binary());
         command
-            .current_dir(&folder)
+            .current_dir(&directory)
             .args(["deploy", "basket.js", "--url", &url]);
         run(command.args(arguments))
     };
@@ -85,8 +85,8 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
         troupe(&["send", "Basket", &message, "--url", &url]).expect_code(0);
     }
     let limit = BASKET.replace("{ items: 0 }", "{ items: 0, limit: 9 }");
-    let told = deploy(&limit, &["--dry-run"]).expect_code(1);
-    told.prints(&["basket.js:3", "has different properties", "ann"]);
+    let report = deploy(&limit, &["--dry-run"]).expect_code(1);
+    report.prints(&["basket.js:3", "has different properties", "ann"]);
     let versioned = limit.replace(
         "send(outbox, basket)])))), {",
         "send(outbox, basket)]))), { version: 2, migrate: old => ({ ...old, limit: 9 }) }), {",
@@ -96,7 +96,7 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
         "increase its `version`",
         "--accept shape",
     ] {
-        assert!(told.stderr.contains(word), "{}", told.stderr);
+        assert!(report.stderr.contains(word), "{}", report.stderr);
     }
     let accepted = ["--dry-run", "--accept", "shape", "--output", "json"];
     deploy(&limit, &accepted).expect_code(0);
@@ -117,8 +117,8 @@ fn a_dry_run_says_what_a_migration_does_and_what_it_needs() {
     let history = troupe(&["history", "Basket/ann", "--url", &url]).expect_code(0);
     history.prints(&["moved"]);
     let gone = "export const Basket = act(() => waitFor(m => m.other, () => noop()), { key: m => m.who });";
-    let told = deploy(gone, &["--migrate"]).expect_code(0);
-    told.prints(&[
+    let report = deploy(gone, &["--migrate"]).expect_code(0);
+    report.prints(&[
         "migrated 0 running instances",
         "2 not migrated at basket.js:3",
     ]);
@@ -131,8 +131,8 @@ export const NAME = act((self, { outbox }) => whileLoop(() =>
 "#;
 
 #[test]
-fn children_take_new_code_of_their_own_script_alone() {
-    let _turn = turn();
+fn children_migrate_only_with_their_own_script() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let script = |name: &str, work: &str| STEPS.replace("NAME", name).replace("WORK", work);
@@ -172,8 +172,8 @@ fn children_take_new_code_of_their_own_script_alone() {
 }
 
 #[test]
-fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
-    let _turn = turn();
+fn a_deploy_is_rolled_back_and_unmigratable_runs_restart() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let url = cluster.any().url();
     let node = cluster.any().http();
@@ -231,8 +231,8 @@ fn a_deploy_is_taken_back_and_those_who_cannot_move_begin_anew() {
 }
 
 #[test]
-fn runs_that_wait_for_a_place_begin_where_there_is_no_limit_any_more() {
-    let _turn = turn();
+fn queued_runs_start_when_a_migration_removes_the_limit() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let job = |options: &str| {
         format!(

@@ -6,9 +6,9 @@ use std::process::Command;
 use serde_json::json;
 use tests::cluster::{Cluster, HttpClient, Options, troupe, troupe_binary};
 use tests::services::{Process, free_port};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const MAIN: &str = r#"
 import { amountOf } from "../lib/amounts.js";
@@ -21,36 +21,36 @@ const AMOUNTS: &str = "export const amountOf = m => {\n  return m.order.amount;\
 
 /// Writes the scripts to subdirectories of a temporary directory.
 fn shop() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for (name, text) in [
         ("flows/main.js", MAIN),
         ("flows/clerk.js", CLERK),
         ("lib/amounts.js", AMOUNTS),
     ] {
-        write(folder.path(), name, text);
+        write(directory.path(), name, text);
     }
-    folder
+    directory
 }
 
-fn write(folder: &Path, name: &str, text: &str) {
-    let path = folder.join(name);
+fn write(directory: &Path, name: &str, text: &str) {
+    let path = directory.join(name);
     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
     std::fs::write(path, text).unwrap();
 }
 
 /// Runs `troupe` in the given working directory.
-fn troupe_in(folder: &Path, arguments: &[&str]) -> tests::cluster::Ended {
+fn troupe_in(directory: &Path, arguments: &[&str]) -> tests::cluster::CommandOutput {
     let mut command = Command::new(troupe_binary());
     command
         .args(arguments)
-        .current_dir(folder)
+        .current_dir(directory)
         .env("NO_COLOR", "1");
     tests::cluster::run(&mut command)
 }
 
 #[test]
-fn files_that_are_imported_come_along() {
-    let _turn = turn();
+fn imported_files_are_deployed_too() {
+    let _guard = share_machine();
     let shop = shop();
     let cluster = Cluster::single(&Options::default());
     let url = cluster.any().url();
@@ -75,8 +75,8 @@ fn files_that_are_imported_come_along() {
     let instance = node.get("/v1/workers/Till/instances/a").expect(200).body;
     assert_eq!(instance["state"], json!([5]));
     let letters = node.get("/v1/dead-letters").expect(200).body.to_string();
-    let place = r#""file":"lib/amounts.js","line":2"#;
-    assert!(letters.contains(place), "{letters}");
+    let location = r#""file":"lib/amounts.js","line":2"#;
+    assert!(letters.contains(location), "{letters}");
     let ended = node
         .post("/v1/workers/Clerk/instances?wait=outcome", &json!({}))
         .body;
@@ -103,11 +103,11 @@ fn files_that_are_imported_come_along() {
     let again = troupe_in(moved.path(), &arguments).expect_code(0).json();
     assert_eq!(again["programs"][0]["hash"], program["hash"]);
     let elsewhere = troupe(&["check", &main.display().to_string()]).expect_code(2);
-    elsewhere_says(&elsewhere.stderr);
+    assert_import_is_outside_the_root(&elsewhere.stderr);
 }
 
 /// If the working directory does not contain the script, imports cannot leave the script's own directory.
-fn elsewhere_says(text: &str) {
+fn assert_import_is_outside_the_root(text: &str) {
     assert!(
         text.contains("E0123") && text.contains("main.js:2:26"),
         "{text}"
@@ -115,7 +115,7 @@ fn elsewhere_says(text: &str) {
 }
 
 #[test]
-fn the_example_in_typescript_does_what_it_says() {
+fn the_typescript_example_runs() {
     let file = tests::cluster::repository().join("examples/orders/orders.ts");
     let file = file.display().to_string();
     let checked = troupe(&["check", &file]).expect_code(0);
@@ -124,11 +124,11 @@ fn the_example_in_typescript_does_what_it_says() {
         "{}",
         checked.stderr
     );
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let run = |count: u32| {
-        let messages = folder.path().join("messages.jsonl");
-        let place = json!({ "type": "PLACE", "order": "o-1", "item": "apples", "count": count, "cents": 250 });
-        std::fs::write(&messages, place.to_string()).unwrap();
+        let messages = directory.path().join("messages.jsonl");
+        let order = json!({ "type": "PLACE", "order": "o-1", "item": "apples", "count": count, "cents": 250 });
+        std::fs::write(&messages, order.to_string()).unwrap();
         troupe(&[
             "run",
             &file,
@@ -161,7 +161,7 @@ fn the_example_in_typescript_does_what_it_says() {
 
 #[test]
 fn a_pattern_may_name_files_that_others_import() {
-    let _turn = turn();
+    let _guard = share_machine();
     let shop = shop();
     let files = ["flows/main.js", "lib/amounts.js"];
     let checked = troupe_in(shop.path(), &["check", files[0], files[1]]).expect_code(0);
@@ -183,7 +183,7 @@ fn a_pattern_may_name_files_that_others_import() {
 
 /// An entry file that only re-exports workers, with the files that `*.ts` would also match: its imports, a test and
 /// type declarations.
-const HANDED_ON: [(&str, &str); 5] = [
+const REEXPORTS: [(&str, &str); 5] = [
     (
         "index.ts",
         "export * from './till';\nexport { Clerk } from './staff/clerk';\n",
@@ -207,48 +207,48 @@ test('both', async () => {
 ];
 
 #[test]
-fn an_entry_may_only_hand_on_workers() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
-    for (name, text) in HANDED_ON {
-        write(folder.path(), name, text);
+fn an_entry_may_consist_of_reexports() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
+    for (name, text) in REEXPORTS {
+        write(directory.path(), name, text);
     }
     let all = ["index.test.ts", "index.ts", "sale.d.ts", "till.ts"];
-    let checked = troupe_in(folder.path(), &["check", "index.ts"]).expect_code(0);
+    let checked = troupe_in(directory.path(), &["check", "index.ts"]).expect_code(0);
     assert!(
         checked.stderr.contains("1 file, 2 workers"),
         "{}",
         checked.stderr
     );
-    troupe_in(folder.path(), &[&["check"], &all[..]].concat()).expect_code(0);
-    troupe_in(folder.path(), &["test"])
+    troupe_in(directory.path(), &[&["check"], &all[..]].concat()).expect_code(0);
+    troupe_in(directory.path(), &["test"])
         .expect_code(0)
         .prints(&["1 passed in 1 file"]);
 
     let address = format!("127.0.0.1:{}", free_port());
-    let log = folder.path().join("log");
+    let log = directory.path().join("log");
     let mut dev = Command::new(troupe_binary());
     dev.arg("dev")
         .args(all)
         .args(["--http", &address])
-        .current_dir(folder.path())
+        .current_dir(directory.path())
         .env("NO_COLOR", "1");
     let mut process = Process::start(&mut dev, &log);
-    until("the deploy of both workers", PATIENCE, || {
-        let said = std::fs::read_to_string(&log).unwrap();
-        assert!(!said.contains("error"), "{said}");
-        said.contains("deployed Till, Clerk").then_some(())
+    until("the deploy of both workers", TIMEOUT, || {
+        let output = std::fs::read_to_string(&log).unwrap();
+        assert!(!output.contains("error"), "{output}");
+        output.contains("deployed Till, Clerk").then_some(())
     });
     assert!(
         process
-            .terminate(PATIENCE)
+            .terminate(TIMEOUT)
             .is_some_and(|status| status.success())
     );
 }
 
 #[test]
 fn http_takes_the_files_of_a_program() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let file = |name: &str, source: &str| json!({ "name": name, "source": source });
@@ -284,7 +284,7 @@ fn http_takes_the_files_of_a_program() {
 
 #[test]
 fn dev_deploys_again_when_an_imported_file_changes() {
-    let _turn = turn();
+    let _guard = share_machine();
     let shop = shop();
     let address = format!("127.0.0.1:{}", free_port());
     let mut dev = Command::new(troupe_binary());
@@ -295,7 +295,7 @@ fn dev_deploys_again_when_an_imported_file_changes() {
     let output = |process: &Process| {
         std::fs::read_to_string(shop.path().join("log")).unwrap_or(process.last_output())
     };
-    until("the first deploy", PATIENCE, || {
+    until("the first deploy", TIMEOUT, || {
         output(&process)
             .contains("deployed Clerk, Till")
             .then_some(())
@@ -309,7 +309,7 @@ fn dev_deploys_again_when_an_imported_file_changes() {
         "lib/amounts.js",
         "export const amountOf = m => m.order.",
     );
-    until("the error of the imported file", PATIENCE, || {
+    until("the error of the imported file", TIMEOUT, || {
         output(&process).contains("lib/amounts.js:1:").then_some(())
     });
     write(
@@ -317,11 +317,11 @@ fn dev_deploys_again_when_an_imported_file_changes() {
         "lib/amounts.js",
         "import { factor } from './factor.js';\nexport const amountOf = m => m.order.amount * factor;",
     );
-    until("the error about the missing file", PATIENCE, || {
+    until("the error about the missing file", TIMEOUT, || {
         output(&process).contains("E0120").then_some(())
     });
     write(shop.path(), "lib/factor.js", "export const factor = 100;");
-    until("the second deploy", PATIENCE, || {
+    until("the second deploy", TIMEOUT, || {
         (output(&process).matches("deployed Clerk, Till").count() == 2).then_some(())
     });
     let other = json!({ "till": "b", "order": { "amount": 5 } });
@@ -336,7 +336,7 @@ fn dev_deploys_again_when_an_imported_file_changes() {
     );
     assert!(
         process
-            .terminate(PATIENCE)
+            .terminate(TIMEOUT)
             .is_some_and(|status| status.success())
     );
 }

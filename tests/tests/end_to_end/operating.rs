@@ -1,19 +1,19 @@
 //! Tests operator tasks: pausing, counting, metrics, `troupe doctor`, loss of quorum, and the gateway's limits.
 
-mod leaving;
 mod partial_results;
 mod rebalance;
 mod restarts;
 mod schedules;
+mod status_notes;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, run, troupe, view};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::turn;
+use crate::share_machine;
 
 const DOUBLE: (&str, &str) = (
     "double.js",
@@ -28,8 +28,8 @@ export const Double = act((self, { complete, fail }) =>
 );
 
 #[test]
-fn an_instance_holds_still_and_goes_on() {
-    let _turn = turn();
+fn an_instance_pauses_and_resumes() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, ERRAND]);
     let url = cluster.any().url();
@@ -65,8 +65,8 @@ fn an_instance_holds_still_and_goes_on() {
 }
 
 #[test]
-fn instances_are_counted_by_what_they_do_and_found_by_it() {
-    let _turn = turn();
+fn instances_are_counted_and_listed_by_status() {
+    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, DOUBLE]);
     let url = cluster.any().url();
@@ -129,7 +129,7 @@ fn instances_are_counted_by_what_they_do_and_found_by_it() {
 
 #[test]
 fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let asks = "export const Asks = act(() => waitFor(m => m.url, m =>
   call(Http, m, () => noop(), { otherwise: noop() })));";
@@ -143,8 +143,8 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     run(&["send", "Counter/b", &add("b")]);
     run(&["cancel", "Counter/c"]);
     // No host is allowed, so the call fails without a request.
-    let refused = r#"{ "url": "http://127.0.0.1/" }"#;
-    run(&["send", "Asks", refused, "--wait", "outcome"]);
+    let rejected = r#"{ "url": "http://127.0.0.1/" }"#;
+    run(&["send", "Asks", rejected, "--wait", "outcome"]);
     // Its `waitFor` throws.
     troupe(&["send", "Asks", "null", "--wait", "turn", "--url", &url]);
     let metrics = cluster.any().http().get("/metrics").text;
@@ -163,8 +163,8 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
 }
 
 #[test]
-fn an_instance_says_what_it_waits_for() {
-    let _turn = turn();
+fn get_shows_the_current_wait() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let order = "export const Order = act(() => waitFor(m => m.item, order =>
   call(Prices, order, price => noop(), { timeout: 3600000 })), { key: m => m.item });";
@@ -193,7 +193,7 @@ fn unix_ms() -> u64 {
 
 #[test]
 fn a_call_prints_the_result_and_nothing_else() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[DOUBLE]);
     let url = cluster.any().url();
@@ -206,15 +206,15 @@ fn a_call_prints_the_result_and_nothing_else() {
 }
 
 #[test]
-fn a_doctor_says_what_is_wrong_and_what_to_do() {
-    let _turn = turn();
+fn doctor_reports_problems_and_remedies() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any();
     let (data, http) = (
         node.data().display().to_string(),
         node.url().trim_start_matches("http://").to_owned(),
     );
-    let fit = [
+    let healthy = [
         "doctor",
         "--data",
         &data,
@@ -223,7 +223,7 @@ fn a_doctor_says_what_is_wrong_and_what_to_do() {
         "--cluster",
         &cluster.name,
     ];
-    let found = troupe(&fit).expect_code(0);
+    let found = troupe(&healthy).expect_code(0);
     found.prints(&[
         "disk flush",
         "is in use by a running node",
@@ -231,10 +231,11 @@ fn a_doctor_says_what_is_wrong_and_what_to_do() {
         "all 16 have a leader",
     ]);
     let bus = format!("nats://127.0.0.1:{}", tests::services::free_port());
-    let ill = troupe(&["doctor", "--data", &data, "--http", &http, "--bus", &bus]).expect_code(1);
-    ill.prints(&["BAD", "start `nats-server`", "choose another --http"]);
-    let told = troupe(&[&fit[..], &["--output", "json"]].concat()).expect_code(0);
-    assert!(told.json().as_array().unwrap().len() > 8);
+    let unhealthy =
+        troupe(&["doctor", "--data", &data, "--http", &http, "--bus", &bus]).expect_code(1);
+    unhealthy.prints(&["BAD", "start `nats-server`", "choose another --http"]);
+    let as_json = troupe(&[&healthy[..], &["--output", "json"]].concat()).expect_code(0);
+    assert!(as_json.json().as_array().unwrap().len() > 8);
     let far = troupe(&["doctor", "--url", &node.url()]).expect_code(0);
     far.prints(&["serving cluster", "all 16 have a leader", "clocks"]);
     assert!(!far.stdout.contains("disk flush"), "{}", far.stdout);
@@ -248,8 +249,8 @@ fn a_doctor_says_what_is_wrong_and_what_to_do() {
 }
 
 #[test]
-fn a_node_without_its_quorum_says_what_it_waits_for() {
-    let _turn = turn();
+fn a_node_that_starts_without_a_quorum_reports_it() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -259,13 +260,13 @@ fn a_node_without_its_quorum_says_what_it_waits_for() {
     }
     cluster.nodes[0].start();
     let alone = cluster.nodes[0].http();
-    let said = until("the node to report that it has no quorum", PATIENCE, || {
+    let readiness = until("the node to report that it has no quorum", TIMEOUT, || {
         let answer = alone.try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str()?.to_owned();
         reason.contains("no quorum").then_some(answer)
     });
-    assert_eq!(said.status, 503);
-    let reason = said.body["reason"].as_str().unwrap();
+    assert_eq!(readiness.status, 503);
+    let reason = readiness.body["reason"].as_str().unwrap();
     assert!(
         reason.contains("node-2") && reason.contains("node-3"),
         "{reason}"
@@ -292,8 +293,8 @@ fn a_node_without_its_quorum_says_what_it_waits_for() {
 }
 
 #[test]
-fn a_node_that_is_left_without_a_quorum_says_so() {
-    let _turn = turn();
+fn a_node_that_loses_its_quorum_reports_it() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -301,13 +302,13 @@ fn a_node_that_is_left_without_a_quorum_says_so() {
         node.kill();
     }
     let left = &cluster.nodes[0];
-    let said = until("the node to name the unreachable nodes", PATIENCE, || {
+    let readiness = until("the node to name the unreachable nodes", TIMEOUT, || {
         let answer = left.http().try_get("/readyz").ok()?;
         let reason = answer.body["reason"].as_str()?;
         let names_both = reason.contains("node-2") && reason.contains("node-3");
         (answer.body["led"] == 0 && names_both).then_some(answer)
     });
-    assert_eq!(said.status, 503);
+    assert_eq!(readiness.status, 503);
     let metrics = left.http().get("/metrics").text;
     for line in [
         "troupe_shards_led 0",
@@ -325,18 +326,18 @@ fn a_node_that_is_left_without_a_quorum_says_so() {
 }
 
 #[test]
-fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
-    let _turn = turn();
+fn a_gateway_with_one_slot_rejects_concurrent_requests() {
+    let _guard = share_machine();
     let options = Options {
         settings: "requests_max = 1\nrequests_waiting_max = 0\nunflushed_mib = 1\n".to_owned(),
         ..Options::default()
     };
     let cluster = Cluster::single(&options);
     cluster.deploy(&[COUNTER]);
-    let [taken, refused] = [(); 2].map(|()| AtomicUsize::new(0));
+    let [taken, rejected] = [(); 2].map(|()| AtomicUsize::new(0));
     std::thread::scope(|scope| {
         for key in 0..8 {
-            let (client, taken, refused) = (cluster.any().http(), &taken, &refused);
+            let (client, taken, rejected) = (cluster.any().http(), &taken, &rejected);
             scope.spawn(move || {
                 let add = json!({ "type": "add", "name": format!("k{key}"), "amount": 1 });
                 for _ in 0..100 {
@@ -345,16 +346,16 @@ fn a_gateway_with_one_place_refuses_who_finds_it_taken() {
                         202 => taken.fetch_add(1, Ordering::Relaxed),
                         _ => {
                             answer.expect_problem(429, "E-busy");
-                            refused.fetch_add(1, Ordering::Relaxed)
+                            rejected.fetch_add(1, Ordering::Relaxed)
                         }
                     };
                 }
             });
         }
     });
-    let (taken, refused) = (taken.into_inner(), refused.into_inner());
-    println!("{taken} accepted, {refused} rejected");
-    assert!(taken > 0 && refused > 0);
+    let (taken, rejected) = (taken.into_inner(), rejected.into_inner());
+    println!("{taken} accepted, {rejected} rejected");
+    assert!(taken > 0 && rejected > 0);
     let counted = (0..8).map(|key| {
         let path = format!("/v1/workers/Counter/instances/k{key}");
         let read = cluster.any().http().get(&path);

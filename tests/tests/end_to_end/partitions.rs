@@ -10,12 +10,12 @@ use tests::cluster::{Cluster, Options};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::{Random, seed};
 
-use crate::alone;
+use crate::reserve_machine;
 
 /// Adds that show that the cluster works.
 const PROGRESS: u64 = 50;
 /// The timeout for those adds, which allows for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client waits before it tries another node. An isolated node responds late or never.
 const ATTEMPT: Duration = Duration::from_millis(400);
 /// The machine number of NATS. The nodes follow it.
@@ -33,18 +33,18 @@ const CUTS: [Cut; 3] = [Cut::Both, Cut::Out, Cut::Back];
 
 /// An additional fault during a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Meanwhile {
+enum ExtraFault {
     Nothing,
     BusRestarts,
     TheCutOffIsKilled,
     AnotherIsPaused,
 }
 
-const MEANWHILE: [Meanwhile; 4] = [
-    Meanwhile::Nothing,
-    Meanwhile::BusRestarts,
-    Meanwhile::TheCutOffIsKilled,
-    Meanwhile::AnotherIsPaused,
+const EXTRA_FAULTS: [ExtraFault; 4] = [
+    ExtraFault::Nothing,
+    ExtraFault::BusRestarts,
+    ExtraFault::TheCutOffIsKilled,
+    ExtraFault::AnotherIsPaused,
 ];
 
 struct Chaos {
@@ -54,26 +54,26 @@ struct Chaos {
 
 #[test]
 fn leaders_that_are_cut_off_lose_nothing_that_was_acknowledged() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let Some(mut chaos) = Chaos::start(false) else {
         return;
     };
     for (cut, meanwhile) in [
-        (Cut::Both, Meanwhile::Nothing),
-        (Cut::Out, Meanwhile::BusRestarts),
-        (Cut::Back, Meanwhile::TheCutOffIsKilled),
-        (Cut::Both, Meanwhile::AnotherIsPaused),
+        (Cut::Both, ExtraFault::Nothing),
+        (Cut::Out, ExtraFault::BusRestarts),
+        (Cut::Back, ExtraFault::TheCutOffIsKilled),
+        (Cut::Both, ExtraFault::AnotherIsPaused),
     ] {
         let leader = chaos.cluster.leader_of("Tally", "c0");
         chaos.cut_off(leader, cut, meanwhile);
     }
-    chaos.go_on();
+    chaos.inject_random_faults();
     chaos.finish();
 }
 
 #[test]
 fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let Some(mut chaos) = Chaos::start(true) else {
         return;
     };
@@ -83,14 +83,14 @@ fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
         chaos.cut_between(leader, (leader + 1) % 3, cut);
     }
     let leader = chaos.cluster.leader_of("Tally", "c0");
-    chaos.cut_off(leader, Cut::Out, Meanwhile::Nothing);
+    chaos.cut_off(leader, Cut::Out, ExtraFault::Nothing);
     chaos.finish();
 }
 
 impl Chaos {
     fn start(direct: bool) -> Option<Self> {
         let options = Options {
-            apart: true,
+            isolated: true,
             direct,
             // Few shards, because each one holds its own elections.
             settings: "shards = 4\n".to_owned(),
@@ -103,12 +103,12 @@ impl Chaos {
             ..Load::seeded()
         };
         let oracle = Oracle::start(&cluster.urls(), load);
-        oracle.await_progress(2 * PROGRESS, PATIENCE);
+        oracle.await_progress(2 * PROGRESS, TIMEOUT);
         Some(Self { cluster, oracle })
     }
 
     /// Temporarily isolates a node from the other nodes and from NATS.
-    fn cut_off(&mut self, node: usize, cut: Cut, meanwhile: Meanwhile) {
+    fn cut_off(&mut self, node: usize, cut: Cut, meanwhile: ExtraFault) {
         let own = machine(node);
         let others: Vec<u8> = (BUS..=machine(2)).filter(|one| *one != own).collect();
         let name = self.cluster.nodes[node].name.clone();
@@ -118,13 +118,13 @@ impl Chaos {
         // The other two nodes make progress.
         self.progress();
         match meanwhile {
-            Meanwhile::Nothing => return self.mend_all(node, &others, cut),
-            Meanwhile::BusRestarts => self.cluster.bus().restart(),
-            Meanwhile::TheCutOffIsKilled => {
+            ExtraFault::Nothing => return self.heal_all(node, &others, cut),
+            ExtraFault::BusRestarts => self.cluster.bus().restart(),
+            ExtraFault::TheCutOffIsKilled => {
                 self.cluster.nodes[node].kill();
                 self.cluster.nodes[node].start();
             }
-            Meanwhile::AnotherIsPaused => {
+            ExtraFault::AnotherIsPaused => {
                 let other = (node + 1) % 3;
                 self.cluster.nodes[other].pause();
                 // There is no quorum for longer than a lease.
@@ -133,14 +133,14 @@ impl Chaos {
             }
         }
         self.progress();
-        self.mend_all(node, &others, cut);
+        self.heal_all(node, &others, cut);
     }
 
-    fn mend_all(&mut self, node: usize, others: &[u8], cut: Cut) {
+    fn heal_all(&mut self, node: usize, others: &[u8], cut: Cut) {
         let name = &self.cluster.nodes[node].name;
         self.oracle.mark(&format!("{name} is back"));
         let own = machine(node);
-        others.iter().for_each(|other| self.mend(own, *other, cut));
+        others.iter().for_each(|other| self.heal(own, *other, cut));
         self.cluster.nodes[node].await_ready();
         self.progress();
     }
@@ -155,33 +155,33 @@ impl Chaos {
         self.progress();
         self.oracle
             .mark(&format!("{one} and {two} are reconnected"));
-        self.mend(machine(node), machine(other), cut);
+        self.heal(machine(node), machine(other), cut);
         self.progress();
     }
 
     fn cut(&self, own: u8, other: u8, cut: Cut) {
         let network = self.cluster.network.as_ref().unwrap();
-        ways(own, other, cut).for_each(|(from, to)| network.cut(from, to).unwrap());
+        blocked_links(own, other, cut).for_each(|(from, to)| network.cut(from, to).unwrap());
     }
 
-    fn mend(&self, own: u8, other: u8, cut: Cut) {
+    fn heal(&self, own: u8, other: u8, cut: Cut) {
         let network = self.cluster.network.as_ref().unwrap();
-        ways(own, other, cut).for_each(|(from, to)| network.heal(from, to).unwrap());
+        blocked_links(own, other, cut).for_each(|(from, to)| network.heal(from, to).unwrap());
     }
 
     fn progress(&self) {
-        self.oracle.await_progress(PROGRESS, PATIENCE);
+        self.oracle.await_progress(PROGRESS, TIMEOUT);
     }
 
     /// Injects random faults for `TROUPE_CHAOS_SECONDS`.
-    fn go_on(&mut self) {
-        let asked = std::env::var("TROUPE_CHAOS_SECONDS").ok();
-        let seconds: u64 = asked.map_or(0, |text| text.parse().unwrap());
-        let (began, mut random) = (Instant::now(), Random::new(seed()));
-        while began.elapsed() < Duration::from_secs(seconds) {
+    fn inject_random_faults(&mut self) {
+        let configured = std::env::var("TROUPE_CHAOS_SECONDS").ok();
+        let seconds: u64 = configured.map_or(0, |text| text.parse().unwrap());
+        let (started, mut random) = (Instant::now(), Random::new(seed()));
+        while started.elapsed() < Duration::from_secs(seconds) {
             let node = random.below(3);
             let cut = CUTS[random.below(CUTS.len())];
-            let meanwhile = MEANWHILE[random.below(MEANWHILE.len())];
+            let meanwhile = EXTRA_FAULTS[random.below(EXTRA_FAULTS.len())];
             self.cut_off(node, cut, meanwhile);
         }
     }
@@ -190,7 +190,7 @@ impl Chaos {
         self.oracle.mark("no fault, after all of them");
         self.progress();
         let verdict = self.oracle.finish();
-        let compared = self.cluster.await_equal_replicas(PATIENCE);
+        let compared = self.cluster.await_equal_replicas(TIMEOUT);
         println!("{compared} replicas compared, all equal");
         for node in &self.cluster.nodes {
             let output = node.output();
@@ -205,11 +205,12 @@ fn machine(node: usize) -> u8 {
 }
 
 /// Returns the blocked links as (from, to).
-fn ways(own: u8, other: u8, cut: Cut) -> impl Iterator<Item = (u8, u8)> {
-    let ways = [
+fn blocked_links(own: u8, other: u8, cut: Cut) -> impl Iterator<Item = (u8, u8)> {
+    let blocked_links = [
         (cut != Cut::Back, (own, other)),
         (cut != Cut::Out, (other, own)),
     ];
-    ways.into_iter()
+    blocked_links
+        .into_iter()
         .filter_map(|(is_cut, way)| is_cut.then_some(way))
 }

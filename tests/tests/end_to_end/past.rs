@@ -1,15 +1,15 @@
 //! Tests past states over HTTP and on the command line.
 
+mod consistency;
 mod forks;
-mod planted;
 mod queries;
 mod recordings;
-mod together;
+mod seeded_bugs;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 
-use crate::turn;
+use crate::share_machine;
 
 const PURSE: &str = "
 export const Purse = act(() => withState(() => ({ coins: 0 }), purse => whileLoop(() => waitFor(m => m.n, m =>
@@ -44,8 +44,8 @@ fn states(cluster: &Cluster, query: &str) -> Value {
 }
 
 #[test]
-fn any_moment_of_a_worker_is_computed() {
-    let _turn = turn();
+fn the_state_at_any_step_is_computed() {
+    let _guard = share_machine();
     let cluster = purse(300, "");
     let coins = |query: &str| states(&cluster, query)["steps"][0]["state"][0]["coins"].clone();
     // The start is step 1, and the message `n` is step `n + 1`.

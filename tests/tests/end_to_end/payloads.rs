@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 /// `Shelf` stores the last message for its key, `Porter` forwards to it, and `Clerk` forwards to a bus service.
 const SHELF: (&str, &str) = (
@@ -53,7 +53,7 @@ fn metric(node: &HttpClient, name: &str) -> u64 {
 
 #[test]
 fn a_large_message_survives_its_leader_and_passes_between_shards() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -68,7 +68,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     node.post(path, &json!({ "key": "a", "text": large }))
         .expect(202);
     cluster.nodes[leader].kill();
-    assert_eventually("the message from the new leader", PATIENCE, || {
+    assert_eventually("the message from the new leader", TIMEOUT, || {
         (kept(&node, "a")? == large).then_some(())
     });
     let logged = metric(&node, "troupe_log_bytes_total") - before;
@@ -76,30 +76,30 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     assert!(metric(&node, "troupe_payloads_bytes") > 5 << 20);
 
     // With one node down, route through the name's home shard to the key's shard.
-    let brought = text(2, 3 << 19);
+    let forwarded = text(2, 3 << 19);
     for key in ["b", "c"] {
-        let box_of = json!({ "to": key, "text": brought });
+        let box_of = json!({ "to": key, "text": forwarded });
         node.post("/v1/workers/Porter/messages", &box_of)
             .expect(202);
     }
     for key in ["b", "c"] {
-        assert_eventually("the forwarded message", PATIENCE, || {
-            (kept(&node, key)? == brought).then_some(())
+        assert_eventually("the forwarded message", TIMEOUT, || {
+            (kept(&node, key)? == forwarded).then_some(())
         });
     }
     cluster.nodes[leader].restart();
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
     let back = cluster.nodes[leader].http();
-    for (key, expected) in [("a", &large), ("c", &brought)] {
-        assert_eventually("the same message on the restarted node", PATIENCE, || {
+    for (key, expected) in [("a", &large), ("c", &forwarded)] {
+        assert_eventually("the same message on the restarted node", TIMEOUT, || {
             (kept(&back, key)? == *expected).then_some(())
         });
     }
 }
 
 #[test]
-fn what_is_too_large_is_refused_before_it_is_logged() {
-    let _turn = turn();
+fn oversized_messages_are_rejected_before_they_are_logged() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[SHELF]);
     let node = cluster.any().http();
@@ -126,7 +126,7 @@ fn what_is_too_large_is_refused_before_it_is_logged() {
     let message = json!({ "text": text(3, 3 << 19) });
     node.post("/v1/workers/Clerk/messages", &message)
         .expect(202);
-    let letter = assert_eventually("a dead letter", PATIENCE, || {
+    let letter = assert_eventually("a dead letter", TIMEOUT, || {
         let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
         letters.as_array().and_then(|all| all.first().cloned())
     });

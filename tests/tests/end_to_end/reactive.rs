@@ -4,9 +4,9 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 const EXPOSURE: (&str, &str) = (
     "exposure.js",
@@ -32,7 +32,7 @@ fn book(node: &HttpClient, account: &str, amount: i64) -> String {
 }
 
 fn exposure_of(node: &HttpClient, path: &str, value: &Value) -> Value {
-    assert_eventually("the exposure", PATIENCE, || {
+    assert_eventually("the exposure", TIMEOUT, || {
         let view = node.get(path).body;
         (view["value"] == *value).then_some(view)
     })
@@ -40,7 +40,7 @@ fn exposure_of(node: &HttpClient, path: &str, value: &Value) -> Value {
 
 #[test]
 fn a_function_is_kept_up_to_date_on_one_node() {
-    let _turn = turn();
+    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[EXPOSURE]);
     let node = cluster.any().http();
@@ -73,7 +73,7 @@ fn a_function_is_kept_up_to_date_on_one_node() {
 
 #[test]
 fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of_a_leader() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -89,10 +89,10 @@ fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of
     let booked = json!({ "type": "BOOK", "account": "a3", "amount": 10, "currency": "USD" });
     node.post("/v1/workers/Account/messages", &booked)
         .expect(202);
-    let asked = rates.next(PATIENCE).expect("a request for the rates");
-    let question: Value = serde_json::from_str(&asked.payload).unwrap();
-    assert_eq!(question, json!({ "from": "USD", "to": "EUR" }));
-    rates.publish(asked.reply.as_deref().unwrap(), None, r#"{ "rate": 2 }"#);
+    let request = rates.next(TIMEOUT).expect("a request for the rates");
+    let body: Value = serde_json::from_str(&request.payload).unwrap();
+    assert_eq!(body, json!({ "from": "USD", "to": "EUR" }));
+    rates.publish(request.reply.as_deref().unwrap(), None, r#"{ "rate": 2 }"#);
     exposure_of(&node, ANN, &json!(20));
 
     let first = node.follow(ANN, None, 1).remove(0);
@@ -113,7 +113,7 @@ fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of
     assert_eq!(values, [320, 620, 920, 1220, 820]);
 
     check_the_desk(&node, &last);
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
 }
 
 /// Books amounts while killing the leader of the function's shard, and then that of an account's shard.
@@ -130,20 +130,20 @@ fn lose_leaders(cluster: &mut Cluster) {
 
 /// Checks that the desk was notified twice, and that the last booking's trace reaches it through both functions.
 fn check_the_desk(node: &HttpClient, last: &str) {
-    let desk = assert_eventually("two messages from the desk", PATIENCE, || {
+    let desk = assert_eventually("two messages from the desk", TIMEOUT, || {
         let page = node.get("/v1/workers/Desk/instances/ann/outbox").body;
         (page["messages"].as_array()?.len() == 2).then_some(page)
     });
-    let said: Vec<&Value> = desk["messages"]
+    let emitted: Vec<&Value> = desk["messages"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|said| &said["message"])
+        .map(|emitted| &emitted["message"])
         .collect();
-    assert_eq!(said[0], &json!({ "type": "ABOVE", "exposure": 1220 }));
-    assert_eq!(said[1], &json!({ "type": "BELOW", "exposure": 820 }));
+    assert_eq!(emitted[0], &json!({ "type": "ABOVE", "exposure": 1220 }));
+    assert_eq!(emitted[1], &json!({ "type": "BELOW", "exposure": 820 }));
 
-    let trace = assert_eventually("the trace", PATIENCE, || {
+    let trace = assert_eventually("the trace", TIMEOUT, || {
         let trace = node.get(&format!("/v1/messages/{last}/trace")).body;
         let text = trace.to_string();
         [
@@ -153,7 +153,7 @@ fn check_the_desk(node: &HttpClient, last: &str) {
             "Desk/ann",
         ]
         .iter()
-        .all(|place| text.contains(place))
+        .all(|location| text.contains(location))
         .then_some(trace)
     });
     assert!(trace.to_string().contains("\"value\""), "{trace}");

@@ -5,9 +5,9 @@ use std::process::Command;
 use serde_json::json;
 use tests::cluster::{HttpClient, Node, repository, run, troupe, troupe_binary};
 use tests::services::{Process, free_port};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Returns the README's code blocks in one language.
 fn blocks(language: &str) -> Vec<String> {
@@ -29,9 +29,9 @@ fn commands(word: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_first_worker_compiles_and_does_what_is_said() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
+fn the_first_worker_behaves_as_documented() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
     let worker = blocks("js")
         .into_iter()
         .next()
@@ -42,10 +42,10 @@ fn the_first_worker_compiles_and_does_what_is_said() {
         .unwrap()
         .trim_start_matches("// ")
         .to_owned();
-    std::fs::write(folder.path().join(&name), &worker).unwrap();
-    let file = folder.path().join(&name).display().to_string();
+    std::fs::write(directory.path().join(&name), &worker).unwrap();
+    let file = directory.path().join(&name).display().to_string();
     troupe(&["check", &file]).expect_code(0);
-    let messages = folder.path().join("messages.jsonl");
+    let messages = directory.path().join("messages.jsonl");
     std::fs::write(
         &messages,
         "{\"type\":\"add\",\"amount\":3}\n{\"type\":\"add\",\"amount\":4}\n",
@@ -63,34 +63,34 @@ fn the_first_worker_compiles_and_does_what_is_said() {
         .into_iter()
         .next()
         .expect("the README has a `troupe dev` command");
-    let mut dev = shell(&dev, folder.path(), &url);
+    let mut dev = shell(&dev, directory.path(), &url);
     dev.env("TROUPE_HTTP", url.trim_start_matches("http://"));
-    let mut process = Process::start(&mut dev, &folder.path().join("log"));
+    let mut process = Process::start(&mut dev, &directory.path().join("log"));
     let node = HttpClient::new(&url);
-    until("the worker to be deployed", PATIENCE, || {
+    until("the worker to be deployed", TIMEOUT, || {
         assert!(process.ended().is_none(), "{}", process.last_output());
         process.last_output().contains("Counter").then_some(())
     });
     for word in ["send", "get", "history"] {
         for command in commands(word) {
-            let ended = run(&mut shell(&command, folder.path(), &url)).expect_code(0);
+            let ended = run(&mut shell(&command, directory.path(), &url)).expect_code(0);
             println!("$ {command}\n{}", ended.stdout.trim_end());
         }
     }
     let sum = || node.get("/v1/workers/Counter/instances/apples").body["state"][0].clone();
-    assert_eventually("the state shown in the README", PATIENCE, || {
+    assert_eventually("the state shown in the README", TIMEOUT, || {
         (sum() == 3).then_some(())
     });
     assert!(
         process
-            .terminate(PATIENCE)
+            .terminate(TIMEOUT)
             .is_some_and(|status| status.success())
     );
 }
 
 /// Builds a shell command with `troupe` on the path.
-fn shell(line: &str, folder: &std::path::Path, url: &str) -> Command {
-    let binaries = folder.join("bin");
+fn shell(line: &str, directory: &std::path::Path, url: &str) -> Command {
+    let binaries = directory.join("bin");
     if std::fs::create_dir(&binaries).is_ok() {
         std::os::unix::fs::symlink(troupe_binary(), binaries.join("troupe")).unwrap();
     }
@@ -99,7 +99,7 @@ fn shell(line: &str, folder: &std::path::Path, url: &str) -> Command {
     let mut command = Command::new("sh");
     command
         .args(["-c", &format!("exec {line}")])
-        .current_dir(folder);
+        .current_dir(directory);
     command
         .env("PATH", path)
         .env("TROUPE_URL", url)
@@ -109,7 +109,7 @@ fn shell(line: &str, folder: &std::path::Path, url: &str) -> Command {
 
 #[test]
 fn a_node_takes_the_settings_that_readme_names() {
-    let _turn = turn();
+    let _guard = share_machine();
     let command = commands("node")
         .into_iter()
         .next()
@@ -122,13 +122,13 @@ fn a_node_takes_the_settings_that_readme_names() {
         printed.contains("cluster = \"shop\"") && printed.contains("expect = 3"),
         "{printed}"
     );
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut node = Node::new(
         "n",
-        folder.path(),
+        directory.path(),
         &["--config".to_owned(), "none.toml".to_owned()],
     );
     node.start();
-    assert_eq!(node.await_end().code(), Some(1));
+    assert_eq!(node.await_exit().code(), Some(1));
     assert!(node.output().contains("none.toml"), "{}", node.output());
 }

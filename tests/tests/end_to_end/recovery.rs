@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
-use tests::cluster::{Cluster, Ended, Options, troupe, view};
+use tests::cluster::{Cluster, CommandOutput, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// The timeout for a recovery and for shard moves.
-const MOVES: Duration = Duration::from_secs(180);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 const SHARDS: usize = 4;
 /// Adds before the loss.
 const ADDS: u64 = 120;
@@ -32,8 +32,8 @@ export const Ledger = act(() =>
 "#;
 
 #[test]
-fn a_cluster_that_lost_two_of_three_nodes_goes_on_from_the_third() {
-    let _turn = turn();
+fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
+    let _guard = share_machine();
     // Few shards: each gets two new replicas at the end.
     let options = Options {
         settings: format!("shards = {SHARDS}"),
@@ -43,10 +43,10 @@ fn a_cluster_that_lost_two_of_three_nodes_goes_on_from_the_third() {
         return;
     };
     cluster.deploy(&[(FILE, WORKER), ("relay.js", RELAY)]);
-    let mut said = BTreeMap::new();
-    add(&cluster, &mut said, 0);
-    await_ledger(&cluster, &said);
-    cluster.await_equal_replicas(PATIENCE);
+    let mut acknowledged = BTreeMap::new();
+    add(&cluster, &mut acknowledged, 0);
+    await_ledger(&cluster, &acknowledged);
+    cluster.await_equal_replicas(TIMEOUT);
     let url = cluster.nodes[0].url();
     refuses_while_there_is_a_quorum(&url);
 
@@ -54,13 +54,13 @@ fn a_cluster_that_lost_two_of_three_nodes_goes_on_from_the_third() {
         node.kill();
         node.lose_data();
     }
-    until("the loss to be noticed", MOVES, || {
+    until("the loss to be noticed", MOVE_TIMEOUT, || {
         let view = view(&cluster.nodes[0])?;
         let silent = view.nodes.iter().filter(|node| node.state == "silent");
         (silent.count() == 2).then_some(())
     });
     recover(&url);
-    await_ledger(&cluster, &said);
+    await_ledger(&cluster, &acknowledged);
 
     // Remove the lost nodes, then add new ones under load.
     let lost = cluster.nodes.split_off(1);
@@ -74,86 +74,90 @@ fn a_cluster_that_lost_two_of_three_nodes_goes_on_from_the_third() {
             ..Load::seeded()
         },
     );
-    oracle.await_progress(20, MOVES);
+    oracle.await_progress(20, MOVE_TIMEOUT);
     oracle.mark("new nodes join");
     cluster.grow_named(&["node-4", "node-5"]);
-    until("every shard to have three replicas", MOVES, || {
+    until("every shard to have three replicas", MOVE_TIMEOUT, || {
         let view = view(&cluster.nodes[0])?;
         let is_whole = |shard: &tests::cluster::ShardView| shard.replicas.len() == 3;
         view.shards.iter().all(is_whole).then_some(())
     });
-    oracle.await_progress(20, MOVES);
-    add(&cluster, &mut said, ADDS);
+    oracle.await_progress(20, MOVE_TIMEOUT);
+    add(&cluster, &mut acknowledged, ADDS);
     let verdict = oracle.finish();
-    await_ledger(&cluster, &said);
-    cluster.await_equal_replicas(MOVES);
+    await_ledger(&cluster, &acknowledged);
+    cluster.await_equal_replicas(MOVE_TIMEOUT);
     verdict.assert_holds();
     drop(lost);
 }
 
 /// Sends adds to many counters, retrying each until it is acknowledged.
-fn add(cluster: &Cluster, said: &mut BTreeMap<u64, u64>, from: u64) {
+fn add(cluster: &Cluster, acknowledged: &mut BTreeMap<u64, u64>, from: u64) {
     let client = cluster.nodes[0].http();
     for at in from..from + ADDS {
         let counter = at % COUNTERS;
         let body = json!({ "type": "add", "counter": format!("k{counter}") }).to_string();
         let key = format!("add-{at}");
         let path = format!("/v1/workers/Relay/instances/k{counter}/messages");
-        until("an add to be acknowledged", MOVES, || {
+        until("an add to be acknowledged", MOVE_TIMEOUT, || {
             let sent = client.try_post(&path, &[("Idempotency-Key", &key)], &body);
             sent.ok().filter(|answer| answer.status < 300)
         });
-        *said.entry(counter).or_insert(0) += 1;
+        *acknowledged.entry(counter).or_insert(0) += 1;
     }
 }
 
 /// Waits until every ledger has exactly the acknowledged total.
-fn await_ledger(cluster: &Cluster, said: &BTreeMap<u64, u64>) {
+fn await_ledger(cluster: &Cluster, acknowledged: &BTreeMap<u64, u64>) {
     let client = cluster.nodes[0].http();
-    for (counter, expected) in said {
+    for (counter, expected) in acknowledged {
         let path = format!("/v1/workers/Ledger/instances/lk{counter}");
-        assert_eventually("a ledger to reach its acknowledged total", MOVES, || {
-            let answer = client.try_get(&path).ok()?;
-            let total = answer.body["state"][0]["total"].as_u64()?;
-            assert!(total <= *expected, "k{counter}: {total} of {expected}");
-            (total == *expected).then_some(())
-        });
+        assert_eventually(
+            "a ledger to reach its acknowledged total",
+            MOVE_TIMEOUT,
+            || {
+                let answer = client.try_get(&path).ok()?;
+                let total = answer.body["state"][0]["total"].as_u64()?;
+                assert!(total <= *expected, "k{counter}: {total} of {expected}");
+                (total == *expected).then_some(())
+            },
+        );
     }
 }
 
-fn ask(url: &str, arguments: &[&str]) -> Ended {
+fn run_recover(url: &str, arguments: &[&str]) -> CommandOutput {
     troupe(&[&["cluster", "recover"], arguments, &["--url", url]].concat())
 }
 
 fn refuses_while_there_is_a_quorum(url: &str) {
-    let refused = |arguments: &[&str]| ask(url, arguments).expect_code(1).stderr;
-    let shard = refused(&["--shard", "0", "--from", "node-1", "--yes"]);
+    let rejected = |arguments: &[&str]| run_recover(url, arguments).expect_code(1).stderr;
+    let shard = rejected(&["--shard", "0", "--from", "node-1", "--yes"]);
     assert!(shard.contains("E-has-quorum"), "{shard}");
-    let system = refused(&["--system", "--from", "node-1", "--yes"]);
+    let system = rejected(&["--system", "--from", "node-1", "--yes"]);
     assert!(system.contains("E-has-quorum"), "{system}");
-    let other = refused(&["--system", "--from", "node-2", "--yes"]);
+    let other = rejected(&["--system", "--from", "node-2", "--yes"]);
     assert!(other.contains("E-recover-source"), "{other}");
-    let none = ask(url, &["--all", "--from", "node-1"]);
+    let none = run_recover(url, &["--all", "--from", "node-1"]);
     none.expect_code(0).prints(&["nothing to recover"]);
-    ask(url, &["--from", "node-1"]).expect_code(2);
+    run_recover(url, &["--from", "node-1"]).expect_code(2);
 }
 
 fn recover(url: &str) {
-    let unconfirmed = ask(url, &["--system", "--from", "node-1"]).expect_code(1);
+    let unconfirmed = run_recover(url, &["--system", "--from", "node-1"]).expect_code(1);
     assert!(
         unconfirmed.stderr.contains("--yes"),
         "{}",
         unconfirmed.stderr
     );
-    let system = ask(url, &["--system", "--from", "node-1", "--yes"]);
+    let system = run_recover(url, &["--system", "--from", "node-1", "--yes"]);
     system
         .expect_code(0)
         .prints(&["node-1 now leads the system group"]);
-    let from_lost = ask(url, &["--shard", "0", "--from", "node-2", "--yes"]);
+    let from_lost = run_recover(url, &["--shard", "0", "--from", "node-2", "--yes"]);
     assert!(from_lost.expect_code(1).stderr.contains("E-recover-source"));
-    let shown = ask(url, &["--all", "--from", "node-1"]).expect_code(1);
+    let shown = run_recover(url, &["--all", "--from", "node-1"]).expect_code(1);
     shown.prints(&["SHARD", "node-2:", "at last report"]);
-    let done = ask(url, &["--all", "--from", "node-1", "--yes"]);
+    let done = run_recover(url, &["--all", "--from", "node-1", "--yes"]);
     done.expect_code(0)
         .prints(&[&format!("recovered {SHARDS} shards from node-1")]);
 }

@@ -7,9 +7,9 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::cluster::{HttpClient, Node, repository};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Returns the directory of each stored format.
 fn formats() -> Vec<PathBuf> {
@@ -22,19 +22,19 @@ fn formats() -> Vec<PathBuf> {
 }
 
 /// Unpacks the data of a format and starts a node on it.
-fn opened(format: &Path, folder: &Path) -> Node {
+fn opened(format: &Path, directory: &Path) -> Node {
     let unpacked = Command::new("tar")
         .arg("-xJf")
         .arg(format.join("node-killed.tar.xz"))
         .arg("-C")
-        .arg(folder)
+        .arg(directory)
         .status();
     assert!(unpacked.unwrap().success(), "tar unpacks {format:?}");
-    let node = folder.join("node-1");
-    std::fs::create_dir_all(folder.join("running")).unwrap();
-    std::fs::rename(node, folder.join("running/data")).unwrap();
+    let node = directory.join("node-1");
+    std::fs::create_dir_all(directory.join("running")).unwrap();
+    std::fs::rename(node, directory.join("running/data")).unwrap();
     let arguments = ["--cluster", "released", "--bus", "embedded"].map(str::to_owned);
-    let mut node = Node::new("node-1", &folder.join("running"), &arguments);
+    let mut node = Node::new("node-1", &directory.join("running"), &arguments);
     node.start();
     node.await_ready();
     node
@@ -50,20 +50,20 @@ fn compare(http: &HttpClient, format: &Path) {
     let expected = std::fs::read_to_string(format.join("expected.json")).unwrap();
     let expected: BTreeMap<String, BTreeMap<String, Value>> =
         serde_json::from_str(&expected).unwrap();
-    for (address, said) in expected {
+    for (address, fields) in expected {
         let now = http.get(&path(&address)).expect(200).body;
-        for (name, value) in said {
+        for (name, value) in fields {
             assert_eq!(now[&name], value, "`{name}` of {address} in {format:?}");
         }
     }
 }
 
 #[test]
-fn what_earlier_versions_stored_opens_whole_and_goes_on() {
-    let _turn = turn();
+fn data_of_earlier_versions_opens_and_accepts_messages() {
+    let _guard = share_machine();
     for format in formats() {
-        let folder = tempfile::tempdir().unwrap();
-        let node = opened(&format, folder.path());
+        let directory = tempfile::tempdir().unwrap();
+        let node = opened(&format, directory.path());
         let http = node.http();
         compare(&http, &format);
         let counted = || http.get(&path("Tally/counting")).expect(200).body["state"][0].as_u64();
@@ -73,7 +73,7 @@ fn what_earlier_versions_stored_opens_whole_and_goes_on() {
             &json!({ "amount": 1 }),
         );
         add.expect(200);
-        assert_eventually("the counter to increase", PATIENCE, || {
+        assert_eventually("the counter to increase", TIMEOUT, || {
             (counted() == Some(before + 1)).then_some(())
         });
     }

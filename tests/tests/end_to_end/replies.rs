@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const SHOP: (&str, &str) = (
     "shop.js",
@@ -25,12 +25,12 @@ export const Folder = act(() => spawn(Folder, 1, { result: noop() }), { limit: {
 
 #[test]
 fn any_node_gives_a_client_the_reply_of_a_worker() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.deploy(&[SHOP]);
-    let ask = |node: usize, worker: &str, body: &Value, key: &str| {
+    let call = |node: usize, worker: &str, body: &Value, key: &str| {
         let path = format!("/v1/workers/{worker}/messages?wait=reply");
         let headers = [("Idempotency-Key", key)];
         cluster.nodes[node]
@@ -38,15 +38,15 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             .post_with(&path, &headers, &body.to_string())
     };
     for node in 0..3 {
-        let key = |what: &str| format!("{what} {node}");
+        let key = |description: &str| format!("{description} {node}");
         let lamp = json!({ "item": "lamp" });
         assert_eq!(
-            ask(node, "Prices", &lamp, &key("lamp")).expect(200).body,
+            call(node, "Prices", &lamp, &key("lamp")).expect(200).body,
             json!({ "cents": 5 })
         );
         let later = json!({ "item": "lamp", "later": true });
         for _ in 0..2 {
-            let answer = ask(node, "Prices", &later, &key("later")).expect(200);
+            let answer = call(node, "Prices", &later, &key("later")).expect(200);
             assert_eq!(
                 answer.body,
                 json!({ "cents": 5 }),
@@ -54,7 +54,9 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             );
         }
         assert_eq!(
-            ask(node, "Double", &json!(21), &key("21")).expect(200).body,
+            call(node, "Double", &json!(21), &key("21"))
+                .expect(200)
+                .body,
             json!(42)
         );
         for (worker, body, why) in [
@@ -66,9 +68,9 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
             ),
             ("Double", json!(-1), "too small"),
         ] {
-            let refused = ask(node, worker, &body, &key(why));
-            assert!(refused.text.contains(why), "{}", refused.text);
-            refused.expect_problem(422, "E-no-reply");
+            let rejected = call(node, worker, &body, &key(why));
+            assert!(rejected.text.contains(why), "{}", rejected.text);
+            rejected.expect_problem(422, "E-no-reply");
         }
     }
     check_replies_on_the_bus(cluster.bus().port());
@@ -87,21 +89,21 @@ fn check_replies_on_the_bus(port: u16) {
         &headers,
         r#"{ "item": "lamp" }"#,
     );
-    let answer = client.next(PATIENCE).expect("the reply comes on the bus");
+    let answer = client.next(TIMEOUT).expect("the reply comes on the bus");
     assert_eq!(answer.payload, r#"{"cents":5}"#);
     let status = ("Troupe-Status".to_owned(), "200".to_owned());
     assert!(answer.headers.contains(&status), "{answer:?}");
 
     let subject = "troupe.test.default.worker.Order";
     client.publish_with(subject, Some("prices.asked"), &headers, "1");
-    let answer = client.next(PATIENCE).expect("the error comes on the bus");
+    let answer = client.next(TIMEOUT).expect("the error comes on the bus");
     let problem: Value = serde_json::from_str(&answer.payload).unwrap();
     assert_eq!(problem["value"]["item"], "teapot", "{problem}");
 }
 
 #[test]
 fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[SHOP]);
     let (http, url) = (cluster.any().http(), cluster.any().url());
@@ -133,7 +135,7 @@ fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
     }
 
     shell("start Folder --key top");
-    until("`troupe get` to report the deadlock", PATIENCE, || {
+    until("`troupe get` to report the deadlock", TIMEOUT, || {
         let printed = shell("get Folder/top");
         printed
             .contains("deadlock  Folder/top waits for Folder/")
@@ -143,7 +145,7 @@ fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
 
 #[test]
 fn the_command_line_prints_a_reply_and_nothing_else() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[SHOP]);
     let url = cluster.any().url();
@@ -168,10 +170,10 @@ fn the_command_line_prints_a_reply_and_nothing_else() {
     let late = late.expect_code(1).stderr;
     assert!(late.contains("timed out waiting for a reply"), "{late}");
     troupe(&["resume", "Prices/one", "--url", &url]).expect_code(0);
-    let refused = troupe(&["call", "Prices", "{}", "--url", &url]).expect_code(1);
+    let rejected = troupe(&["call", "Prices", "{}", "--url", &url]).expect_code(1);
     assert!(
-        refused.stderr.contains("did not reply: dropped"),
+        rejected.stderr.contains("did not reply: dropped"),
         "{}",
-        refused.stderr
+        rejected.stderr
     );
 }

@@ -1,7 +1,7 @@
 //! Tests permissions over HTTP and on the bus, and the handling of secrets.
 
 mod access;
-mod closed_bus;
-mod owners;
+mod origins_and_namespaces;
+mod read_permissions;
 mod secrets;
-mod strangers;
+mod secured_bus;

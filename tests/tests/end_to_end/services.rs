@@ -6,10 +6,10 @@ mod open_calls;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
-use tests::services::{HttpAsked, HttpServer};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::services::{HttpServer, RecordedRequest};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Forwards each request to the service that the message names, and stores the replies.
 const GATE: (&str, &str) = (
@@ -30,14 +30,14 @@ export const Gate = act(() =>
 );
 
 /// Returns options that allow requests to `server`.
-fn reaching(server: &HttpServer) -> Options {
+fn allowing(server: &HttpServer) -> Options {
     Options {
         settings: format!("http_allow = [\"{}\"]\n", server.host()),
         ..Options::default()
     }
 }
 
-fn ask(node: &HttpClient, to: &str, request: &Value) -> Value {
+fn send_via_worker(node: &HttpClient, to: &str, request: &Value) -> Value {
     let body = json!({ "to": to, "request": request });
     let path = "/v1/workers/Gate/instances/a/messages?wait=turn";
     node.post(path, &body).expect(200).body
@@ -45,35 +45,35 @@ fn ask(node: &HttpClient, to: &str, request: &Value) -> Value {
 
 /// Waits for `count` replies and returns them.
 fn answers(node: &HttpClient, count: usize) -> Vec<Value> {
-    assert_eventually("a reply from a service", PATIENCE, || {
+    assert_eventually("a reply from a service", TIMEOUT, || {
         let view = node.get("/v1/workers/Gate/instances/a").expect(200).body;
         let list = view["state"][0].as_array().unwrap().clone();
         (list.len() >= count).then_some(list)
     })
 }
 
-fn respond(asked: &HttpAsked) -> Option<String> {
-    let said = json!({ "method": asked.method, "body": asked.body }).to_string();
-    match asked.path.as_str() {
+fn respond(request: &RecordedRequest) -> Option<String> {
+    let echo = json!({ "method": request.method, "body": request.body }).to_string();
+    match request.path.as_str() {
         "/break" => None,
         "/away" => Some("HTTP/1.1 302 Found\r\nlocation: http://other.example/\r\n\r\n".to_owned()),
         _ => Some(format!(
-            "HTTP/1.1 201 Created\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{said}",
-            said.len()
+            "HTTP/1.1 201 Created\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{echo}",
+            echo.len()
         )),
     }
 }
 
 #[test]
 fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
-    let _turn = turn();
+    let _guard = share_machine();
     let server = HttpServer::start(respond);
-    let mut cluster = Cluster::single(&reaching(&server));
+    let mut cluster = Cluster::single(&allowing(&server));
     assert_eq!(cluster.deploy(&[GATE])["unserved"], json!([]));
     let node = cluster.any().http();
     let url = |path: &str| format!("http://{}{path}", server.host());
     let order = json!({ "method": "POST", "url": url("/orders"), "body": { "n": 1 }, "tag": [7] });
-    let asked = ask(&node, "Http", &order);
+    let receipt = send_via_worker(&node, "Http", &order);
     let response = answers(&node, 1).remove(0);
     assert_eq!(response["type"], "response");
     assert_eq!(
@@ -84,10 +84,10 @@ fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
         response["body"],
         json!({ "method": "POST", "body": "{\"n\":1}" })
     );
-    let seen = server.asked().remove(0);
+    let seen = server.requests().remove(0);
     let key = seen.header("idempotency-key").unwrap().to_owned();
     assert_eq!(key.len(), 32, "{key}");
-    let trace = asked["trace"].as_str().unwrap();
+    let trace = receipt["trace"].as_str().unwrap();
     assert!(
         seen.header("traceparent").unwrap().contains(trace),
         "{seen:?}"
@@ -103,7 +103,7 @@ fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
         (json!({ "ulr": 1 }), "E-service-request"),
     ];
     for (number, (request, code)) in errors.iter().enumerate() {
-        ask(&node, "Http", request);
+        send_via_worker(&node, "Http", request);
         let error = answers(&node, number + 2).pop().unwrap();
         assert_eq!(
             (&error["type"], &error["code"]),
@@ -111,24 +111,24 @@ fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
             "{error}"
         );
     }
-    let before = (answers(&node, 5), server.asked().len());
+    let before = (answers(&node, 5), server.requests().len());
     cluster.nodes[0].kill();
     cluster.nodes[0].restart();
     assert_eq!(
-        (answers(&node, 5), server.asked().len()),
+        (answers(&node, 5), server.requests().len()),
         before,
         "a request was repeated after the restart"
     );
 }
 
 #[test]
-fn no_host_is_allowed_unless_the_settings_say_so() {
-    let _turn = turn();
+fn no_host_is_allowed_by_default() {
+    let _guard = share_machine();
     let server = HttpServer::start(respond);
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[GATE]);
     let node = cluster.any().http();
-    ask(
+    send_via_worker(
         &node,
         "Http",
         &json!({ "url": format!("http://{}/", server.host()) }),
@@ -140,12 +140,12 @@ fn no_host_is_allowed_unless_the_settings_say_so() {
         error["message"].as_str().unwrap().contains(&hint),
         "{error}"
     );
-    assert!(server.asked().is_empty());
+    assert!(server.requests().is_empty());
 }
 
 #[test]
 fn bus_publishes_to_real_subscribers() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -155,10 +155,10 @@ fn bus_publishes_to_real_subscribers() {
     subscriber.subscribe("prices.>", None);
     for cents in 0..20 {
         let message = json!({ "subject": "prices.apples", "message": { "cents": cents }, "headers": { "unit": "kg" } });
-        ask(&node, "Bus", &message);
+        send_via_worker(&node, "Bus", &message);
     }
     for cents in 0..20 {
-        let message = subscriber.next(PATIENCE).expect("the published message");
+        let message = subscriber.next(TIMEOUT).expect("the published message");
         let payload: Value = serde_json::from_str(&message.payload).unwrap();
         assert_eq!(payload, json!({ "cents": cents }));
         assert_eq!(message.header("unit"), Some("kg"));
@@ -169,7 +169,7 @@ fn bus_publishes_to_real_subscribers() {
             );
         }
     }
-    ask(
+    send_via_worker(
         &node,
         "Bus",
         &json!({ "subject": "troupe.test.node.1.raft.vote" }),
@@ -183,7 +183,7 @@ fn bus_publishes_to_real_subscribers() {
 
 #[test]
 fn log_writes_a_record_that_names_its_turn() {
-    let _turn = turn();
+    let _guard = share_machine();
     let options = Options {
         settings: "log_format = \"json\"\n".to_owned(),
         ..Options::default()
@@ -192,8 +192,8 @@ fn log_writes_a_record_that_names_its_turn() {
     cluster.deploy(&[GATE]);
     let node = cluster.any().http();
     let record = json!({ "level": "warn", "message": "stock is low", "item": "apples", "left": 3 });
-    let asked = ask(&node, "Log", &record);
-    let line = assert_eventually("the record in the node's log", PATIENCE, || {
+    let receipt = send_via_worker(&node, "Log", &record);
+    let line = assert_eventually("the record in the node's log", TIMEOUT, || {
         let output = cluster.nodes[0].output();
         let line = output.lines().find(|line| line.contains("stock is low"))?;
         serde_json::from_str::<Value>(line).ok()
@@ -204,7 +204,7 @@ fn log_writes_a_record_that_names_its_turn() {
     );
     assert_eq!(
         (&line["worker"], &line["trace"]),
-        (&json!("Gate/a"), &asked["trace"])
+        (&json!("Gate/a"), &receipt["trace"])
     );
     let history = node
         .get("/v1/workers/Gate/instances/a/history")
@@ -213,7 +213,7 @@ fn log_writes_a_record_that_names_its_turn() {
     let events = history["events"].as_array().unwrap();
     let turn = events
         .iter()
-        .find(|event| event["id"] == asked["message"])
+        .find(|event| event["id"] == receipt["message"])
         .unwrap();
     assert_eq!((&line["run"], &line["step"]), (&turn["run"], &turn["step"]));
     let fields: Value = serde_json::from_str(line["record"].as_str().unwrap()).unwrap();
@@ -243,19 +243,19 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.url, m =
 
 #[test]
 fn an_answer_is_posted_later_at_any_node() {
-    let _turn = turn();
+    let _guard = share_machine();
     let server = HttpServer::start(respond);
-    let Some(mut cluster) = Cluster::start(3, &reaching(&server)) else {
+    let Some(mut cluster) = Cluster::start(3, &allowing(&server)) else {
         return;
     };
     cluster.deploy(&[ORDER]);
     let order = json!({ "id": 1, "url": format!("http://{}/links", server.host()) });
     let path = "/v1/workers/Order/messages?wait=turn";
     cluster.any().http().post(path, &order).expect(200);
-    let asked = assert_eventually("the request", PATIENCE, || {
-        server.asked().into_iter().next()
+    let request = assert_eventually("the request", TIMEOUT, || {
+        server.requests().into_iter().next()
     });
-    let body: Value = serde_json::from_str(&asked.body).unwrap();
+    let body: Value = serde_json::from_str(&request.body).unwrap();
     assert_eq!(body["cents"], 5);
     let notify = body["links"]["notify"].as_str().unwrap().to_owned();
     let at = notify.find("/v1/answers/").unwrap();
@@ -264,7 +264,7 @@ fn an_answer_is_posted_later_at_any_node() {
         "{notify}"
     );
     let answers = &notify[at..];
-    assert_eventually("the response", PATIENCE, || {
+    assert_eventually("the response", TIMEOUT, || {
         let sent = cluster
             .any()
             .http()
@@ -296,7 +296,7 @@ fn an_answer_is_posted_later_at_any_node() {
     let other = json!({ "paid": false });
     node.post(answers, &other)
         .expect_problem(410, "E-late-answer");
-    let order = assert_eventually("the end", PATIENCE, || {
+    let order = assert_eventually("the end", TIMEOUT, || {
         let view = node.get("/v1/workers/Order/instances/1").expect(200).body;
         (view["status"] == "completed").then_some(view)
     });
@@ -305,9 +305,9 @@ fn an_answer_is_posted_later_at_any_node() {
 
 #[test]
 fn a_call_of_a_service_gets_its_answer_as_reply() {
-    let _turn = turn();
+    let _guard = share_machine();
     let server = HttpServer::start(respond);
-    let cluster = Cluster::single(&reaching(&server));
+    let cluster = Cluster::single(&allowing(&server));
     cluster.deploy(&[CALLER]);
     let url = json!({ "url": format!("http://{}/", server.host()) });
     let path = "/v1/workers/Caller/messages?wait=outcome";

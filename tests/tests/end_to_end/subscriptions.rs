@@ -4,9 +4,9 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Returns a script that stores the received orders by customer.
 fn listener(subscribe: &str) -> String {
@@ -21,7 +21,7 @@ export const Orders = act(() =>
     )
 }
 
-fn heard(node: &HttpClient, customer: &str) -> Vec<Value> {
+fn received(node: &HttpClient, customer: &str) -> Vec<Value> {
     let answer = node.get(&format!("/v1/workers/Orders/instances/{customer}"));
     let state = answer.body["state"][0].as_array();
     state.cloned().unwrap_or_default()
@@ -29,15 +29,15 @@ fn heard(node: &HttpClient, customer: &str) -> Vec<Value> {
 
 /// Publishes until a message arrives. Subjects are not persistent, and the leader subscribes shortly after the deploy.
 fn await_listener(client: &mut NatsClient, node: &HttpClient, subject: &str) {
-    until("the subscription to start", PATIENCE, || {
+    until("the subscription to start", TIMEOUT, || {
         client.publish(subject, None, r#"{"customer":"probe","number":0}"#);
-        (!heard(node, "probe").is_empty()).then_some(())
+        (!received(node, "probe").is_empty()).then_some(())
     });
 }
 
 #[test]
-fn what_is_published_on_a_subject_reaches_the_worker_of_its_key_once() {
-    let _turn = turn();
+fn a_subject_message_reaches_the_instance_of_its_key_once() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -51,18 +51,18 @@ fn what_is_published_on_a_subject_reaches_the_worker_of_its_key_once() {
     }
     client.publish("orders", None, r#"{"customer":"ann","number":99}"#);
     client.publish("orders.text", None, "no JSON");
-    assert_eventually("all published messages", PATIENCE, || {
-        let all = heard(&node, "ann").len() >= 50 && !heard(&node, "unknown").is_empty();
+    assert_eventually("all published messages", TIMEOUT, || {
+        let all = received(&node, "ann").len() >= 50 && !received(&node, "unknown").is_empty();
         all.then_some(())
     });
     let expected: Vec<Value> = (1..=50).map(Value::from).collect();
-    assert_eq!(heard(&node, "ann"), expected);
-    assert_eq!(heard(&node, "unknown"), ["no JSON"]);
+    assert_eq!(received(&node, "ann"), expected);
+    assert_eq!(received(&node, "unknown"), ["no JSON"]);
     // A publisher cannot be notified that `key` failed, so the message becomes a dead letter.
     client.publish("orders.none", None, "null");
     let letter = assert_eventually(
         "a dead letter for the message without a key",
-        PATIENCE,
+        TIMEOUT,
         || {
             let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
             letters.as_array().and_then(|all| all.first().cloned())
@@ -72,8 +72,8 @@ fn what_is_published_on_a_subject_reaches_the_worker_of_its_key_once() {
 }
 
 #[test]
-fn a_worker_hears_what_another_publishes_on_the_bus_within_one_node() {
-    let _turn = turn();
+fn a_worker_receives_messages_published_on_the_embedded_bus() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let publisher = r#"
 export const Shop = act(() => whileLoop(() => waitFor(() => true, order =>
@@ -82,17 +82,17 @@ export const Shop = act(() => whileLoop(() => waitFor(() => true, order =>
     let orders = listener("orders.*");
     cluster.deploy(&[("orders.js", &orders), ("shop.js", publisher)]);
     let node = cluster.nodes[0].http();
-    until("the order to arrive", PATIENCE, || {
+    until("the order to arrive", TIMEOUT, || {
         let order = json!({ "customer": "bob", "number": 7 });
         node.post("/v1/workers/Shop/messages?wait=turn", &order)
             .expect(200);
-        (!heard(&node, "bob").is_empty()).then_some(())
+        (!received(&node, "bob").is_empty()).then_some(())
     });
 }
 
 #[test]
-fn a_stream_is_heard_once_through_the_death_of_each_node() {
-    let _turn = turn();
+fn a_stream_is_processed_once_across_the_failure_of_each_node() {
+    let _guard = share_machine();
     let options = Options {
         jetstream: true,
         ..Options::default()
@@ -113,7 +113,7 @@ fn a_stream_is_heard_once_through_the_death_of_each_node() {
     };
     let all = |node: &HttpClient| -> Vec<u64> {
         let customers = ["c0", "c1", "c2", "c3"];
-        let heard = customers.iter().flat_map(|one| heard(node, one));
+        let heard = customers.iter().flat_map(|one| received(node, one));
         let mut numbers: Vec<u64> = heard.filter_map(|number| number.as_u64()).collect();
         numbers.sort_unstable();
         numbers
@@ -123,12 +123,12 @@ fn a_stream_is_heard_once_through_the_death_of_each_node() {
         let before = killed * 200;
         publish(&mut client, before + 1..=before + 200);
         let other = cluster.nodes[(killed as usize + 1) % 3].http();
-        assert_eventually("the first orders of the batch", PATIENCE, || {
+        assert_eventually("the first orders of the batch", TIMEOUT, || {
             (all(&other).len() as u64 > before).then_some(())
         });
         cluster.nodes[killed as usize].kill();
         cluster.nodes[killed as usize].restart();
-        assert_eventually("all orders published so far", 4 * PATIENCE, || {
+        assert_eventually("all orders published so far", 4 * TIMEOUT, || {
             (all(&other).len() as u64 >= before + 200).then_some(())
         });
     }
@@ -143,18 +143,18 @@ fn jetstream(client: &mut NatsClient, call: &str, body: &Value) -> Value {
     } else {
         body.to_string()
     };
-    let answer = client.request(&format!("$JS.API.{call}"), &body, PATIENCE);
+    let answer = client.request(&format!("$JS.API.{call}"), &body, TIMEOUT);
     let answer: Value = serde_json::from_str(&answer.expect("an answer").payload).unwrap();
     assert_eq!(answer["error"], Value::Null, "{call}: {answer}");
     answer
 }
 
 fn make_stream(client: &mut NatsClient) {
-    make_stream_that_keeps(client, "limits");
+    make_stream_with_retention(client, "limits");
 }
 
 /// Creates the stream. The retention `limits` keeps all messages, and `workqueue` only unacknowledged ones.
-fn make_stream_that_keeps(client: &mut NatsClient, retention: &str) {
+fn make_stream_with_retention(client: &mut NatsClient, retention: &str) {
     let stream = json!({ "name": "ORDERS", "subjects": ["orders.>"], "storage": "file", "retention": retention });
     jetstream(client, "STREAM.CREATE.ORDERS", &stream);
 }
@@ -167,21 +167,21 @@ fn order(client: &mut NatsClient, numbers: &[u64]) {
 }
 
 fn await_orders(node: &HttpClient, expected: &[u64]) {
-    assert_eventually(&format!("the orders {expected:?}"), PATIENCE, || {
-        (heard(node, "ann").len() >= expected.len()).then_some(())
+    assert_eventually(&format!("the orders {expected:?}"), TIMEOUT, || {
+        (received(node, "ann").len() >= expected.len()).then_some(())
     });
-    assert_eq!(heard(node, "ann"), expected);
+    assert_eq!(received(node, "ann"), expected);
 }
 
 /// Starts one node with a stream, and waits until its worker has received the orders 1 to 3.
-fn heard_three(retention: &str) -> Option<(Cluster, NatsClient)> {
+fn start_with_three_orders(retention: &str) -> Option<(Cluster, NatsClient)> {
     let options = Options {
         jetstream: true,
         ..Options::default()
     };
     let mut cluster = Cluster::start(1, &options)?;
     let mut client = NatsClient::connect(cluster.bus().port());
-    make_stream_that_keeps(&mut client, retention);
+    make_stream_with_retention(&mut client, retention);
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
     order(&mut client, &[1, 2, 3]);
     await_orders(&cluster.any().http(), &[1, 2, 3]);
@@ -189,30 +189,30 @@ fn heard_three(retention: &str) -> Option<(Cluster, NatsClient)> {
 }
 
 /// Waits until the node reports a failing subscription, and returns the reason.
-fn await_silence(node: &HttpClient) -> String {
+fn await_subscription_error(node: &HttpClient) -> String {
     until(
         "/readyz to report the failing subscription",
-        PATIENCE,
+        TIMEOUT,
         || {
             let ready = node.get("/readyz").body;
-            let unheard = ready["unheard"].as_array()?.first()?.clone();
+            let failing = ready["unheard"].as_array()?.first()?.clone();
             assert_eq!(ready["ready"], true, "{ready}");
-            assert_eq!(unheard["subscribe"], "jetstream:ORDERS", "{unheard}");
-            unheard["reason"].as_str().map(str::to_owned)
+            assert_eq!(failing["subscribe"], "jetstream:ORDERS", "{failing}");
+            failing["reason"].as_str().map(str::to_owned)
         },
     )
 }
 
 #[test]
-fn a_stream_that_was_made_anew_is_heard_from_its_beginning() {
-    let _turn = turn();
-    let Some((cluster, mut client)) = heard_three("limits") else {
+fn a_recreated_stream_is_consumed_from_its_start() {
+    let _guard = share_machine();
+    let Some((cluster, mut client)) = start_with_three_orders("limits") else {
         return;
     };
     let node = cluster.any().http();
     jetstream(&mut client, "STREAM.DELETE.ORDERS", &Value::Null);
-    until("the missing stream to be reported", PATIENCE, || {
-        await_silence(&node)
+    until("the missing stream to be reported", TIMEOUT, || {
+        await_subscription_error(&node)
             .contains("stream ORDERS does not exist")
             .then_some(())
     });
@@ -236,11 +236,11 @@ fn consumer(client: &mut NatsClient) -> Value {
 }
 
 #[test]
-fn a_consumer_that_was_removed_is_made_again_and_repeats_nothing() {
-    let _turn = turn();
+fn a_deleted_consumer_is_recreated_without_duplicates() {
+    let _guard = share_machine();
     // A work-queue stream accepts only consumers that start at its first message.
-    for (retention, begins) in [("limits", "by_start_sequence"), ("workqueue", "all")] {
-        let Some((mut cluster, mut client)) = heard_three(retention) else {
+    for (retention, deliver_policy) in [("limits", "by_start_sequence"), ("workqueue", "all")] {
+        let Some((mut cluster, mut client)) = start_with_three_orders(retention) else {
             return;
         };
         // After a restart, the node reads the consumer's position.
@@ -256,14 +256,14 @@ fn a_consumer_that_was_removed_is_made_again_and_repeats_nothing() {
         order(&mut client, &[5, 6]);
         await_orders(&node, &[1, 2, 3, 4, 5, 6]);
         let made = consumer(&mut client);
-        assert_eq!(made["config"]["deliver_policy"], begins, "{made}");
+        assert_eq!(made["config"]["deliver_policy"], deliver_policy, "{made}");
     }
 }
 
 #[test]
-fn a_stream_is_heard_anew_after_its_server_lost_its_store() {
-    let _turn = turn();
-    let Some((mut cluster, _)) = heard_three("limits") else {
+fn a_stream_is_consumed_from_its_start_after_nats_loses_its_data() {
+    let _guard = share_machine();
+    let Some((mut cluster, _)) = start_with_three_orders("limits") else {
         return;
     };
     cluster.bus().restart_empty();
@@ -275,8 +275,8 @@ fn a_stream_is_heard_anew_after_its_server_lost_its_store() {
 
 #[test]
 fn unusual_subjects_and_headers_do_not_stall_a_stream() {
-    let _turn = turn();
-    let Some((cluster, mut client)) = heard_three("limits") else {
+    let _guard = share_machine();
+    let Some((cluster, mut client)) = start_with_three_orders("limits") else {
         return;
     };
     let node = cluster.nodes[0].http();

@@ -3,9 +3,9 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Node, Options, troupe};
 use tests::services::{HttpServer, Jaeger, Span, Trace};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const COUNTER: &str = r"
 export const Counter = act(() => withState(() => 0, count => whileLoop(() =>
@@ -19,7 +19,7 @@ export const Fetcher = act((self, { complete }) => waitFor(m => true, m =>
 
 /// Waits for a span with this name among the traces of the service `troupe`, and returns it with its trace id.
 fn operation(jaeger: &Jaeger, name: &str) -> (String, Span) {
-    until(&format!("a span `{name}`"), PATIENCE, || {
+    until(&format!("a span `{name}`"), TIMEOUT, || {
         jaeger.find_named("troupe", name).iter().find_map(|trace| {
             let spans = trace.named(name);
             let span = spans.iter().find(|span| span.tag("error").is_none())?;
@@ -30,7 +30,7 @@ fn operation(jaeger: &Jaeger, name: &str) -> (String, Span) {
 
 #[test]
 fn the_nodes_own_work_is_traced() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(jaeger) = Jaeger::start() else {
         return;
     };
@@ -67,7 +67,7 @@ fn the_nodes_own_work_is_traced() {
     );
 
     assert!(deploy("export const =").status >= 400);
-    until("the failed deploy", PATIENCE, || {
+    until("the failed deploy", TIMEOUT, || {
         let failed = jaeger.find("troupe", &[("error", "true")]);
         failed
             .iter()
@@ -92,7 +92,7 @@ fn the_nodes_own_work_is_traced() {
         http.post_with("/v1/workers/Counter/messages", &[], &large)
             .expect(202);
     }
-    until("the log to be purged", PATIENCE, || {
+    until("the log to be purged", TIMEOUT, || {
         (sample(&http.get("/metrics").text, "troupe_payloads_removed_total")? > 0.0).then_some(())
     });
     assert_eq!(
@@ -155,13 +155,13 @@ fn start_fetcher(
     node
 }
 
-fn ok(_: &tests::services::HttpAsked) -> Option<String> {
+fn ok(_: &tests::services::RecordedRequest) -> Option<String> {
     Some("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok".to_owned())
 }
 
 #[test]
 fn the_standard_variables_select_endpoint_name_and_sampler() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(jaeger) = Jaeger::start() else {
         return;
     };
@@ -191,16 +191,16 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
         };
         trace.named(name).iter().any(below)
     };
-    let trace = jaeger.wait_for_trace(&sampled, PATIENCE, |trace| is_child(trace, "connect"));
+    let trace = jaeger.wait_for_trace(&sampled, TIMEOUT, |trace| is_child(trace, "connect"));
     assert_eq!(jaeger.services(), ["checkout"]);
     assert_eq!(trace.instances(), ["pod-7"]);
     // Spans are exported in order, so those of the first request would have arrived.
     assert!(jaeger.trace(&unsampled).is_none());
-    let flags = |request: &tests::services::HttpAsked| {
+    let flags = |request: &tests::services::RecordedRequest| {
         request.header("traceparent").unwrap()[53..].to_owned()
     };
     assert_eq!(
-        server.asked().iter().map(flags).collect::<Vec<_>>(),
+        server.requests().iter().map(flags).collect::<Vec<_>>(),
         ["00", "01"]
     );
 
@@ -212,13 +212,13 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
     node.await_ready();
     let parent = Some("00-5bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
     let id = fetch(&node, &format!("https://{plain}/"), parent);
-    let trace = jaeger.wait_for_trace(&id, PATIENCE, |trace| is_child(trace, "tls"));
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |trace| is_child(trace, "tls"));
     assert_eq!(trace.named("tls")[0].tag("error"), Some("true"));
 }
 
 #[test]
 fn histograms_count_requests_commits_flushes_turns_and_service_calls() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (directory, server) = (tempfile::tempdir().unwrap(), HttpServer::start(ok));
     // An invalid endpoint in the environment must not stop the node.
     let node = start_fetcher(

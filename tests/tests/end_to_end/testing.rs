@@ -4,19 +4,19 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use tests::cluster::{Ended, repository, run, troupe_binary};
-use tests::wait::{PATIENCE, until};
+use tests::cluster::{CommandOutput, repository, run, troupe_binary};
+use tests::wait::{TIMEOUT, until};
 
 /// A temporary directory in which commands run.
-struct Folder(tempfile::TempDir);
+struct Project(tempfile::TempDir);
 
-impl Folder {
-    fn new(files: &[(&str, &str)]) -> Folder {
-        let folder = Folder(tempfile::tempdir().unwrap());
+impl Project {
+    fn new(files: &[(&str, &str)]) -> Project {
+        let directory = Project(tempfile::tempdir().unwrap());
         for (name, text) in files {
-            folder.write(name, text);
+            directory.write(name, text);
         }
-        folder
+        directory
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -25,14 +25,14 @@ impl Folder {
         std::fs::write(path, text).unwrap();
     }
 
-    fn troupe(&self, arguments: &[&str]) -> Ended {
+    fn troupe(&self, arguments: &[&str]) -> CommandOutput {
         troupe_in(self.0.path(), arguments)
     }
 }
 
-fn troupe_in(folder: &Path, arguments: &[&str]) -> Ended {
+fn troupe_in(directory: &Path, arguments: &[&str]) -> CommandOutput {
     run(Command::new(troupe_binary())
-        .current_dir(folder)
+        .current_dir(directory)
         .args(arguments))
 }
 
@@ -62,7 +62,7 @@ fn the_tests_of_the_examples_pass() {
 }
 
 #[test]
-fn the_names_of_tests_do_what_they_say() {
+fn the_tests_of_the_test_api_pass() {
     let ended = troupe_in(repository(), &["test", "tests/tests/end_to_end/testing"]);
     ended.expect_code(0).prints(&[
         "limits.test.js",
@@ -75,7 +75,7 @@ fn the_names_of_tests_do_what_they_say() {
 
 #[test]
 fn reactive_functions_are_sources_without_an_import_and_an_unset_one_is_computed() {
-    let folder = Folder::new(&[
+    let directory = Project::new(&[
         (
             "limit.js",
             "export const Twice = reactive((get, n) => 2 * get(stateOf(worker('Part', n), 'count')));
@@ -109,7 +109,7 @@ test('lists the sources being read', async () => {
 ",
         ),
     ]);
-    let ended = folder.troupe(&["test"]).expect_code(1);
+    let ended = directory.troupe(&["test"]).expect_code(1);
     ended.prints(&[
         "✓ is computed",
         "✓ is replaced",
@@ -123,7 +123,7 @@ test('lists the sources being read', async () => {
 
 #[test]
 fn a_failure_shows_a_diff_and_the_line() {
-    let folder = Folder::new(&[
+    let directory = Project::new(&[
         COUNTER,
         (
             "counter.test.ts",
@@ -135,7 +135,7 @@ fn a_failure_shows_a_diff_and_the_line() {
 ",
         ),
     ]);
-    let ended = folder.troupe(&["test"]).expect_code(1);
+    let ended = directory.troupe(&["test"]).expect_code(1);
     ended.prints(&[
         "✗ counts",
         "      -     total: 3,\n      +     total: 2,\n",
@@ -146,8 +146,8 @@ fn a_failure_shows_a_diff_and_the_line() {
 }
 
 #[test]
-fn a_script_error_that_no_test_looks_at_fails_it_and_shows_the_script() {
-    let folder = Folder::new(&[
+fn an_unchecked_script_error_fails_the_test_and_shows_the_script() {
+    let directory = Project::new(&[
         COUNTER,
         (
             "counter.test.js",
@@ -160,7 +160,7 @@ test('expects it', () => {
 ",
         ),
     ]);
-    let ended = folder.troupe(&["test"]).expect_code(1);
+    let ended = directory.troupe(&["test"]).expect_code(1);
     ended.prints(&[
         "✗ ignores it",
         "error[E0301]: TypeError",
@@ -170,8 +170,8 @@ test('expects it', () => {
 }
 
 #[test]
-fn scripts_of_several_files_are_tested_with_what_they_import() {
-    let folder = Folder::new(&[
+fn scripts_are_tested_with_their_imports() {
+    let directory = Project::new(&[
         (
             "flows/order.js",
             "import { priced } from '../lib/prices.js';
@@ -196,29 +196,29 @@ test('orders are priced', () => {
 ",
         ),
     ]);
-    let ended = folder.troupe(&["test"]).expect_code(1);
+    let ended = directory.troupe(&["test"]).expect_code(1);
     ended.prints(&["error[E0301]", "--> flows/packer.js:1:46"]);
-    folder.write(
+    directory.write(
         "flows/packer.js",
         "export const Packer = act(() => waitFor(m => m, m => send(outboxless(), m)));",
     );
-    folder
+    directory
         .troupe(&["test"])
         .expect_code(2)
         .prints(&["error[E0104]", "flows/packer.js:1:59"]);
-    folder.write(
+    directory.write(
         "flows/packer.js",
         "export const Packer = act(() => waitFor(m => m));",
     );
-    folder
+    directory
         .troupe(&["test"])
         .expect_code(0)
         .prints(&["✓ orders are priced"]);
-    folder.write(
+    directory.write(
         "own.test.js",
         "const A = act(() => noop());\ntest('x', () => {});\n",
     );
-    folder
+    directory
         .troupe(&["test", "own.test.js"])
         .expect_code(2)
         .prints(&["a test file cannot define workers"]);
@@ -226,7 +226,7 @@ test('orders are priced', () => {
 
 #[test]
 fn nothing_that_a_test_does_hangs_or_crashes() {
-    let folder = Folder::new(&[(
+    let directory = Project::new(&[(
         "bad.test.js",
         "test('loop', () => { for (;;); });
 test('async loop', async () => { for (;;) await null; });
@@ -238,7 +238,9 @@ test('memory', () => { const all = []; for (;;) all.push(new Array(1e6).fill(0))
 test('fine', () => {});
 ",
     )]);
-    let ended = folder.troupe(&["test", "--timeout", "2000"]).expect_code(1);
+    let ended = directory
+        .troupe(&["test", "--timeout", "2000"])
+        .expect_code(1);
     ended.prints(&[
         "did not finish within 2000 ms",
         "RangeError: Maximum call stack size exceeded",
@@ -254,13 +256,13 @@ test('fine', () => {});
 }
 
 #[test]
-fn what_does_not_compile_is_shown_with_its_place() {
-    let broken = Folder::new(&[("a.test.js", "test('x', () => {\n  const = 1;\n});\n")]);
+fn compile_errors_are_shown_with_their_location() {
+    let broken = Project::new(&[("a.test.js", "test('x', () => {\n  const = 1;\n});\n")]);
     broken
         .troupe(&["test"])
         .expect_code(2)
         .prints(&["error[E0101]", "a.test.js:2:9", "const = 1"]);
-    let script = Folder::new(&[
+    let script = Project::new(&[
         ("worker.js", "export const A = act(() => nothing());\n"),
         ("a.test.js", "import './worker.js';\ntest('x', () => {});\n"),
     ]);
@@ -268,7 +270,7 @@ fn what_does_not_compile_is_shown_with_its_place() {
         .troupe(&["test"])
         .expect_code(2)
         .prints(&["error[E0104]", "worker.js:1:28"]);
-    let import = Folder::new(&[(
+    let import = Project::new(&[(
         "a.test.js",
         "import x from './none.js';\nimport fs from 'fs';\n",
     )]);
@@ -277,7 +279,7 @@ fn what_does_not_compile_is_shown_with_its_place() {
         "a.test.js:1:15",
         "`fs` is not a local module",
     ]);
-    let thrown = Folder::new(&[(
+    let thrown = Project::new(&[(
         "a.test.js",
         "test('x', () => {});\nthrow new Error('early');\n",
     )]);
@@ -285,12 +287,12 @@ fn what_does_not_compile_is_shown_with_its_place() {
         .troupe(&["test"])
         .expect_code(1)
         .prints(&["Error: early", "a.test.js:2:"]);
-    let empty = Folder::new(&[("a.test.js", "")]);
+    let empty = Project::new(&[("a.test.js", "")]);
     empty
         .troupe(&["test"])
         .expect_code(2)
         .prints(&["`a.test.js` has no tests"]);
-    let script = Folder::new(&[COUNTER]);
+    let script = Project::new(&[COUNTER]);
     script
         .troupe(&["test", "counter.js"])
         .expect_code(2)
@@ -298,9 +300,9 @@ fn what_does_not_compile_is_shown_with_its_place() {
 }
 
 #[test]
-fn no_test_is_an_error_that_says_where_it_looked() {
-    let folder = Folder::new(&[COUNTER, ("node_modules/x/a.test.js", "test('x', () => {})")]);
-    let ended = folder.troupe(&["test"]).expect_code(2);
+fn finding_no_tests_is_an_error() {
+    let directory = Project::new(&[COUNTER, ("node_modules/x/a.test.js", "test('x', () => {})")]);
+    let ended = directory.troupe(&["test"]).expect_code(2);
     assert!(
         ended
             .stderr
@@ -308,8 +310,8 @@ fn no_test_is_an_error_that_says_where_it_looked() {
         "{}",
         ended.stderr
     );
-    folder.write("a.test.js", "test('adds', () => {});");
-    let ended = folder
+    directory.write("a.test.js", "test('adds', () => {});");
+    let ended = directory
         .troupe(&["test", "--filter", "subtracts"])
         .expect_code(2);
     assert!(
@@ -322,8 +324,8 @@ fn no_test_is_an_error_that_says_where_it_looked() {
 }
 
 #[test]
-fn a_name_that_two_scripts_have_is_an_error_where_it_is_used() {
-    let folder = Folder::new(&[
+fn using_an_ambiguous_worker_name_is_an_error() {
+    let directory = Project::new(&[
         ("one/a.js", "export const Same = act(() => noop());"),
         (
             "two/b.js",
@@ -338,7 +340,7 @@ fn a_name_that_two_scripts_have_is_an_error_where_it_is_used() {
             "import { Same } from './two/b.js';\ntest('imported', () => { new Same(); new SameWorker(); });\n",
         ),
     ]);
-    let ended = folder.troupe(&["test"]).expect_code(1);
+    let ended = directory.troupe(&["test"]).expect_code(1);
     ended.prints(&[
         "`SameWorker` is ambiguous: it may be `Same` of one/a.js, `Same` of two/b.js",
         "✓ not",
@@ -361,26 +363,26 @@ test('last', () => {});
 
 #[test]
 fn tests_are_chosen_by_name_and_end_at_the_first_failure() {
-    let folder = Folder::new(&[SEVERAL]);
-    let ended = folder
+    let directory = Project::new(&[SEVERAL]);
+    let ended = directory
         .troupe(&["test", "--filter", "sums > small"])
         .expect_code(0);
     ended.prints(&["✓ sums > small", "1 passed, 4 not run"]);
-    let ended = folder.troupe(&["test", "--bail"]).expect_code(1);
+    let ended = directory.troupe(&["test", "--bail"]).expect_code(1);
     ended.prints(&["1 failed, 1 passed, 3 not run"]);
     assert!(!ended.stdout.contains("last"), "{}", ended.stdout);
-    folder.write(
+    directory.write(
         "only.test.js",
         "test.only('one', () => {});\ntest('other', () => {});\n",
     );
-    let ended = folder.troupe(&["test", "only.test.js"]).expect_code(0);
+    let ended = directory.troupe(&["test", "only.test.js"]).expect_code(0);
     ended.prints(&["✓ one", "- other (skipped)", "1 passed, 1 skipped"]);
 }
 
 #[test]
 fn results_are_written_for_programs() {
-    let folder = Folder::new(&[SEVERAL]);
-    let ended = folder
+    let directory = Project::new(&[SEVERAL]);
+    let ended = directory
         .troupe(&["test", "--output", "json", "--junit", "results.xml"])
         .expect_code(1);
     let json = ended.json();
@@ -401,7 +403,7 @@ fn results_are_written_for_programs() {
     );
     assert_eq!(wrong["failure"]["place"]["line"], 3);
     assert_eq!(wrong["output"][0], "looked [ 1 ]");
-    let xml = std::fs::read_to_string(folder.0.path().join("results.xml")).unwrap();
+    let xml = std::fs::read_to_string(directory.0.path().join("results.xml")).unwrap();
     for part in [
         "<testsuites name=\"troupe test\" tests=\"5\" failures=\"1\" errors=\"0\"",
         "<testcase classname=\"several.test.js\" name=\"sums &gt; wrong\" file=\"several.test.js\" line=\"3\"",
@@ -413,8 +415,8 @@ fn results_are_written_for_programs() {
 }
 
 #[test]
-fn a_change_runs_again_what_it_concerns() {
-    let folder = Folder::new(&[
+fn watch_reruns_only_the_affected_tests() {
+    let directory = Project::new(&[
         COUNTER,
         (
             "counter.test.js",
@@ -426,10 +428,10 @@ fn a_change_runs_again_what_it_concerns() {
         ),
         ("lib.mjs", "export const one = 1;\n"),
     ]);
-    let log = folder.0.path().join("log");
+    let log = directory.0.path().join("log");
     let mut child = Command::new(troupe_binary())
         .args(["test", "--watch"])
-        .current_dir(folder.0.path())
+        .current_dir(directory.0.path())
         .stdin(Stdio::null())
         .stdout(std::fs::File::create(&log).unwrap())
         .stderr(Stdio::null())
@@ -437,13 +439,13 @@ fn a_change_runs_again_what_it_concerns() {
         .unwrap();
     let text = || std::fs::read_to_string(&log).unwrap();
     let runs = || text().matches("waiting for changes").count();
-    until("the first run", PATIENCE, || (runs() == 1).then_some(()));
-    folder.write("lib.mjs", "export const one = 2;\n");
-    until("a second run", PATIENCE, || (runs() == 2).then_some(()));
-    folder.write("lib.mjs", "export const one = 1;\n");
-    until("a third run", PATIENCE, || (runs() == 3).then_some(()));
-    folder.write("new.test.js", "test('new', () => {});\n");
-    until("a fourth run", PATIENCE, || (runs() == 4).then_some(()));
+    until("the first run", TIMEOUT, || (runs() == 1).then_some(()));
+    directory.write("lib.mjs", "export const one = 2;\n");
+    until("a second run", TIMEOUT, || (runs() == 2).then_some(()));
+    directory.write("lib.mjs", "export const one = 1;\n");
+    until("a third run", TIMEOUT, || (runs() == 3).then_some(()));
+    directory.write("new.test.js", "test('new', () => {});\n");
+    until("a fourth run", TIMEOUT, || (runs() == 4).then_some(()));
     child.kill().unwrap();
     child.wait().unwrap();
     let text = text();
@@ -461,9 +463,9 @@ fn a_change_runs_again_what_it_concerns() {
 }
 
 #[test]
-fn scripts_are_told_from_tests_where_both_are_named() {
-    let folder = Folder::new(&[COUNTER, ("counter.test.js", "test('x', () => {});")]);
-    let checked = folder
+fn check_skips_test_files() {
+    let directory = Project::new(&[COUNTER, ("counter.test.js", "test('x', () => {});")]);
+    let checked = directory
         .troupe(&["check", "counter.js", "counter.test.js"])
         .expect_code(0);
     assert!(
@@ -471,7 +473,9 @@ fn scripts_are_told_from_tests_where_both_are_named() {
         "{}",
         checked.stderr
     );
-    let alone = folder.troupe(&["check", "counter.test.js"]).expect_code(1);
+    let alone = directory
+        .troupe(&["check", "counter.test.js"])
+        .expect_code(1);
     assert!(
         alone.stderr.contains("run them with `troupe test`"),
         "{}",
@@ -480,8 +484,8 @@ fn scripts_are_told_from_tests_where_both_are_named() {
 }
 
 #[test]
-fn a_new_folder_is_green_from_the_start() {
-    let outer = Folder::new(&[("full/file", "")]);
+fn a_new_project_passes_its_checks_and_tests() {
+    let outer = Project::new(&[("full/file", "")]);
     let made = outer.troupe(&["new", "shop"]).expect_code(0);
     made.prints(&[
         "cd shop",
@@ -526,8 +530,8 @@ fn a_new_folder_is_green_from_the_start() {
 }
 
 #[test]
-fn a_new_folder_may_be_in_typescript() {
-    let outer = Folder::new(&[]);
+fn a_new_project_may_be_in_typescript() {
+    let outer = Project::new(&[]);
     let made = outer
         .troupe(&["new", "shop", "--typescript"])
         .expect_code(0);
@@ -557,7 +561,7 @@ fn a_new_folder_may_be_in_typescript() {
 
 #[test]
 fn names_that_are_misspelled_are_named_and_guessed() {
-    let folder = Folder::new(&[
+    let directory = Project::new(&[
         COUNTER,
         (
             "import.test.js",
@@ -575,7 +579,7 @@ test('there', async () => { const counter = new Counter(); await counter; expect
 ",
         ),
     ]);
-    let ended = folder.troupe(&["test", "import.test.js"]).expect_code(2);
+    let ended = directory.troupe(&["test", "import.test.js"]).expect_code(2);
     ended.prints(&[
         "error[E0121]: `counter.js` does not export `Conter`",
         "import.test.js:1:10",
@@ -583,16 +587,16 @@ test('there', async () => { const counter = new Counter(); await counter; expect
         "import.test.js:2:10",
         "did you mean `test`?",
     ]);
-    folder.write("only.test.js", "test.onyl('x', () => {});");
-    let ended = folder.troupe(&["test", "only.test.js"]).expect_code(1);
+    directory.write("only.test.js", "test.onyl('x', () => {});");
+    let ended = directory.troupe(&["test", "only.test.js"]).expect_code(1);
     ended.prints(&["`test` has no `onyl`: did you mean `only`?"]);
-    folder.write(
+    directory.write(
         "lines.test.js",
         "test('x', () => console.log('one\\ntwo'));",
     );
-    let ended = folder.troupe(&["test", "lines.test.js"]).expect_code(0);
+    let ended = directory.troupe(&["test", "lines.test.js"]).expect_code(0);
     ended.prints(&["    | one\n    | two\n"]);
-    let ended = folder.troupe(&["test", "names.test.js"]).expect_code(1);
+    let ended = directory.troupe(&["test", "names.test.js"]).expect_code(1);
     ended.prints(&[
         "a worker under test has no `procesMessage`: did you mean `processMessage`?",
         "at names.test.js:2:",
@@ -607,8 +611,8 @@ test('there', async () => { const counter = new Counter(); await counter; expect
 #[test]
 fn the_sums_in_json_are_those_of_the_tests() {
     let test = "test('one', () => {}); test('two', () => {}); test.skip('three', () => {});";
-    let folder = Folder::new(&[COUNTER, ("a.test.js", test)]);
-    let ended = folder.troupe(&["test", "--filter", "one", "--output", "json"]);
+    let directory = Project::new(&[COUNTER, ("a.test.js", test)]);
+    let ended = directory.troupe(&["test", "--filter", "one", "--output", "json"]);
     let report = ended.expect_code(0).json();
     let tests = report["results"][0]["tests"].as_array().unwrap();
     for status in ["passed", "failed", "skipped", "todo", "not_run"] {
@@ -634,13 +638,13 @@ test('mixed', async () => { const k = new Keyed(); await k.processMessages(both)
 test('meant', async () => { const k = new Keyed({ key: 'a' }); await k.processMessages(both); });
 ";
     let both = "{\"name\":\"a\",\"n\":1}\n{\"name\":\"b\",\"n\":2}\n";
-    let folder = Folder::new(&[
+    let directory = Project::new(&[
         KEYED,
         ("keyed.test.js", test),
         ("both.jsonl", both),
         ("none.jsonl", "{\"n\":2}\n"),
     ]);
-    let ended = folder.troupe(&["test"]).expect_code(0);
+    let ended = directory.troupe(&["test"]).expect_code(0);
     ended.prints(&[
         "note: a message with the key \"b\" was sent to Keyed/a, but a cluster would route it to Keyed/b",
     ]);
@@ -649,22 +653,22 @@ test('meant', async () => { const k = new Keyed({ key: 'a' }); await k.processMe
     let run = |more: &[&str]| {
         let mut all = vec!["run", "keyed.js", "--messages"];
         all.extend(more);
-        let ended = folder.troupe(&all).expect_code(0);
+        let ended = directory.troupe(&all).expect_code(0);
         let end: serde_json::Value = serde_json::from_str(ended.stdout.trim()).unwrap();
         (end["state"][0].clone(), ended.stderr)
     };
-    let (state, said) = run(&["both.jsonl"]);
+    let (state, stderr) = run(&["both.jsonl"]);
     assert_eq!(state, 3);
     assert!(
-        said.contains("a cluster would route these messages")
-            && said.contains("2 instances of Keyed by `key` (a, b)"),
-        "{said}"
+        stderr.contains("a cluster would route these messages")
+            && stderr.contains("2 instances of Keyed by `key` (a, b)"),
+        "{stderr}"
     );
-    let (state, said) = run(&["both.jsonl", "--key", "a"]);
-    assert_eq!((state, said.as_str()), (serde_json::json!(3), ""));
-    let (_, said) = run(&["none.jsonl"]);
+    let (state, stderr) = run(&["both.jsonl", "--key", "a"]);
+    assert_eq!((state, stderr.as_str()), (serde_json::json!(3), ""));
+    let (_, stderr) = run(&["none.jsonl"]);
     assert!(
-        said.contains("a cluster would reject message 1 to Keyed"),
-        "{said}"
+        stderr.contains("a cluster would reject message 1 to Keyed"),
+        "{stderr}"
     );
 }

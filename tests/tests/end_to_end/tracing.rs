@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
 use tests::services::{Jaeger, Trace};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// How long spans may take to arrive.
 const ARRIVAL: Duration = Duration::from_secs(20);
@@ -109,7 +109,7 @@ fn print(trace: &Trace) {
 
 #[test]
 fn a_transfer_is_one_trace_over_workers_and_nodes() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some((jaeger, cluster)) = start() else {
         return;
     };
@@ -179,7 +179,7 @@ fn node_ids(cluster: &Cluster) -> Vec<String> {
 
 #[test]
 fn every_parent_is_in_its_trace_whatever_a_story_passes() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some((jaeger, mut cluster)) = start() else {
         return;
     };
@@ -195,17 +195,17 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
     jaeger.wait_for_trace(&id, ARRIVAL, waits);
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe("troupe.test.default.service.Prices", Some("prices"));
-    let question = service.next(PATIENCE).expect("the request");
-    let reply = question.reply.as_deref().unwrap();
+    let request = service.next(TIMEOUT).expect("the request");
+    let reply = request.reply.as_deref().unwrap();
     service.publish(reply, None, r#"{"cents":125}"#);
 
     let complete = |trace: &Trace| {
         workers(trace) == ["Listener", "Reader", "Shop"] && orphans(trace).is_empty()
     };
-    let trace = jaeger.wait_for_trace(&id, PATIENCE, complete);
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, complete);
     print(&trace);
     // The service's own spans would have a parent that exists.
-    let parent = question.header("traceparent").unwrap();
+    let parent = request.header("traceparent").unwrap();
     let parent = parent.split('-').nth(2).unwrap();
     assert!(trace.spans.iter().any(|span| span.id == parent), "{parent}");
     let outcomes = trace.spans.iter().filter_map(|s| s.tag("troupe.outcome"));
@@ -218,7 +218,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
         assert!(known.iter().any(|id| id == instance), "{instance}");
     }
     // Also check traces that no client started, such as daemon starts and subscriptions.
-    until("all traces without orphans", PATIENCE, || {
+    until("all traces without orphans", TIMEOUT, || {
         let all = jaeger.find("troupe", &[]);
         let whole = all.iter().all(|trace| orphans(trace).is_empty());
         (whole && all.len() >= 3).then_some(())
@@ -227,7 +227,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
 
 #[test]
 fn a_trace_of_a_client_is_continued() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some((jaeger, cluster)) = start() else {
         return;
     };
@@ -248,8 +248,8 @@ fn a_trace_of_a_client_is_continued() {
 }
 
 #[test]
-fn a_trace_goes_on_after_its_leader_was_killed() {
-    let _turn = turn();
+fn a_trace_continues_after_its_leader_is_killed() {
+    let _guard = share_machine();
     let Some((jaeger, mut cluster)) = start() else {
         return;
     };
@@ -285,7 +285,7 @@ fn a_trace_goes_on_after_its_leader_was_killed() {
         "the leader was killed too late"
     );
 
-    let trace = jaeger.wait_for_trace(&id, PATIENCE, |trace| {
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |trace| {
         let after = trace
             .named("turn")
             .into_iter()
@@ -332,7 +332,7 @@ export const Sink = act(() =>
 
 #[test]
 fn the_story_of_a_late_message_has_it_with_its_causes() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[BURST]);
     let node = cluster.any().http();
@@ -340,7 +340,7 @@ fn the_story_of_a_late_message_has_it_with_its_causes() {
     let order = json!({ "rounds": 2, "items": items });
     let sent = node.post("/v1/workers/Burst/messages?wait=turn", &order);
     let first = sent.expect(200).body["message"].clone();
-    let last = assert_eventually("the last message", PATIENCE, || {
+    let last = assert_eventually("the last message", TIMEOUT, || {
         let page = node.get("/v1/workers/Burst/instances/default/history");
         let events = page.expect(200).body["events"].as_array()?.clone();
         let last = events

@@ -10,9 +10,9 @@ use std::process::Command;
 
 use tests::cluster::{HttpClient, repository, run, troupe_binary};
 use tests::services::{Process, free_port};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// The port of the price service in the tutorial. The test substitutes a free one.
 const PRICES_PORT: &str = "8000";
@@ -60,7 +60,7 @@ impl Shell {
         } else if let Some(job) = line.strip_prefix("kill -9 $") {
             self.jobs.remove(job).unwrap().kill();
         } else if let Some(job) = line.strip_prefix("kill $") {
-            let status = self.jobs.remove(job).unwrap().terminate(PATIENCE);
+            let status = self.jobs.remove(job).unwrap().terminate(TIMEOUT);
             assert!(status.is_some(), "`{line}` did not stop the process");
         } else if let Some(background) = line.strip_suffix("=$!") {
             let (command, job) = background.rsplit_once(" & ").unwrap();
@@ -77,7 +77,7 @@ impl Shell {
         let log = self.directory.join(format!("{job}.log"));
         let mut process = Process::start(&mut self.command(&format!("exec {line}")), &log);
         let node = HttpClient::new(&format!("http://{}", self.node_address));
-        until(&format!("`{line}` to be ready"), PATIENCE, || {
+        until(&format!("`{line}` to be ready"), TIMEOUT, || {
             assert!(process.ended().is_none(), "{}", process.last_output());
             let ready = match job {
                 "node" => node
@@ -104,7 +104,7 @@ fn output_matches(output: &str, expected: &str) -> bool {
 
 #[test]
 fn the_commands_of_the_tutorial_print_the_output_shown() {
-    let _turn = turn();
+    let _guard = share_machine();
     let root = tempfile::tempdir().unwrap();
     let mut shell = Shell::new(root.path());
     let page = std::fs::read_to_string(repository().join("docs/tutorial.md")).unwrap();

@@ -130,8 +130,8 @@ impl World {
 
     fn answer(&mut self, at: usize) {
         if at < self.sandbox.services().answers.len() {
-            let (request, word) = self.sandbox.services_mut().answers.remove(at);
-            self.sandbox.report(request, word).unwrap();
+            let (request, event) = self.sandbox.services_mut().answers.remove(at);
+            self.sandbox.report(request, event).unwrap();
             // An answer frees its slot before it reaches the worker, so these dispatches precede any end that it causes.
             self.sandbox.services_mut().first_dispatches.clear();
             self.observe();
@@ -160,13 +160,13 @@ impl World {
                 .view(root)
                 .filter(|view| view.status == InstanceStatus::Running);
             if view.is_some_and(|view| view.mailbox < 4 || self.worker(&view).accepts_messages()) {
-                let given = InjectedMessage {
+                let message = InjectedMessage {
                     to: root.clone(),
                     from: None,
                     body: Data::text(format!("w{wait}")),
                     intent: Intent::Existing,
                 };
-                self.sandbox.inject(given).unwrap();
+                self.sandbox.inject(message).unwrap();
                 self.observe();
             }
         }
@@ -247,8 +247,8 @@ impl World {
                 .deadline_ms
                 .is_none_or(|deadline_ms| deadline_ms > now_ms);
             if is_sent && !is_open && self.calls.contains(&call) {
-                let what = format!("{} of {from}", request.body.data().unwrap().to_json());
-                self.violations.push((Violation::SentAfterEnd, what));
+                let description = format!("{} of {from}", request.body.data().unwrap().to_json());
+                self.violations.push((Violation::SentAfterEnd, description));
             }
         }
         for event in self.sandbox.take_events() {

@@ -23,7 +23,7 @@ use crate::{NODES, checks};
 
 const BACKUPS_MAX: usize = 3;
 const RESTORED: ClusterId = ClusterId([8; 16]);
-const NEW_LIFE: Incarnation = Incarnation(2);
+const NEW_INCARNATION: Incarnation = Incarnation(2);
 /// The maximum number of rounds for a restored cluster to become idle.
 const ROUNDS: usize = 10_000;
 
@@ -59,22 +59,22 @@ impl World {
             views,
             done: done.map(|(transfer, _)| transfer.tag.clone()).collect(),
         });
-        self.say("begin a backup");
-        self.ask_for_cuts();
+        self.record("begin a backup");
+        self.request_cuts();
     }
 
     /// Requests the latest cut from some of the shards that lack it. The others learn of it through their channels.
-    pub(crate) fn ask_for_cuts(&mut self) {
+    pub(crate) fn request_cuts(&mut self) {
         let Some(number) = self.backups.last().map(|backup| backup.number) else {
             return;
         };
         for shard in 0..self.groups.len() {
             if !self.is_cut(shard, number) && self.random.percent(50) {
-                let packet = Packet::Ask {
+                let packet = Packet::Request {
                     shard: shard as u32,
                     node: self.random.below(NODES as u64) as usize,
                     commands: vec![Command::Cut(number)],
-                    reply_to: ReplyTo::Nobody,
+                    reply_to: ReplyTo::None,
                 };
                 self.bus.send(&mut self.random, self.now_ms, &packet);
             }
@@ -138,7 +138,7 @@ impl Backup {
         drop(shard);
         let identity = ShardIdentity {
             cluster: RESTORED,
-            incarnation: NEW_LIFE,
+            incarnation: NEW_INCARNATION,
             ..group.identity
         };
         let store = stores.open(id).unwrap();
@@ -157,7 +157,7 @@ impl Restored {
     fn begin(&mut self) {
         for at in 0..self.shards.len() {
             assert!(self.shards[at].0.awaits_incarnation());
-            self.apply(at, vec![Command::BeginIncarnation(NEW_LIFE)]);
+            self.apply(at, vec![Command::BeginIncarnation(NEW_INCARNATION)]);
         }
     }
 
@@ -177,9 +177,11 @@ impl Restored {
         for _ in 0..ROUNDS {
             let mut is_quiet = true;
             for at in 0..self.shards.len() {
-                let owed = self.shards[at].0.rebuild_actions().unwrap();
-                is_quiet &= owed.is_empty();
-                owed.into_iter().for_each(|action| self.perform(at, action));
+                let pending_actions = self.shards[at].0.rebuild_actions().unwrap();
+                is_quiet &= pending_actions.is_empty();
+                pending_actions
+                    .into_iter()
+                    .for_each(|action| self.perform(at, action));
             }
             if is_quiet {
                 return;
@@ -190,39 +192,40 @@ impl Restored {
 
     fn perform(&mut self, at: usize, action: Action) {
         match action {
-            Action::Handshake(other) => self.meet(at, other),
+            Action::Handshake(other) => self.handshake(at, other),
             Action::Send(batch) => {
                 let target = batch.target.0;
-                let lives = (NEW_LIFE, batch.target_incarnation);
-                let deliver = driver::deliver(at as u32, lives.0, batch);
+                let incarnations = (NEW_INCARNATION, batch.target_incarnation);
+                let deliver = driver::deliver(at as u32, incarnations.0, batch);
                 let outcomes = self.apply(target as usize, vec![deliver]);
                 if let Some((next, _)) = expected(&outcomes) {
-                    self.apply(at, vec![driver::acked(target, lives.1, next)]);
+                    self.apply(at, vec![driver::acked(target, incarnations.1, next)]);
                 }
             }
             other => {
-                let mut owed = Driver::default();
-                owed.take(vec![other]);
-                self.now_ms = self.now_ms.max(owed.timer_ms.unwrap_or(0));
-                let mut commands = owed.due(self.now_ms);
-                commands.extend(owed.answers(&mut self.random, 0));
+                let mut pending_actions = Driver::default();
+                pending_actions.take(vec![other]);
+                self.now_ms = self.now_ms.max(pending_actions.timer_ms.unwrap_or(0));
+                let mut commands = pending_actions.due(self.now_ms);
+                commands.extend(pending_actions.answers(&mut self.random, 0));
                 self.apply(at, commands);
             }
         }
     }
 
-    fn meet(&mut self, at: usize, other: ShardId) {
-        let own = (ShardId(at as u32), NEW_LIFE);
+    fn handshake(&mut self, at: usize, other: ShardId) {
+        let own = (ShardId(at as u32), NEW_INCARNATION);
         let store = self.shards[at].0.store();
-        let Some(meet) = cluster::shard::pending_handshake(store, own, (other, NEW_LIFE)).unwrap()
+        let Some(handshake) =
+            cluster::shard::pending_handshake(store, own, (other, NEW_INCARNATION)).unwrap()
         else {
             return;
         };
-        let outcomes = self.apply(other.0 as usize, vec![Command::Handshake(meet)]);
+        let outcomes = self.apply(other.0 as usize, vec![Command::Handshake(handshake)]);
         match outcomes.into_iter().next() {
-            Some(Outcome::HandshakeAck(met)) => {
-                assert_eq!(met.lost, 0, "nothing that was acknowledged is missing");
-                self.apply(at, vec![Command::HandshakeAck(met)]);
+            Some(Outcome::HandshakeAck(ack)) => {
+                assert_eq!(ack.lost, 0, "nothing that was acknowledged is missing");
+                self.apply(at, vec![Command::HandshakeAck(ack)]);
             }
             other => panic!("{other:?}"),
         }

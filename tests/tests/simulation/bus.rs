@@ -20,20 +20,20 @@ pub(crate) enum ReplyTo {
         target: u32,
     },
     /// No response is expected.
-    Nobody,
+    None,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Packet {
     /// Commands for a shard, sent to a node that may be its leader. The response is the outcome of the last one.
-    Ask {
+    Request {
         shard: u32,
         node: usize,
         commands: Vec<Command>,
         reply_to: ReplyTo,
     },
     /// A response. The outcome is `None` if the node is not the leader.
-    Answer {
+    Response {
         to: ReplyTo,
         outcome: Option<Outcome>,
     },
@@ -41,7 +41,7 @@ pub(crate) enum Packet {
 
 /// The fault rates of the bus.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct Conditions {
     pub(crate) lost_percent: u64,
     pub(crate) repeated_percent: u64,
     pub(crate) delay_ms_max: u64,
@@ -49,27 +49,27 @@ pub(crate) struct Weather {
 
 #[derive(Debug)]
 pub(crate) struct Bus {
-    pub(crate) weather: Weather,
+    pub(crate) conditions: Conditions,
     in_flight: Vec<(u64, u64, Packet)>,
     sent: u64,
 }
 
 impl Bus {
-    pub(crate) fn new(weather: Weather) -> Bus {
+    pub(crate) fn new(conditions: Conditions) -> Bus {
         Bus {
-            weather,
+            conditions,
             in_flight: Vec::new(),
             sent: 0,
         }
     }
 
     pub(crate) fn send(&mut self, random: &mut Random, now_ms: u64, packet: &Packet) {
-        if random.percent(self.weather.lost_percent) {
+        if random.percent(self.conditions.lost_percent) {
             return;
         }
-        let copies = 1 + u64::from(random.percent(self.weather.repeated_percent));
+        let copies = 1 + u64::from(random.percent(self.conditions.repeated_percent));
         for _ in 0..copies {
-            let at_ms = now_ms + random.below(self.weather.delay_ms_max.max(1));
+            let at_ms = now_ms + random.below(self.conditions.delay_ms_max.max(1));
             self.sent += 1;
             self.in_flight.push((at_ms, self.sent, packet.clone()));
         }

@@ -14,15 +14,15 @@ use crate::world::World;
 use crate::{past, scripts};
 
 /// One message of a transfer that was applied.
-pub(crate) struct Seen {
+pub(crate) struct Arrival {
     at: Address,
     from: Option<Address>,
     step: u64,
-    stands: bool,
+    took_effect: bool,
 }
 
 /// The applied messages, by tag.
-type Arrivals = BTreeMap<String, Vec<Seen>>;
+type Arrivals = BTreeMap<String, Vec<Arrival>>;
 
 /// Checks all invariants. Returns the number of past states that were replayed.
 pub(crate) fn check(world: &World) -> u64 {
@@ -58,9 +58,9 @@ pub(crate) fn count(seen: &Arrivals, tag: &str) -> usize {
 fn no_dead_letters(shards: &[&Shard]) {
     for shard in shards {
         for (number, letter) in query::dead_letters(shard.store(), 0, 1000).unwrap() {
-            let asked =
-                letter.cause.code == "model-trap" || scripts::is_told_to_end(&letter.message.body);
-            assert!(asked, "dead letter {number}: {letter:?}");
+            let expected = letter.cause.code == "model-trap"
+                || scripts::requests_failure(&letter.message.body);
+            assert!(expected, "dead letter {number}: {letter:?}");
         }
     }
 }
@@ -96,13 +96,13 @@ fn history(shards: &[&Shard]) -> Arrivals {
                 let Some((tag, from)) = tag(&record, is_till(&view)) else {
                     continue;
                 };
-                let stands = !matches!(record.outcome, TurnOutcome::Trapped(_));
+                let took_effect = !matches!(record.outcome, TurnOutcome::Trapped(_));
                 let at = view.address.clone();
-                seen.entry(tag).or_default().push(Seen {
+                seen.entry(tag).or_default().push(Arrival {
                     at,
                     from,
                     step,
-                    stands,
+                    took_effect,
                 });
             }
         }
@@ -117,7 +117,7 @@ fn exactly_once(world: &World, seen: &Arrivals) {
             let (tag, taken) = (&transfer.tag, count(seen, &transfer.tag));
             match verdict {
                 Verdict::Done => assert_eq!(taken, 1, "{tag} was acknowledged"),
-                Verdict::Refused => assert_eq!(taken, 0, "{tag} was rejected"),
+                Verdict::Rejected => assert_eq!(taken, 0, "{tag} was rejected"),
                 Verdict::Unknown => assert!(taken <= 1, "{tag} happened {taken} times"),
             }
         }
@@ -129,11 +129,11 @@ fn sent_once(world: &World, seen: &Arrivals) {
     let transfers = world.clients.iter().flat_map(|client| &client.finished);
     for tag in transfers.map(|(transfer, _)| &transfer.tag) {
         let (taken, given) = (count(seen, tag), count(seen, &format!("{tag}>")));
-        let stands = seen
+        let took_effect = seen
             .get(tag)
-            .is_some_and(|seen| seen.iter().all(|seen| seen.stands));
+            .is_some_and(|seen| seen.iter().all(|seen| seen.took_effect));
         assert!(taken <= 1, "{tag} happened {taken} times");
-        let expected = usize::from(taken == 1 && stands);
+        let expected = usize::from(taken == 1 && took_effect);
         assert_eq!(
             given, expected,
             "the message of {tag} must arrive exactly if it was sent"

@@ -24,7 +24,7 @@ pub(crate) enum Verdict {
     /// It was acknowledged.
     Done,
     /// It was rejected, so it must not have been applied.
-    Refused,
+    Rejected,
     /// The request timed out.
     Unknown,
 }
@@ -51,8 +51,8 @@ pub(crate) struct Request {
     pub(crate) transfer: Transfer,
     pub(crate) command: Command,
     pub(crate) request: MessageId,
-    pub(crate) gives_up_ms: u64,
-    pub(crate) again_ms: u64,
+    pub(crate) deadline_ms: u64,
+    pub(crate) retry_ms: u64,
     /// The remaining attempts through other gateways. They need an idempotency key.
     gateways_left: u64,
 }
@@ -90,10 +90,10 @@ impl Client {
         self.made += 1;
         let transfer = transfer(random, format!("c{}-{}", self.number, self.made));
         self.gateway = random.below(crate::NODES as u64) as usize;
-        self.ask(transfer, 2, random, gateways, now_ms);
+        self.send(transfer, 2, random, gateways, now_ms);
     }
 
-    fn ask(
+    fn send(
         &mut self,
         transfer: Transfer,
         gateways_left: u64,
@@ -114,14 +114,14 @@ impl Client {
             transfer,
             command,
             request,
-            gives_up_ms: now_ms + 500 + random.below(3000),
-            again_ms: now_ms,
+            deadline_ms: now_ms + 500 + random.below(3000),
+            retry_ms: now_ms,
             gateways_left,
         });
     }
 
     /// Handles a response, ignoring late ones for earlier requests.
-    pub(crate) fn answered(&mut self, request: MessageId, outcome: Option<Outcome>) {
+    pub(crate) fn on_response(&mut self, request: MessageId, outcome: Option<Outcome>) {
         let Some(current) = &self.current else { return };
         if current.request != request {
             return;
@@ -130,22 +130,24 @@ impl Client {
             // The node is not the leader; keep retrying.
             None => {}
             Some(Outcome::Accepted(_)) => self.finish(Verdict::Done),
-            Some(Outcome::Rejected(refusal)) if refusal.code == cluster::codes::OUTCOME_UNKNOWN => {
+            Some(Outcome::Rejected(rejection))
+                if rejection.code == cluster::codes::OUTCOME_UNKNOWN =>
+            {
                 self.finish(Verdict::Unknown);
             }
-            Some(Outcome::Rejected(_)) => self.finish(Verdict::Refused),
+            Some(Outcome::Rejected(_)) => self.finish(Verdict::Rejected),
             Some(other) => panic!("unexpected outcome of a request: {other:?}"),
         }
     }
 
     /// Abandons the current attempt. With an idempotency key, retries through the next gateway.
-    pub(crate) fn give_up(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
+    pub(crate) fn abandon(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
         let Some(current) = self.current.take() else {
             return;
         };
         if current.transfer.with_key && current.gateways_left > 0 {
             self.gateway = (self.gateway + 1) % crate::NODES;
-            self.ask(
+            self.send(
                 current.transfer,
                 current.gateways_left - 1,
                 random,
@@ -162,7 +164,7 @@ impl Client {
             // With a key, an earlier attempt may have been applied although the last one was rejected.
             let unsure = current.transfer.with_key && current.gateways_left < 2;
             let verdict = match verdict {
-                Verdict::Refused if unsure => Verdict::Unknown,
+                Verdict::Rejected if unsure => Verdict::Unknown,
                 verdict => verdict,
             };
             self.finished.push((current.transfer, verdict));

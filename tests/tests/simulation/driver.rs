@@ -19,7 +19,7 @@ pub(crate) struct Driver {
     pub(crate) timer_ms: Option<u64>,
     pub(crate) batches: Vec<ChannelBatch>,
     pub(crate) calls: Vec<Dispatch>,
-    pub(crate) go_on: bool,
+    pub(crate) continues: bool,
 }
 
 impl Driver {
@@ -30,7 +30,7 @@ impl Driver {
                 Action::Send(batch) => self.batches.push(batch),
                 Action::Timer { at_ms } => self.timer_ms = Some(at_ms),
                 Action::Dispatch(call) => self.calls.push(call),
-                Action::Continue => self.go_on = true,
+                Action::Continue => self.continues = true,
                 // These occur only under old semantics versions, or need no model.
                 Action::Perform(_) | Action::AbandonRequest(_) => {}
                 Action::Output(_)
@@ -53,7 +53,7 @@ impl Driver {
             self.timer_ms = None;
             due.push(Command::TimerFired);
         }
-        if std::mem::take(&mut self.go_on) {
+        if std::mem::take(&mut self.continues) {
             due.push(Command::Continue);
         }
         due
@@ -68,7 +68,7 @@ impl Driver {
         marks: bool,
     ) -> Vec<Packet> {
         let (source, node) = from;
-        let packet = |batch: ChannelBatch, random: &mut Random| Packet::Ask {
+        let packet = |batch: ChannelBatch, random: &mut Random| Packet::Request {
             shard: batch.target.0,
             node: random.below(nodes as u64) as usize,
             reply_to: ReplyTo::Channel {

@@ -65,14 +65,14 @@ impl Case {
     fn propose(&mut self, command: Command) {
         let (leader, stamp) = (self.leader, self.stamp());
         let group = self.group();
-        group.append(leader, stamp, vec![command], vec![ReplyTo::Nobody]);
+        group.append(leader, stamp, vec![command], vec![ReplyTo::None]);
         self.settle();
     }
 
     /// Sends a message that delays the till, and makes it fail if the time is before `until_ms`.
-    fn tell(&mut self, tag: &str, rest_ms: u64, until_ms: u64) {
+    fn send(&mut self, tag: &str, delay_ms: u64, until_ms: u64) {
         let message = json!({
-            "to": "a0", "tag": tag, "amount": 1, "rest": rest_ms, "bare": false, "pay": null, "until": until_ms,
+            "to": "a0", "tag": tag, "amount": 1, "rest": delay_ms, "bare": false, "pay": null, "until": until_ms,
         });
         let transfer = Transfer {
             tag: tag.to_owned(),
@@ -99,8 +99,8 @@ impl Case {
         self.leader = next;
         self.settle();
         let shard = self.group().replicas[next].shard.as_ref().unwrap();
-        let owed = shard.rebuild_actions().unwrap();
-        let timer = owed.iter().find_map(|action| match action {
+        let pending_actions = shard.rebuild_actions().unwrap();
+        let timer = pending_actions.iter().find_map(|action| match action {
             Action::Timer { at_ms } => Some(*at_ms),
             _ => None,
         });
@@ -117,10 +117,10 @@ impl Case {
 }
 
 #[test]
-fn a_till_that_failed_goes_on_under_another_leader() {
+fn a_backoff_survives_a_failover() {
     let mut case = Case::new();
-    case.tell("first", 0, 0);
-    case.tell("failing", 5, case.now_ms + 10);
+    case.send("first", 0, 0);
+    case.send("failing", 5, case.now_ms + 10);
     case.now_ms += 5;
     case.propose(Command::TimerFired);
     let (view, count) = case.view();
@@ -131,7 +131,7 @@ fn a_till_that_failed_goes_on_under_another_leader() {
     assert_eq!(count, 2);
     let due_ms = case.fail_over(1);
     assert_eq!(Some(due_ms), view.backoff_until_ms);
-    case.tell("waiting", 0, 0);
+    case.send("waiting", 0, 0);
     assert_eq!(case.view().0.mailbox, 1, "the backoff continues");
     case.now_ms = due_ms;
     case.propose(Command::TimerFired);
@@ -141,10 +141,10 @@ fn a_till_that_failed_goes_on_under_another_leader() {
 }
 
 #[test]
-fn a_till_that_pauses_goes_on_under_another_leader() {
+fn a_delay_survives_a_failover() {
     let mut case = Case::new();
-    case.tell("pausing", 300, 0);
-    case.tell("waiting", 0, 0);
+    case.send("pausing", 300, 0);
+    case.send("waiting", 0, 0);
     assert_eq!(case.view().0.mailbox, 1, "it pauses");
     let due_ms = case.fail_over(2);
     assert_eq!(due_ms, case.now_ms + 300);

@@ -36,8 +36,8 @@ pub(crate) struct Leader {
 
 impl Leader {
     /// Proposes commands in order. The response is the outcome of the last one.
-    pub(crate) fn ask(&mut self, commands: Vec<Command>, reply_to: ReplyTo) {
-        let unanswered = commands.into_iter().map(|one| (one, ReplyTo::Nobody));
+    pub(crate) fn propose(&mut self, commands: Vec<Command>, reply_to: ReplyTo) {
+        let unanswered = commands.into_iter().map(|one| (one, ReplyTo::None));
         self.pending.extend(unanswered);
         if let Some((_, reply)) = self.pending.last_mut() {
             *reply = reply_to;
@@ -211,7 +211,7 @@ impl Group {
         let common = source.log.iter().zip(target);
         let common = common.take_while(|(left, right)| left.term == right.term);
         let common = common.count();
-        let news: Vec<Logged> = source.log[common..]
+        let entries: Vec<Logged> = source.log[common..]
             .iter()
             .take(entries_max)
             .cloned()
@@ -225,8 +225,8 @@ impl Group {
         {
             target.leader = None;
         }
-        let matching = common + news.len();
-        if !news.is_empty() && common < target.log.len() {
+        let matching = common + entries.len();
+        if !entries.is_empty() && common < target.log.len() {
             assert!(
                 common >= target.applied,
                 "applied entries are never truncated"
@@ -234,7 +234,7 @@ impl Group {
             target.log.truncate(common);
             target.flushed = target.flushed.min(common);
         }
-        target.log.extend(news);
+        target.log.extend(entries);
         target.committed = target.committed.max(committed.min(matching));
     }
 

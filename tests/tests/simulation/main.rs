@@ -36,7 +36,7 @@ pub(crate) const TRANSFERS: u64 = 8;
 pub(crate) const CLUSTER: ClusterId = ClusterId([9; 16]);
 
 /// The number of events with faults, and the maximum number after them until the world is idle.
-const TROUBLED_EVENTS: u64 = 4_000;
+const FAULTY_EVENTS: u64 = 4_000;
 const HEALED_EVENTS: u64 = 100_000;
 /// How long seeds are tried.
 const SECONDS: u64 = 20;
@@ -63,7 +63,7 @@ struct Report {
 
 fn run(seed: u64, bug: Bug) -> Report {
     let mut world = World::new(seed, bug);
-    for _ in 0..TROUBLED_EVENTS {
+    for _ in 0..FAULTY_EVENTS {
         world.step();
     }
     world.heal();
@@ -96,7 +96,7 @@ fn number(name: &str) -> Option<u64> {
 }
 
 /// Runs a seed. If it fails, prints how to reproduce it.
-fn run_or_say(seed: u64) -> Report {
+fn run_or_report(seed: u64) -> Report {
     match catch_unwind(AssertUnwindSafe(|| run(seed, Bug::None))) {
         Ok(report) => report,
         Err(panic) => {
@@ -112,7 +112,7 @@ fn run_or_say(seed: u64) -> Report {
 #[test]
 fn the_same_seed_twice_gives_the_same_trace() {
     for seed in 0..5 {
-        assert_eq!(run_or_say(seed), run_or_say(seed), "seed {seed}");
+        assert_eq!(run_or_report(seed), run_or_report(seed), "seed {seed}");
     }
 }
 
@@ -127,7 +127,7 @@ fn seeds() {
     let (mut runs, mut applied, mut done, mut unknown) = (0, 0, 0, 0);
     let (mut moved, mut past) = (0, 0);
     for seed in seeds {
-        let report = run_or_say(seed);
+        let report = run_or_report(seed);
         runs += 1;
         applied += report.applied;
         done += report.done;

@@ -57,7 +57,7 @@ pub(crate) fn causes_come_first(shards: &[&Shard]) {
 
 impl Past {
     /// Samples an instance on a replica that has just applied this entry.
-    pub(crate) fn look(&mut self, number: usize, shard: &Shard, index: u64) {
+    pub(crate) fn sample(&mut self, number: usize, shard: &Shard, index: u64) {
         if !index.is_multiple_of(EVERY) {
             return;
         }
@@ -68,8 +68,8 @@ impl Past {
         };
         let view = &all[at as usize];
         if let Some(run) = &view.snapshot {
-            let moment = (number, view.address.clone(), view.step);
-            self.0.insert(moment, run.clone());
+            let key = (number, view.address.clone(), view.step);
+            self.0.insert(key, run.clone());
         }
     }
 

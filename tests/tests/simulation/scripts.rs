@@ -180,7 +180,7 @@ pub(crate) fn tag(body: &Body) -> Option<String> {
 }
 
 /// Returns whether a message requests a failure or a thrown error.
-pub(crate) fn is_told_to_end(body: &Body) -> bool {
+pub(crate) fn requests_failure(body: &Body) -> bool {
     json_of(body).is_some_and(|json| matches!(json["end"].as_str(), Some("fail" | "trap")))
 }
 

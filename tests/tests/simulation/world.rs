@@ -12,7 +12,7 @@ use cluster::{Command, EntryStamp, Shard, ShardIdentity};
 use transport::{Incarnation, Namespace, ShardId};
 
 use crate::backup::Backup;
-use crate::bus::{Bus, Packet, ReplyTo, Weather};
+use crate::bus::{Bus, Conditions, Packet, ReplyTo};
 use crate::client::{Client, Gateway};
 use crate::driver::{self, Driver};
 use crate::group::{Group, group_id};
@@ -62,7 +62,7 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new(seed: u64, bug: Bug) -> World {
         let mut random = Random::new(seed);
-        let weather = Weather {
+        let conditions = Conditions {
             lost_percent: random.below(25),
             repeated_percent: random.below(25),
             delay_ms_max: 1 + random.below(40),
@@ -76,7 +76,7 @@ impl World {
         let stores = || MemoryStores::new(FlushMode::OnDemand);
         let mut world = World {
             now_ms: 1_000_000,
-            bus: Bus::new(weather),
+            bus: Bus::new(conditions),
             groups: (0..SHARDS)
                 .map(|shard| Group::new(identity(shard), NODES))
                 .collect(),
@@ -110,7 +110,7 @@ impl World {
         world
     }
 
-    pub(crate) fn say(&mut self, line: &str) {
+    pub(crate) fn record(&mut self, line: &str) {
         self.lines += 1;
         self.trace.update(line.as_bytes());
         self.trace.update(b"\n");
@@ -130,14 +130,14 @@ impl World {
             70..=79 => self.flush(),
             80..=92 => self.apply(),
             93..=95 => self.flush_store(),
-            _ => self.trouble(),
+            _ => self.inject_fault(),
         }
     }
 
-    fn trouble(&mut self) {
+    fn inject_fault(&mut self) {
         if self.healed {
-            self.ask_for_cuts();
-            return self.elect_where_nobody_leads();
+            self.request_cuts();
+            return self.elect_missing_leaders();
         }
         let node = self.random.below(NODES as u64) as usize;
         match self.random.below(20) {
@@ -145,28 +145,28 @@ impl World {
             1..=4 if !self.alive[node] => self.start(node),
             5 => self.elect(),
             6 => self.begin_backup(),
-            7..=9 => self.ask_for_cuts(),
+            7..=9 => self.request_cuts(),
             10 => self.migrate(),
-            _ => self.elect_where_nobody_leads(),
+            _ => self.elect_missing_leaders(),
         }
     }
 
     /// Migrates the running tills to the other version of their script.
     fn migrate(&mut self) {
         self.version += 1;
-        self.say(&format!("migrate {}", self.version));
+        self.record(&format!("migrate {}", self.version));
         for group in &mut self.groups {
             let leader = group.leader().map(|at| &mut group.replicas[at]);
             if let Some(leader) = leader.and_then(|replica| replica.leader.as_mut()) {
-                leader.ask(scripts::migrate(self.version).to_vec(), ReplyTo::Nobody);
+                leader.propose(scripts::migrate(self.version).to_vec(), ReplyTo::None);
             }
         }
     }
 
     pub(crate) fn heal(&mut self) {
-        self.say("heal");
+        self.record("heal");
         self.healed = true;
-        self.bus.weather = Weather {
+        self.bus.conditions = Conditions {
             lost_percent: 0,
             repeated_percent: 5,
             delay_ms_max: 10,
@@ -179,7 +179,7 @@ impl World {
     }
 
     fn start(&mut self, node: usize) {
-        self.say(&format!("start {node}"));
+        self.record(&format!("start {node}"));
         self.alive[node] = true;
         self.gateways[node].incarnation += 1;
         self.gateways[node].sequence = 0;
@@ -202,7 +202,7 @@ impl World {
         if !self.alive[node] || up <= NODES / 2 {
             return;
         }
-        self.say(&format!("crash {node}"));
+        self.record(&format!("crash {node}"));
         self.alive[node] = false;
         let lies = self.bug == Bug::LyingDisk;
         let seed = self.random.next();
@@ -213,7 +213,7 @@ impl World {
         // The requests in its gateway are lost.
         for client in &mut self.clients {
             if client.gateway == node && client.current.is_some() {
-                client.give_up(&mut self.random, &mut self.gateways, self.now_ms);
+                client.abandon(&mut self.random, &mut self.gateways, self.now_ms);
             }
         }
     }
@@ -233,17 +233,17 @@ impl World {
             .collect();
         let stamp = self.stamp(node);
         if self.groups[shard].elect(node, &reaches, stamp) {
-            self.say(&format!("elect {shard} {node}"));
+            self.record(&format!("elect {shard} {node}"));
         }
     }
 
-    fn elect_where_nobody_leads(&mut self) {
+    fn elect_missing_leaders(&mut self) {
         for shard in 0..self.groups.len() {
             if self.groups[shard].leader().is_none() {
                 let node = self.random.below(NODES as u64) as usize;
                 let stamp = self.stamp(node);
                 if self.groups[shard].elect(node, &[true; NODES], stamp) {
-                    self.say(&format!("elect {shard} {node}"));
+                    self.record(&format!("elect {shard} {node}"));
                 }
             }
         }
@@ -256,12 +256,12 @@ impl World {
         match &mut client.current {
             None if client.left > 0 => client.begin(random, gateways, self.now_ms),
             None => {}
-            Some(current) if current.gives_up_ms <= self.now_ms => {
-                client.give_up(random, gateways, self.now_ms);
+            Some(current) if current.deadline_ms <= self.now_ms => {
+                client.abandon(random, gateways, self.now_ms);
             }
-            Some(current) if current.again_ms <= self.now_ms => {
-                current.again_ms = self.now_ms + 20 + random.below(60);
-                let packet = Packet::Ask {
+            Some(current) if current.retry_ms <= self.now_ms => {
+                current.retry_ms = self.now_ms + 20 + random.below(60);
+                let packet = Packet::Request {
                     shard: crate::client::home(&current.transfer.to),
                     node: random.below(NODES as u64) as usize,
                     commands: vec![current.command.clone()],
@@ -272,7 +272,7 @@ impl World {
                 };
                 let line = format!("client {at} asks {}", current.transfer.tag);
                 self.bus.send(random, self.now_ms, &packet);
-                self.say(&line);
+                self.record(&line);
             }
             Some(_) => {}
         }
@@ -283,7 +283,7 @@ impl World {
             return;
         };
         match packet {
-            Packet::Ask {
+            Packet::Request {
                 shard,
                 node,
                 commands,
@@ -291,25 +291,25 @@ impl World {
             } => {
                 let replica = &mut self.groups[shard as usize].replicas[node];
                 match &mut replica.leader {
-                    Some(leader) if leader.pending.len() < 64 => leader.ask(commands, reply_to),
-                    _ => self.answer(reply_to, None),
+                    Some(leader) if leader.pending.len() < 64 => leader.propose(commands, reply_to),
+                    _ => self.respond(reply_to, None),
                 }
             }
-            Packet::Answer { to, outcome } => self.answered(to, outcome),
+            Packet::Response { to, outcome } => self.on_response(to, outcome),
         }
     }
 
-    fn answer(&mut self, to: ReplyTo, outcome: Option<Outcome>) {
-        if !matches!(to, ReplyTo::Nobody) {
-            let packet = Packet::Answer { to, outcome };
+    fn respond(&mut self, to: ReplyTo, outcome: Option<Outcome>) {
+        if !matches!(to, ReplyTo::None) {
+            let packet = Packet::Response { to, outcome };
             self.bus.send(&mut self.random, self.now_ms, &packet);
         }
     }
 
-    fn answered(&mut self, to: ReplyTo, outcome: Option<Outcome>) {
+    fn on_response(&mut self, to: ReplyTo, outcome: Option<Outcome>) {
         match (to, outcome) {
             (ReplyTo::Gateway { client, request }, outcome) => {
-                self.clients[client].answered(request, outcome);
+                self.clients[client].on_response(request, outcome);
             }
             (
                 ReplyTo::Channel {
@@ -326,7 +326,7 @@ impl World {
                 if let Some(leader) = &mut replica.leader {
                     let marks = self.bug != Bug::UnmarkedAcknowledgements;
                     let acked = driver::acked(target, Incarnation(1), next);
-                    leader.ask(marked(if marks { cut } else { 0 }, acked), ReplyTo::Nobody);
+                    leader.propose(marked(if marks { cut } else { 0 }, acked), ReplyTo::None);
                 }
             }
             _ => {}
@@ -368,7 +368,7 @@ impl World {
             let answers = driver.answers(&mut self.random, silent_percent);
             for command in due.into_iter().chain(answers) {
                 commands.push(command);
-                replies.push(ReplyTo::Nobody);
+                replies.push(ReplyTo::None);
             }
             let from = (shard as u32, node);
             let marks = self.bug != Bug::UnmarkedParcels;
@@ -378,7 +378,7 @@ impl World {
         }
         if !commands.is_empty() {
             self.groups[shard].append(node, stamp, commands, replies);
-            self.say(&format!("append {shard} {node}"));
+            self.record(&format!("append {shard} {node}"));
         }
     }
 
@@ -419,7 +419,7 @@ impl World {
             self.applied += 1;
             let applier = replica.shard.as_ref().unwrap();
             let hash = applier.state_hash();
-            self.past.look(shard, applier, index);
+            self.past.sample(shard, applier, index);
             let mut replies = Vec::new();
             if let Some(leader) = &mut replica.leader {
                 replies = leader.waiting.remove(&index).unwrap_or_default();
@@ -429,9 +429,9 @@ impl World {
             }
             let outcomes = applied.outcomes;
             for (reply, outcome) in replies.into_iter().zip(&outcomes) {
-                self.answer(reply, Some(outcome.clone()));
+                self.respond(reply, Some(outcome.clone()));
             }
-            self.say(&format!("apply {shard} {node} {index} {hash}"));
+            self.record(&format!("apply {shard} {node} {index} {hash}"));
             let key = (shard as u32, index);
             let moved = &mut self.moved;
             let agreed = self.agreed.entry(key).or_insert_with(|| {
@@ -482,7 +482,7 @@ impl World {
                 Command::Activate(activate.clone()),
             ];
             commands.extend(scripts::deploy());
-            let replies = vec![ReplyTo::Nobody; commands.len()];
+            let replies = vec![ReplyTo::None; commands.len()];
             group.append(0, stamp, commands, replies);
             (0..NODES).for_each(|node| group.replicate(0, node, 10));
             (0..NODES).for_each(|node| group.flush(node));
@@ -504,10 +504,11 @@ impl World {
                 && group.replicas.iter().all(|replica| {
                     replica.applied == leader.log.len() && replica.log.len() == leader.log.len()
                 })
-                && leader
-                    .shard
-                    .as_ref()
-                    .is_some_and(|shard| shard.rebuild_actions().is_ok_and(|owed| owed.is_empty()))
+                && leader.shard.as_ref().is_some_and(|shard| {
+                    shard
+                        .rebuild_actions()
+                        .is_ok_and(|pending_actions| pending_actions.is_empty())
+                })
         };
         self.bus.is_empty()
             && self.is_cut_everywhere()

@@ -11,9 +11,9 @@ use crate::sources::{all, report, rust};
 fn every_error_code_has_a_page() {
     let pages = pages();
     let mut found = Vec::new();
-    for (code, place) in codes() {
+    for (code, location) in codes() {
         if !pages.contains(&code) {
-            found.push(format!("{code} ({place}): write docs/errors/{code}.md"));
+            found.push(format!("{code} ({location}): write docs/errors/{code}.md"));
         }
     }
     report("error codes without a page", &found);
@@ -28,7 +28,7 @@ fn every_page_explains_a_code_that_is_used() {
 }
 
 #[test]
-fn every_page_says_why_and_what_to_do() {
+fn every_page_has_the_standard_sections() {
     let mut found = Vec::new();
     for source in all()
         .iter()
@@ -118,7 +118,7 @@ fn is_code(text: &str) -> bool {
 }
 
 #[test]
-fn codes_are_told_from_other_text() {
+fn codes_are_distinguished_from_other_strings() {
     assert!(
         ["E0203", "E-internal", "E-no-quorum"]
             .iter()

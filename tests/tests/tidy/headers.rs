@@ -15,12 +15,12 @@ fn every_rust_file_opens_with_a_header() {
 
 #[test]
 fn every_source_file_is_named_after_its_job() {
-    const ANYTHING: [&str; 6] = ["common", "helpers", "manager", "misc", "util", "utils"];
+    const GENERIC_NAMES: [&str; 6] = ["common", "helpers", "manager", "misc", "util", "utils"];
     let mut found = Vec::new();
     for source in rust() {
         let inside = source.path.split_once("/src/").map(|(_, inside)| inside);
         let mut names = inside.unwrap_or_default().split(['/', '.']);
-        if names.any(|name| ANYTHING.contains(&name)) {
+        if names.any(|name| GENERIC_NAMES.contains(&name)) {
             found.push(source.path);
         }
     }

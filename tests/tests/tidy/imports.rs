@@ -20,11 +20,11 @@ pub(crate) struct Import {
 }
 
 /// Returns the imports between the modules below one `src` directory.
-pub(crate) fn imports(folder: &str, sources: &[Source]) -> Vec<Import> {
+pub(crate) fn imports(directory: &str, sources: &[Source]) -> Vec<Import> {
     let mut modules: BTreeMap<Module, (&str, Vec<String>)> = BTreeMap::new();
     let mut tests: Vec<Module> = Vec::new();
     for source in sources {
-        let Some(module) = module_of(folder, &source.path) else {
+        let Some(module) = module_of(directory, &source.path) else {
             continue;
         };
         let tokens = tokens(&scan(&source.text).code);
@@ -67,8 +67,8 @@ fn below(module: &[String], name: &str) -> Module {
 }
 
 /// Returns the module that a file defines, or `None` for another crate or an extra binary.
-fn module_of(folder: &str, path: &str) -> Option<Module> {
-    let inside = path.strip_prefix(folder)?.strip_prefix('/')?;
+fn module_of(directory: &str, path: &str) -> Option<Module> {
+    let inside = path.strip_prefix(directory)?.strip_prefix('/')?;
     let mut module: Module = inside
         .strip_suffix(".rs")?
         .split('/')
@@ -147,14 +147,14 @@ fn item_length(tokens: &[String]) -> usize {
 }
 
 /// A path as written in the source.
-struct Written {
+struct SourcePath {
     path: Vec<String>,
     /// The name that a `use` binds.
     alias: Option<String>,
     is_use: bool,
 }
 
-fn paths_in(code: &[String]) -> Vec<Written> {
+fn paths_in(code: &[String]) -> Vec<SourcePath> {
     let mut found = Vec::new();
     let mut at = 0;
     while at < code.len() {
@@ -179,7 +179,7 @@ fn tree(
     at: &mut usize,
     before: &[String],
     is_use: bool,
-    found: &mut Vec<Written>,
+    found: &mut Vec<SourcePath>,
 ) {
     let mut path = before.to_vec();
     while let Some(token) = code.get(*at) {
@@ -210,7 +210,7 @@ fn tree(
         alias = code.get(*at + 1).cloned();
         *at += 2;
     }
-    found.push(Written {
+    found.push(SourcePath {
         path,
         alias,
         is_use,
@@ -250,11 +250,11 @@ fn defined(
         let Some(name) = path.get(modules).cloned() else {
             return (path, String::new());
         };
-        let Some(passed_on) = names.get(&path[..=modules]) else {
+        let Some(reexport) = names.get(&path[..=modules]) else {
             path.truncate(modules);
             return (path, name);
         };
-        path = [passed_on, &path[modules + 1..]].concat();
+        path = [reexport, &path[modules + 1..]].concat();
     }
     (path, String::new())
 }

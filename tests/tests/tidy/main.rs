@@ -1,9 +1,10 @@
 //! Checks of the source tree: dependencies, import cycles, sizes, headers, error pages, links and forbidden strings.
 #![allow(clippy::unwrap_used)]
 
-mod circles;
-mod edges;
+mod cycles;
+mod dependencies;
 mod error_pages;
+mod forbidden_strings;
 mod headers;
 mod imports;
 mod licences;
@@ -11,4 +12,3 @@ mod links;
 mod scan;
 mod sizes;
 mod sources;
-mod words;

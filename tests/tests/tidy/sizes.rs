@@ -9,7 +9,7 @@ const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
 /// The limit for a crate's `src` directory, which should give an overview at a glance.
 const ROOT_FILES_MAX: usize = 20;
-const FOLDER_FILES_MAX: usize = 40;
+const DIRECTORY_FILES_MAX: usize = 40;
 
 #[test]
 fn no_file_is_too_long() {
@@ -41,20 +41,20 @@ fn no_function_is_too_long() {
 }
 
 #[test]
-fn no_folder_has_too_many_files() {
+fn no_directory_has_too_many_files() {
     let mut files: BTreeMap<String, usize> = BTreeMap::new();
     for source in rust() {
-        let (folder, _) = source.path.rsplit_once('/').unwrap_or_default();
-        *files.entry(folder.to_owned()).or_default() += 1;
+        let (directory, _) = source.path.rsplit_once('/').unwrap_or_default();
+        *files.entry(directory.to_owned()).or_default() += 1;
     }
     let mut found = Vec::new();
-    for (folder, count) in &files {
-        let most = match folder.ends_with("/src") {
+    for (directory, count) in &files {
+        let most = match directory.ends_with("/src") {
             true => ROOT_FILES_MAX,
-            false => FOLDER_FILES_MAX,
+            false => DIRECTORY_FILES_MAX,
         };
         if *count > most {
-            found.push(format!("{folder}: {count} files, the limit is {most}"));
+            found.push(format!("{directory}: {count} files, the limit is {most}"));
         }
     }
     report(

@@ -43,8 +43,8 @@ pub(crate) fn rust() -> Vec<Source> {
 }
 
 /// Panics with a list of the findings, if there are any.
-pub(crate) fn report(what: &str, found: &[String]) {
-    assert!(found.is_empty(), "{what}:\n  {}", found.join("\n  "));
+pub(crate) fn report(description: &str, found: &[String]) {
+    assert!(found.is_empty(), "{description}:\n  {}", found.join("\n  "));
 }
 
 fn from_git(root: &Path) -> Option<Vec<String>> {
@@ -71,16 +71,16 @@ fn from_git(root: &Path) -> Option<Vec<String>> {
 
 fn from_disk(root: &Path) -> Vec<String> {
     const BUILD_OUTPUT: [&str; 5] = ["target", ".git", ".cache", ".troupe", "node_modules"];
-    let mut folders = vec![root.to_path_buf()];
+    let mut directories = vec![root.to_path_buf()];
     let mut paths = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(&folder).unwrap() {
+    while let Some(directory) = directories.pop() {
+        for entry in std::fs::read_dir(&directory).unwrap() {
             let entry = entry.unwrap();
             if BUILD_OUTPUT.iter().any(|name| entry.file_name() == *name) {
                 continue;
             }
             if entry.file_type().unwrap().is_dir() {
-                folders.push(entry.path());
+                directories.push(entry.path());
             } else {
                 let path = entry.path();
                 let relative = path.strip_prefix(root).unwrap();

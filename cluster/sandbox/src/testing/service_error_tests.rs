@@ -38,6 +38,7 @@ fn a_timeout_reaches_otherwise() {
     shop.advance(20_499).unwrap();
     assert_eq!(shop.status(), Status::Waiting);
     shop.advance(1).unwrap();
-    let error = json!({ "code": "E0317", "message": "timed out waiting for a reply", "passing": true });
+    let error =
+        json!({ "code": "E0317", "message": "timed out waiting for a reply", "passing": true });
     assert_eq!(shop.result(), Some(json!({ "error": error })));
 }

@@ -3,10 +3,10 @@
 mod slow_readers;
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Ended, HttpClient, Options, troupe};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::cluster::{Cluster, CommandOutput, HttpClient, Options, troupe};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const SCRIPT: (&str, &str) = (
     "runaway.js",
@@ -21,7 +21,7 @@ fn four_shards() -> Options {
     }
 }
 
-fn run(cluster: &Cluster, arguments: &[&str]) -> Ended {
+fn run(cluster: &Cluster, arguments: &[&str]) -> CommandOutput {
     let url = cluster.any().url();
     troupe(&[arguments, &["--url", &url]].concat())
 }
@@ -35,7 +35,7 @@ fn backlog_of_tree(http: &HttpClient) -> Option<Value> {
 
 #[test]
 fn multiplying_children_are_paused_and_killed_across_a_failover() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &four_shards()) else {
         return;
     };
@@ -45,7 +45,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let quota = ["quota", "set", "--turns-per-second", "2"];
     run(&cluster, &quota).expect_code(0);
     run(&cluster, &["start", "Tree"]).expect_code(0);
-    until("the quota to throttle the tree", PATIENCE, || {
+    until("the quota to throttle the tree", TIMEOUT, || {
         backlog_of_tree(&http).filter(|tree| tree["quota"] == "turns_per_second")
     });
     run(&cluster, &["pause", "--all", "Tree"]).expect_code(0);
@@ -62,17 +62,17 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let killed = run(&cluster, &["kill", "--all", "Tree", "-o", "json"]).expect_code(0);
     assert!(killed.json()["queued"].as_u64().unwrap() > 0);
     // A start that survived would multiply again, and its queue would never be empty.
-    assert_eventually("the queue of children to empty", PATIENCE, || {
+    assert_eventually("the queue of children to empty", TIMEOUT, || {
         backlog_of_tree(&http).filter(Value::is_null)
     });
     let unknown = http.post("/v1/workers/Trees/kill", &Value::Null);
     unknown.expect_problem(404, "E-unknown-worker");
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
 }
 
 #[test]
 fn the_quota_of_instances_counts_all_shards_of_one_namespace() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&four_shards());
     cluster.deploy(&[SCRIPT]);
     let http = cluster.any().http();
@@ -98,7 +98,7 @@ fn the_quota_of_instances_counts_all_shards_of_one_namespace() {
     killed.prints(&["6 instances of Echo"]);
     until(
         "the shards to learn that the quota has freed up",
-        PATIENCE,
+        TIMEOUT,
         || (start(6).status < 300).then_some(()),
     );
 }

@@ -6,9 +6,9 @@ use std::net::TcpStream;
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options};
-use tests::wait::PATIENCE;
+use tests::wait::TIMEOUT;
 
-use crate::alone;
+use crate::reserve_machine;
 
 /// Emits each message twenty times.
 const EMITTER: (&str, &str) = (
@@ -33,7 +33,7 @@ const GROWTH_BYTES_MAX: u64 = 64 << 20;
 /// Opens an emitter's outbox stream and reads only the status line.
 fn follow(address: &str, emitter: usize) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let path = format!("/v1/workers/Emitter/instances/e{emitter}/outbox");
     let request =
         format!("GET {path} HTTP/1.1\r\nhost: {address}\r\naccept: text/event-stream\r\n\r\n");
@@ -46,7 +46,7 @@ fn follow(address: &str, emitter: usize) -> TcpStream {
 
 #[test]
 fn readers_that_do_not_read_cost_little_and_miss_nothing() {
-    let _turn = alone();
+    let _guard = reserve_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[EMITTER]);
     let node = cluster.any();

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 
-use crate::turn;
+use crate::share_machine;
 
 const ITEM: (&str, &str) = (
     "item.js",
@@ -11,8 +11,8 @@ const ITEM: (&str, &str) = (
 );
 
 #[test]
-fn verify_says_when_it_takes_a_sample() {
-    let _turn = turn();
+fn verify_reports_sampling() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[ITEM]);
     let (node, url) = (cluster.any().http(), cluster.any().url());
@@ -32,7 +32,7 @@ fn verify_says_when_it_takes_a_sample() {
 #[test]
 fn dead_letters_beyond_the_size_of_a_page_are_listed() {
     const LETTERS: usize = 32;
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[ITEM]);
     let node = cluster.any().http();

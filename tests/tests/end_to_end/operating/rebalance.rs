@@ -4,63 +4,63 @@ use std::time::Duration;
 
 use tests::cluster::{Cluster, MemberView, Options, View, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Adds that show that the cluster works.
 const PROGRESS: u64 = 100;
 /// The timeout for shard moves and for progress during them.
-const MOVES: Duration = Duration::from_secs(180);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 /// The number of shards to transfer: more than one node's share of sixteen.
-const ASKED: u32 = 9;
+const TRANSFERRED: u32 = 9;
 
 #[test]
-fn leads_are_handed_over_on_request_and_spread_again() {
-    let _turn = turn();
+fn leadership_is_transferred_and_rebalanced() {
+    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.deploy(&[(FILE, WORKER)]);
     let mut oracle = Oracle::start(&cluster.urls(), Load::seeded());
-    oracle.await_progress(PROGRESS, MOVES);
-    refuses_what_cannot_be(&cluster);
+    oracle.await_progress(PROGRESS, MOVE_TIMEOUT);
+    assert_invalid_transfers_fail(&cluster);
     let url = cluster.nodes[0].url();
 
     oracle.mark("leadership is transferred shard by shard");
-    for shard in 0..ASKED {
+    for shard in 0..TRANSFERRED {
         let shard = shard.to_string();
-        let asked = ["cluster", "transfer", "--shard", &shard, "--to", "node-3"];
-        let done = troupe(&[&asked[..], &["--url", &url]].concat());
+        let request = ["cluster", "transfer", "--shard", &shard, "--to", "node-3"];
+        let done = troupe(&[&request[..], &["--url", &url]].concat());
         done.expect_code(0)
             .prints(&[&format!("node-3 leads shard {shard}")]);
     }
-    oracle.await_progress(PROGRESS, MOVES);
-    await_asked_leads(&cluster);
+    oracle.await_progress(PROGRESS, MOVE_TIMEOUT);
+    await_requested_leaders(&cluster);
 
     oracle.mark("their node is lost and comes back");
     cluster.nodes[2].kill();
-    until("others to lead", MOVES, || {
+    until("others to lead", MOVE_TIMEOUT, || {
         let view = view(&cluster.nodes[0])?;
-        (0..ASKED)
+        (0..TRANSFERRED)
             .all(|shard| view.leader_of(shard).is_some_and(|name| name != "node-3"))
             .then_some(())
     });
-    oracle.await_progress(PROGRESS, MOVES);
+    oracle.await_progress(PROGRESS, MOVE_TIMEOUT);
     cluster.nodes[2].restart();
-    await_asked_leads(&cluster);
+    await_requested_leaders(&cluster);
 
     oracle.mark("a rebalance spreads them");
-    let ask = |more: &[&str]| {
+    let rebalance = |more: &[&str]| {
         let done = troupe(&[&["cluster", "rebalance", "--url", &url], more].concat());
         done.expect_code(0)
     };
-    ask(&["--dry-run"]).prints(&["SHARD", "node-3 to node-"]);
-    await_asked_leads(&cluster);
-    let asked = ask(&["--no-wait", "--output", "json"]).json();
-    let changes = asked["changes"].as_array().expect("a list of changes");
-    assert!(!changes.is_empty(), "{asked}");
-    until("leaders to be balanced", MOVES, || {
+    rebalance(&["--dry-run"]).prints(&["SHARD", "node-3 to node-"]);
+    await_requested_leaders(&cluster);
+    let request = rebalance(&["--no-wait", "--output", "json"]).json();
+    let changes = request["changes"].as_array().expect("a list of changes");
+    assert!(!changes.is_empty(), "{request}");
+    until("leaders to be balanced", MOVE_TIMEOUT, || {
         let view = view(&cluster.nodes[0])?;
         view.nodes.iter().all(|node| node.leads >= 5).then_some(())
     });
@@ -73,33 +73,37 @@ fn leads_are_handed_over_on_request_and_spread_again() {
     assert!(load(&now(&cluster)) > 0, "no load is reported");
     let status = troupe(&["cluster", "status", "--url", &url]);
     status.expect_code(0).prints(&["LOAD", "MOVES"]);
-    oracle.await_progress(PROGRESS, MOVES);
+    oracle.await_progress(PROGRESS, MOVE_TIMEOUT);
     let verdict = oracle.finish();
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
     verdict.assert_holds();
 }
 
 /// Waits until node-3 leads every transferred shard.
-fn await_asked_leads(cluster: &Cluster) {
-    until("node-3 to lead the transferred shards", MOVES, || {
-        let view = view(&cluster.nodes[0])?;
-        (0..ASKED)
-            .all(|shard| view.leader_of(shard) == Some("node-3"))
-            .then_some(())
-    });
+fn await_requested_leaders(cluster: &Cluster) {
+    until(
+        "node-3 to lead the transferred shards",
+        MOVE_TIMEOUT,
+        || {
+            let view = view(&cluster.nodes[0])?;
+            (0..TRANSFERRED)
+                .all(|shard| view.leader_of(shard) == Some("node-3"))
+                .then_some(())
+        },
+    );
 }
 
 fn now(cluster: &Cluster) -> View {
-    until("the cluster status", PATIENCE, || view(&cluster.nodes[0]))
+    until("the cluster status", TIMEOUT, || view(&cluster.nodes[0]))
 }
 
-fn refuses_what_cannot_be(cluster: &Cluster) {
+fn assert_invalid_transfers_fail(cluster: &Cluster) {
     let url = cluster.nodes[0].url();
-    let refused = |shard: &str, to: &str| {
-        let asked = ["cluster", "transfer", "--shard", shard, "--to", to];
-        let done = troupe(&[&asked[..], &["--url", &url]].concat());
+    let rejected = |shard: &str, to: &str| {
+        let request = ["cluster", "transfer", "--shard", shard, "--to", to];
+        let done = troupe(&[&request[..], &["--url", &url]].concat());
         done.expect_code(1).stderr
     };
-    assert!(refused("999", "node-1").contains("E-shard-unknown"));
-    assert!(refused("0", "nobody").contains("E-member-unknown"));
+    assert!(rejected("999", "node-1").contains("E-shard-unknown"));
+    assert!(rejected("0", "nobody").contains("E-member-unknown"));
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 
-use crate::turn;
+use crate::share_machine;
 
 const PURSE: (&str, &str) = (
     "purse.js",
@@ -14,7 +14,7 @@ const PURSE: (&str, &str) = (
 
 #[test]
 fn a_bad_message_that_waited_does_not_make_a_restart_fail() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[PURSE]);
     let url = cluster.any().url();
@@ -29,7 +29,7 @@ fn a_bad_message_that_waited_does_not_make_a_restart_fail() {
 
 #[test]
 fn a_request_that_is_repeated_with_its_key_restarts_once() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[PURSE]);
     let node = cluster.any().http();

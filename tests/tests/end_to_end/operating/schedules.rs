@@ -2,9 +2,9 @@
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 const REPORT: (&str, &str) = (
     "report.js",
@@ -14,8 +14,8 @@ export const Plain = act(() => noop())
 );
 
 #[test]
-fn an_operator_steers_a_schedule() {
-    let _turn = turn();
+fn a_schedule_is_paused_resumed_and_triggered() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[REPORT]);
     let url = cluster.any().url();
@@ -39,14 +39,14 @@ fn an_operator_steers_a_schedule() {
         (got.code == 0).then(|| got.json()["status"].clone())
     };
     let is_done = |run: &str| status(run) == Some(json!("completed"));
-    assert_eventually("the end of the run", PATIENCE, || {
+    assert_eventually("the end of the run", TIMEOUT, || {
         is_done(run.as_str().unwrap()).then_some(())
     });
 }
 
 #[test]
 fn runs_for_past_times_are_started_once() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[REPORT]);
     let url = cluster.any().url();
@@ -65,7 +65,7 @@ fn runs_for_past_times_are_started_once() {
     let (from, to) = ("2026-01-01T00:00:00Z", "2026-03-01T06:00:00Z");
     let started = backfill("Report", from, to).expect_code(0);
     assert_eq!(started.stdout.lines().collect::<Vec<_>>(), expected);
-    assert_eventually("a run for each time", PATIENCE, || {
+    assert_eventually("a run for each time", TIMEOUT, || {
         (runs().len() == 3).then_some(())
     });
     let before = runs();
@@ -76,7 +76,7 @@ fn runs_for_past_times_are_started_once() {
         again.stderr
     );
     backfill("Report", "2026-04-01T00:00:00Z", "2026-04-01T06:00:00Z").expect_code(0);
-    assert_eventually("a run for the next time", PATIENCE, || {
+    assert_eventually("a run for the next time", TIMEOUT, || {
         (runs().len() == 4).then_some(())
     });
     assert!(before.iter().all(|run| runs().contains(run)));

@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 /// Transfers between accounts, with delays and random ids.
 pub(super) const BANK: &str = "
@@ -42,8 +42,8 @@ fn sum(forked: &Value, side: &str) -> i64 {
 }
 
 #[test]
-fn a_life_without_a_change_is_the_same_from_every_step_on() {
-    let _turn = turn();
+fn an_unchanged_fork_matches_history_from_every_step() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -58,7 +58,7 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
     }
     let last = transfer("ann", "carl", 40, "outcome").expect(200);
     let last = last.text_of("instance");
-    assert_eventually("all money to arrive", PATIENCE, || {
+    assert_eventually("all money to arrive", TIMEOUT, || {
         let page = node.get("/v1/workers/Account/instances").expect(200).body;
         let instances = page["instances"].as_array().unwrap().iter();
         let steps: u64 = instances.map(|one| one["step"].as_u64().unwrap()).sum();
@@ -101,8 +101,8 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
 }
 
 #[test]
-fn what_cannot_be_forked_is_said() {
-    let _turn = turn();
+fn invalid_forks_and_unanswered_calls_are_reported() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let endless = "export const Clock = act(() => whileLoop(() => delay(1)), { daemon: true });
 export const Asks = act(() => waitFor(m => true, m => call(Nobody, m)));";
@@ -118,8 +118,11 @@ export const Asks = act(() => waitFor(m => true, m => call(Nobody, m)));";
         &json!({ "price": "apples" }),
     );
     let instance = sent.expect(200).text_of("instance");
-    let asked = fork(&cluster, &instance, &json!({ "at": "1", "for_ms": 1000 }));
-    assert_eq!(asked["unanswered"][0]["to"], "Nobody", "{asked:#}");
+    let unanswered = fork(&cluster, &instance, &json!({ "at": "1", "for_ms": 1000 }));
+    assert_eq!(
+        unanswered["unanswered"][0]["to"], "Nobody",
+        "{unanswered:#}"
+    );
     let request = json!({ "at": "1", "for_ms": 1000, "answers": { "Nobody": 3 } });
     let answered = fork(&cluster, &instance, &request);
     assert_eq!(
@@ -130,7 +133,7 @@ export const Asks = act(() => waitFor(m => true, m => call(Nobody, m)));";
 
 #[test]
 fn subscriptions_limits_and_cancels_are_reproduced_and_a_restart_is_reported() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let script = "
 export const Stock = act(() => withState(() => 0, n => whileLoop(() => waitFor(m => true, () => modifyState(n, x => x + 1))), { as: 'n' }), { daemon: true });
@@ -146,12 +149,12 @@ export const Order = act(() => withState(() => 0, seen => sequence([
         &json!({ "key": "1" }),
     )
     .expect(200);
-    assert_eventually("the first value", PATIENCE, || {
+    assert_eventually("the first value", TIMEOUT, || {
         (node.get(order).body["step"] == 3).then_some(())
     });
     node.post("/v1/workers/Stock/messages?wait=turn", &json!({}))
         .expect(200);
-    assert_eventually("the second value", PATIENCE, || {
+    assert_eventually("the second value", TIMEOUT, || {
         (node.get(order).body["state"][0] == 1).then_some(())
     });
     node.delete(&format!("{order}?undo=true&wait=outcome"))

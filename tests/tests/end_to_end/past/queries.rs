@@ -4,10 +4,10 @@ use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Ended, Options, run, troupe_binary};
-use tests::wait::{PATIENCE, until};
+use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const PURSE: &str = "
 export const Purse = act((self, { complete }) => withState(() => ({ coins: 0 }), purse => whileLoop(() => waitFor(m => m.owner, m =>
@@ -15,14 +15,14 @@ export const Purse = act((self, { complete }) => withState(() => ({ coins: 0 }),
     modifyState(purse, computeState([m], m => s => ({ coins: s.coins + m.n }))))))), { daemon: true, key: m => m.owner });
 ";
 
-fn troupe(cluster: &Cluster, arguments: &[&str]) -> Ended {
+fn troupe(cluster: &Cluster, arguments: &[&str]) -> CommandOutput {
     run(Command::new(troupe_binary())
         .env("TROUPE_URL", cluster.any().url())
         .args(arguments))
 }
 
 /// Merges all pages of a query. A slow machine returns more pages.
-fn whole(cluster: &Cluster, mut body: Value) -> Value {
+fn query_all_pages(cluster: &Cluster, mut body: Value) -> Value {
     let node = cluster.any().http();
     let count = |value: &Value| value.as_u64().unwrap_or(0);
     let mut all = json!({ "looked_at": 0, "rows": [], "groups": {} });
@@ -43,7 +43,7 @@ fn whole(cluster: &Cluster, mut body: Value) -> Value {
 
 #[test]
 fn instances_are_found_counted_and_ranked_now_and_then() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("purse.js", PURSE)]);
     let node = cluster.any().http();
@@ -60,7 +60,7 @@ fn instances_are_found_counted_and_ranked_now_and_then() {
         .expect(200)
         .body;
     let then = history["events"][1]["at_ms"].as_u64().unwrap();
-    until("the clock to advance", PATIENCE, || {
+    until("the clock to advance", TIMEOUT, || {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         (now.as_millis() as u64 > then + 1).then_some(())
     });
@@ -68,7 +68,7 @@ fn instances_are_found_counted_and_ranked_now_and_then() {
     give("p8".to_owned(), 0);
     give("late".to_owned(), 1);
 
-    let query = |body: Value| whole(&cluster, body);
+    let query = |body: Value| query_all_pages(&cluster, body);
     let names = |page: &Value| {
         let rows = page["rows"].as_array().unwrap().iter();
         let mut names: Vec<_> = rows
@@ -95,10 +95,10 @@ fn instances_are_found_counted_and_ranked_now_and_then() {
 
     let all = names(&query(json!({ "limit": 7 })));
     assert_eq!(all.len(), 41, "each instance is on one page: {all:?}");
-    is_said_on_the_command_line(&cluster);
+    check_the_command_line(&cluster);
 }
 
-fn is_said_on_the_command_line(cluster: &Cluster) {
+fn check_the_command_line(cluster: &Cluster) {
     let top = troupe(
         cluster,
         &[
@@ -107,7 +107,7 @@ fn is_said_on_the_command_line(cluster: &Cluster) {
     );
     top.expect_code(0)
         .prints(&["Purse/p7  \"p7\"\nPurse/p40  \"p40\""]);
-    for (arguments, says) in [
+    for (arguments, expected) in [
         (["Purse", "--where", "s.a.b"], "threw for every instance"),
         (["Purse", "--where", "s.coins >"], "E-bad-request"),
         (["Purse", "--at", "soon"], "invalid time"),
@@ -115,14 +115,14 @@ fn is_said_on_the_command_line(cluster: &Cluster) {
     ] {
         let ended = troupe(cluster, &[&["query"], &arguments[..]].concat()).expect_code(1);
         assert!(
-            ended.stderr.contains(says),
+            ended.stderr.contains(expected),
             "{arguments:?}: {}",
             ended.stderr
         );
     }
     let none = troupe(cluster, &["list", "Purse", "--status", "failed"]).expect_code(0);
-    let says = "no instance of Purse is failed";
-    assert!(none.stderr.contains(says), "{}", none.stderr);
+    let expected = "no instance of Purse is failed";
+    assert!(none.stderr.contains(expected), "{}", none.stderr);
     let unknown = troupe(cluster, &["list", "Purze", "--status", "failed"]).expect_code(1);
     let guess = "did you mean `Purse`";
     assert!(unknown.stderr.contains(guess), "{}", unknown.stderr);

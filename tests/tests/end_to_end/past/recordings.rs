@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::json;
-use tests::cluster::{Cluster, Ended, Options, run, troupe_binary};
+use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 
-use crate::turn;
+use crate::share_machine;
 
 /// An account that allows an overdraft.
 const BANK: &str = "
@@ -23,7 +23,7 @@ export const Payment = act((self, { complete }) => waitFor(m => m.to, m =>
 ";
 
 /// Returns the script with the bug fixed.
-fn mended() -> String {
+fn fixed() -> String {
     let pays = "modifyState(account, computeState([m], m => s => ({ ...s, balance: s.balance - m.amount }))),
     reply(m, computeState(account, s => ({ paid: true, left: s.balance }))),";
     let checks =
@@ -36,21 +36,21 @@ fn mended() -> String {
     text
 }
 
-fn troupe(cluster: &Cluster, folder: &Path, arguments: &[&str]) -> Ended {
+fn troupe(cluster: &Cluster, directory: &Path, arguments: &[&str]) -> CommandOutput {
     run(Command::new(troupe_binary())
-        .current_dir(folder)
+        .current_dir(directory)
         .env("TROUPE_URL", cluster.any().url())
         .args(arguments))
 }
 
 #[test]
 fn a_payment_that_went_wrong_becomes_a_test() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
-    let folder = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
-    let troupe = |arguments: &[&str]| troupe(&cluster, folder.path(), arguments);
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
+    let troupe = |arguments: &[&str]| troupe(&cluster, directory.path(), arguments);
     write("bank.js", BANK);
     let node = cluster.any().http();
     let pay = |amount: u64| {
@@ -73,7 +73,7 @@ fn a_payment_that_went_wrong_becomes_a_test() {
     recorded
         .expect_code(0)
         .prints(&["overdraft.story.json", "passes"]);
-    let story = std::fs::read_to_string(folder.path().join("overdraft.story.json")).unwrap();
+    let story = std::fs::read_to_string(directory.path().join("overdraft.story.json")).unwrap();
     assert!(!story.contains("ann@example"), "{story}");
     assert!(
         !story.contains("\"amount\":30"),
@@ -91,7 +91,7 @@ fn a_payment_that_went_wrong_becomes_a_test() {
         "+   amount: 121",
     ]);
 
-    write("bank.js", &mended());
+    write("bank.js", &fixed());
     troupe(&["test"])
         .expect_code(1)
         .prints(&["Account/ann at step 3"]);
@@ -115,7 +115,7 @@ test('an account is not overdrawn', async () => {
 
 #[test]
 fn the_cause_of_a_wrong_payment_is_found_in_another_worker() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -142,7 +142,7 @@ fn the_cause_of_a_wrong_payment_is_found_in_another_worker() {
     debug("at 2; in; next; next; out; changed balance")
         .expect_code(0)
         .prints(&["modifyState(account", "balance 100 → 70", "step 2 of 4"]);
-    for (words, says) in [
+    for (words, expected) in [
         ("frist s", "`first`"),
         ("first s.a.b", "throws"),
         ("first (() => { while (true) {} })()", "instructions"),
@@ -151,13 +151,13 @@ fn the_cause_of_a_wrong_payment_is_found_in_another_worker() {
         ("at soon", "is not a step, time or message id"),
     ] {
         let ended = debug(words).expect_code(1);
-        assert!(ended.stderr.contains(says), "{words}: {}", ended.stderr);
+        assert!(ended.stderr.contains(expected), "{words}: {}", ended.stderr);
     }
 }
 
 #[test]
-fn what_cannot_be_recorded_is_said() {
-    let _turn = turn();
+fn invalid_recording_requests_are_rejected() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -193,13 +193,13 @@ export const Order = act((self, { complete }) => withState(() => ({ sum: 0 }), o
 ";
 
 #[test]
-fn a_test_says_before_a_deploy_whether_a_running_order_takes_a_script() {
-    let _turn = turn();
+fn to_survive_predicts_whether_a_running_order_can_migrate() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("orders.js", ORDER)]);
-    let folder = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
-    let troupe = |arguments: &[&str]| troupe(&cluster, folder.path(), arguments);
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
+    let troupe = |arguments: &[&str]| troupe(&cluster, directory.path(), arguments);
     write("orders.js", ORDER);
     let node = cluster.any().http();
     for message in [

@@ -9,29 +9,29 @@ use tests::cluster::{Cluster, HttpClient, Options, run, troupe_binary};
 use tests::wait;
 
 use crate::scripts::COUNTER;
-use crate::turn;
+use crate::share_machine;
 
 /// Routes that need no authentication.
-const FREE: [&str; 3] = ["/healthz", "/readyz", "/openapi.json"];
+const PUBLIC: [&str; 3] = ["/healthz", "/readyz", "/openapi.json"];
 
 /// Creates a client and returns its token.
-pub(super) fn token(folder: &Path, name: &str, may: &[&str]) -> String {
+pub(super) fn token(directory: &Path, name: &str, may: &[&str]) -> String {
     let mut command = Command::new(troupe_binary());
-    command.args(["secrets", "token"]).arg(folder).arg(name);
-    for right in may {
-        command.args(["--may", right]);
+    command.args(["secrets", "token"]).arg(directory).arg(name);
+    for permission in may {
+        command.args(["--may", permission]);
     }
     run(&mut command).expect_code(0).stdout.trim().to_owned()
 }
 
-pub(super) fn closed() -> (Cluster, tempfile::TempDir, String) {
-    let folder = tempfile::tempdir().unwrap();
-    let admin = token(folder.path(), "ann", &["admin"]);
+pub(super) fn start_secured() -> (Cluster, tempfile::TempDir, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let admin = token(directory.path(), "ann", &["admin"]);
     let cluster = Cluster::single(&Options {
-        settings: format!("secrets = {:?}\n", folder.path()),
+        settings: format!("secrets = {:?}\n", directory.path()),
         ..Options::default()
     });
-    (cluster, folder, admin)
+    (cluster, directory, admin)
 }
 
 fn call(node: &HttpClient, method: &str, path: &str, token: Option<&str>) -> (u16, String) {
@@ -48,12 +48,12 @@ fn call(node: &HttpClient, method: &str, path: &str, token: Option<&str>) -> (u1
 }
 
 #[test]
-fn every_call_is_refused_to_whom_it_is_not_allowed() {
-    let _turn = turn();
-    let (cluster, folder, admin) = closed();
-    let other = token(folder.path(), "other", &["deploy elsewhere"]);
+fn every_route_rejects_unauthorized_clients() {
+    let _guard = share_machine();
+    let (cluster, directory, admin) = start_secured();
+    let other = token(directory.path(), "other", &["deploy elsewhere"]);
     let node = cluster.any().http();
-    wait::until("the rules to be read", wait::PATIENCE, || {
+    wait::until("the rules to be read", wait::TIMEOUT, || {
         (call(&node, "GET", "/v1/whoami", Some(&other)).0 == 200).then_some(())
     });
     let document = node.get("/openapi.json").expect(200).body;
@@ -80,17 +80,17 @@ fn every_call_is_refused_to_whom_it_is_not_allowed() {
             .iter()
             .filter(|method| item[**method].is_object())
         {
-            let stranger = call(&node, method, &path, None);
+            let anonymous = call(&node, method, &path, None);
             let foreign = call(&node, method, &path, Some(&other));
             let expected = match path.as_str() {
-                path if FREE.contains(&path) => (200, 200),
+                path if PUBLIC.contains(&path) => (200, 200),
                 "/v1/whoami" => (401, 200),
                 // A webhook address is its own credential, and this one is invalid.
                 "/v1/answers/{answer}" => (404, 404),
                 _ => (401, 403),
             };
-            if (stranger.0, foreign.0) != expected {
-                wrong.push(format!("{method} {path}: {stranger:?} {foreign:?}"));
+            if (anonymous.0, foreign.0) != expected {
+                wrong.push(format!("{method} {path}: {anonymous:?} {foreign:?}"));
             }
             let is_safe = *method == "get" && !path.ends_with("backup");
             if is_safe && matches!(call(&node, method, &path, Some(&admin)).0, 401 | 403) {
@@ -102,9 +102,9 @@ fn every_call_is_refused_to_whom_it_is_not_allowed() {
 }
 
 #[test]
-fn rules_are_replaced_while_requests_go_on() {
-    let _turn = turn();
-    let (cluster, folder, admin) = closed();
+fn rules_reload_without_interrupting_requests() {
+    let _guard = share_machine();
+    let (cluster, directory, admin) = start_secured();
     let node = cluster.any().http();
     let bearer = format!("Bearer {admin}");
     let files = json!({ "files": [{ "name": COUNTER.0, "source": COUNTER.1 }] });
@@ -121,8 +121,8 @@ fn rules_are_replaced_while_requests_go_on() {
         );
         json!(sent.status)
     };
-    let shop = token(folder.path(), "shop", &["send default/Counter"]);
-    wait::until("the new client", wait::PATIENCE, || {
+    let shop = token(directory.path(), "shop", &["send default/Counter"]);
+    wait::until("the new client", wait::TIMEOUT, || {
         (send(&shop) == 202).then_some(())
     });
     // The `send` permission also allows reading a message's outcome, but nothing else.
@@ -131,15 +131,15 @@ fn rules_are_replaced_while_requests_go_on() {
     let state = "/v1/workers/Counter/instances/a";
     assert_eq!(call(&node, "GET", state, Some(&shop)).0, 403);
     // Adding a second token keeps the first one valid.
-    let second = token(folder.path(), "shop", &[]);
-    wait::until("the second token", wait::PATIENCE, || {
+    let second = token(directory.path(), "shop", &[]);
+    wait::until("the second token", wait::TIMEOUT, || {
         assert_eq!(send(&shop), 202, "the first token is still valid");
         (send(&second) == 202).then_some(())
     });
-    let path = folder.path().join("access.toml");
+    let path = directory.path().join("access.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, format!("{text}\n[who.wrong]\nmay = [\"rule\"]\n")).unwrap();
-    wait::until("the invalid file to be logged", wait::PATIENCE, || {
+    wait::until("the invalid file to be logged", wait::TIMEOUT, || {
         cluster.nodes[0]
             .output()
             .contains("keeping the previous ones")
@@ -159,18 +159,18 @@ fn rules_are_replaced_while_requests_go_on() {
 
 #[test]
 fn a_node_without_rules_is_not_open_to_others() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
     let start = |arguments: &[&str]| {
         let mut command = Command::new(troupe_binary());
         command.args(["node", "--http", "0.0.0.0:0", "--data"]);
-        run(command.arg(folder.path().join("data")).args(arguments))
+        run(command.arg(directory.path().join("data")).args(arguments))
     };
-    let refused = start(&[]).expect_code(1);
-    assert!(refused.stderr.contains("E-open"), "{}", refused.stderr);
+    let rejected = start(&[]).expect_code(1);
+    assert!(rejected.stderr.contains("E-open"), "{}", rejected.stderr);
     assert!(
-        refused.stderr.contains("--secrets DIR"),
+        rejected.stderr.contains("--secrets DIR"),
         "{}",
-        refused.stderr
+        rejected.stderr
     );
 }

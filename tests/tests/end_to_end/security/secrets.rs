@@ -4,10 +4,10 @@ use std::path::Path;
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, run, troupe_binary};
-use tests::services::{HttpAsked, HttpServer};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::services::{HttpServer, RecordedRequest};
+use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::turn;
+use crate::share_machine;
 
 const SECRET: &str = "sk_live_0b5e7c9d2f4a6183";
 
@@ -20,8 +20,8 @@ export const Pay = act((self, { outbox }) => withState(() => null, answer => wai
 "#;
 
 /// Echoes the `Authorization` header, as a careless server might.
-fn repeat(asked: &HttpAsked) -> Option<String> {
-    let sent = asked.header("authorization").unwrap_or("nothing");
+fn repeat(received: &RecordedRequest) -> Option<String> {
+    let sent = received.header("authorization").unwrap_or("nothing");
     let length = sent.len();
     Some(format!(
         "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: {length}\r\n\r\n{sent}"
@@ -29,9 +29,9 @@ fn repeat(asked: &HttpAsked) -> Option<String> {
 }
 
 /// Returns the files below a directory that contain the secret.
-fn with_secret(folder: &Path) -> Vec<String> {
+fn with_secret(directory: &Path) -> Vec<String> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             found.extend(with_secret(&path));
@@ -47,11 +47,11 @@ fn with_secret(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_secret_of_scripts_stands_in_no_state_log_or_backup() {
-    let _turn = turn();
+fn a_secret_appears_in_no_state_log_or_backup() {
+    let _guard = share_machine();
     let server = HttpServer::start(repeat);
-    let folder = tempfile::tempdir().unwrap();
-    let own = folder.path().join("secrets");
+    let directory = tempfile::tempdir().unwrap();
+    let own = directory.path().join("secrets");
     let mut command = std::process::Command::new(troupe_binary());
     command.args(["secrets", "new"]).arg(&own);
     let token = run(command.args(["--admin", "ann"])).expect_code(0).stdout;
@@ -75,22 +75,22 @@ fn a_secret_of_scripts_stands_in_no_state_log_or_backup() {
     node.post_with("/v1/workers/Pay/messages", &headers, &order.to_string())
         .expect(202);
 
-    let state = assert_eventually("the server's response in the state", PATIENCE, || {
+    let state = assert_eventually("the server's response in the state", TIMEOUT, || {
         let shown = node.call_with("GET", "/v1/workers/Pay/instances/a", &headers, "");
         let state = shown.body["state"][0].clone();
         state.is_string().then_some(state)
     });
     assert_eq!(state, "Bearer [secret]");
-    let asked = server.asked();
+    let received = server.requests();
     assert_eq!(
-        asked[0].header("authorization"),
+        received[0].header("authorization"),
         Some(format!("Bearer {SECRET}").as_str())
     );
 
-    let backup = folder.path().join("backup");
+    let backup = directory.path().join("backup");
     let mut command = std::process::Command::new(troupe_binary());
-    std::fs::write(folder.path().join("token"), &token).unwrap();
-    command.env("TROUPE_TOKEN_FILE", folder.path().join("token"));
+    std::fs::write(directory.path().join("token"), &token).unwrap();
+    command.env("TROUPE_TOKEN_FILE", directory.path().join("token"));
     command.args(["backup", "--url", &cluster.any().url(), "--to"]);
     run(command.arg(&backup)).expect_code(0);
     let backup = std::fs::read(backup).unwrap();

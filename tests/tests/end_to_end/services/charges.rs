@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
-use tests::services::{HttpAsked, HttpServer};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::services::{HttpServer, RecordedRequest};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const ORDERS: usize = 1000;
 /// The number of orders whose responses are dropped until the node is killed.
-const UNHEARD: usize = 50;
+const UNACKNOWLEDGED: usize = 50;
 
 /// Charges an order, and retries the whole step if the call runs out of attempts.
 const ORDER: (&str, &str) = (
@@ -67,8 +67,8 @@ fn response(status: &str, body: &Value) -> Option<String> {
     ))
 }
 
-fn provide(books: &Mutex<Books>, asked: &HttpAsked) -> Option<String> {
-    let order: Value = serde_json::from_str(&asked.body).unwrap();
+fn provide(books: &Mutex<Books>, received: &RecordedRequest) -> Option<String> {
+    let order: Value = serde_json::from_str(&received.body).unwrap();
     let order = order["order"].as_u64().unwrap();
     let mut now = lock(books);
     now.requests += 1;
@@ -76,7 +76,7 @@ fn provide(books: &Mutex<Books>, asked: &HttpAsked) -> Option<String> {
     if request.is_multiple_of(5) {
         return response("500 Internal Server Error", &json!({ "try": "again" }));
     }
-    let charge = now.charge(asked.header("idempotency-key").unwrap(), order);
+    let charge = now.charge(received.header("idempotency-key").unwrap(), order);
     let breaks = now.breaks;
     drop(now);
     if breaks || request.is_multiple_of(7) {
@@ -90,10 +90,10 @@ fn provide(books: &Mutex<Books>, asked: &HttpAsked) -> Option<String> {
 
 #[test]
 fn an_order_is_charged_once_whatever_fails() {
-    let _turn = turn();
+    let _guard = share_machine();
     let books: Arc<Mutex<Books>> = Arc::default();
     let kept = Arc::clone(&books);
-    let server = HttpServer::start(move |asked| provide(&kept, asked));
+    let server = HttpServer::start(move |received| provide(&kept, received));
     let options = Options {
         settings: format!("http_allow = [\"{}\"]\n", server.host()),
         ..Options::default()
@@ -108,13 +108,13 @@ fn an_order_is_charged_once_whatever_fails() {
             node.post("/v1/workers/Order/messages", &message);
         }
     };
-    send(&cluster, 0..ORDERS / 2 - UNHEARD);
+    send(&cluster, 0..ORDERS / 2 - UNACKNOWLEDGED);
     lock(&books).breaks = true;
-    send(&cluster, ORDERS / 2 - UNHEARD..ORDERS / 2);
-    until("a charge whose response is dropped", PATIENCE, || {
+    send(&cluster, ORDERS / 2 - UNACKNOWLEDGED..ORDERS / 2);
+    until("a charge whose response is dropped", TIMEOUT, || {
         let orders = &lock(&books).orders;
         let last = orders.last_key_value().map(|(order, _)| *order as usize);
-        (last > Some(ORDERS / 2 - UNHEARD)).then_some(())
+        (last > Some(ORDERS / 2 - UNACKNOWLEDGED)).then_some(())
     });
     cluster.nodes[0].kill();
     lock(&books).breaks = false;
@@ -124,7 +124,7 @@ fn an_order_is_charged_once_whatever_fails() {
     let node = cluster.any().http();
     for order in 1..=ORDERS {
         let path = format!("/v1/workers/Order/instances/{order}");
-        let view = assert_eventually("the end of an order", 4 * PATIENCE, || {
+        let view = assert_eventually("the end of an order", 4 * TIMEOUT, || {
             let view = node.get(&path).expect(200).body;
             let has_ended = view["status"] == "completed" || view["status"] == "failed";
             has_ended.then_some(view)

@@ -12,16 +12,16 @@ export const Order = act((self, { config, complete }) =>
 
 #[test]
 fn a_stuck_call_is_shown_and_can_be_retried_answered_or_failed() {
-    let _turn = turn();
+    let _guard = share_machine();
     let server = HttpServer::start(|_| {
         Some("HTTP/1.1 503 Busy\r\ncontent-length: 11\r\n\r\nmaintenance".to_owned())
     });
-    let cluster = Cluster::single(&reaching(&server));
+    let cluster = Cluster::single(&allowing(&server));
     cluster.deploy(&[ORDER]);
     let node = cluster.any().http();
     let path = |key: &str| format!("/v1/workers/Order/instances/{key}");
     let call_after = |key: &str, attempts: u64| {
-        assert_eventually("a failed attempt", PATIENCE, || {
+        assert_eventually("a failed attempt", TIMEOUT, || {
             let call = node.get(&path(key)).expect(200).body["calls"][0].clone();
             (call["attempts"] == attempts).then_some(call)
         })
@@ -51,5 +51,5 @@ fn a_stuck_call_is_shown_and_can_be_retried_answered_or_failed() {
     order("b", &call, "fail", json!({})).expect(404);
     let failed = order("b", &other, "fail", json!({ "message": "gone" })).expect(200);
     assert_eq!(failed.body["error"]["message"], "gone");
-    assert_eq!(server.asked().len(), 3);
+    assert_eq!(server.requests().len(), 3);
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::support::{OnNats, echo, rejection_reason, request, subject};
 use bytes::Bytes;
 use futures::StreamExt;
-use tests::wait::PATIENCE;
+use tests::wait::TIMEOUT;
 use tokio::time::timeout;
 use transport::{Bus, BusError, BusState, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsBus, NatsOptions};
@@ -14,7 +14,7 @@ use transport_nats::{NatsBus, NatsOptions};
 async fn wait_for_state(bus: &NatsBus, wanted: BusState) {
     let mut states = bus.watch_state();
     let reached = async { while states.next().await != Some(wanted) {} };
-    timeout(PATIENCE, reached).await.unwrap();
+    timeout(TIMEOUT, reached).await.unwrap();
 }
 
 /// Repeats a request until it gets a reply. Right after an outage, other clients may not have resubscribed yet.
@@ -28,7 +28,7 @@ async fn request_until_replied(bus: &NatsBus, to: &str) {
             }
         }
     };
-    timeout(PATIENCE, answered).await.unwrap();
+    timeout(TIMEOUT, answered).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -44,17 +44,17 @@ async fn the_bus_recovers_after_a_server_restart() {
         .await
         .unwrap();
     assert_eq!(
-        request(&client, "outage.echo", PATIENCE).await.unwrap(),
+        request(&client, "outage.echo", TIMEOUT).await.unwrap(),
         &b"hello"[..]
     );
 
     // A request in flight fails when the connection breaks, long before its deadline.
-    let open = request(&client, "outage.silence", PATIENCE * 10);
+    let open = request(&client, "outage.silence", TIMEOUT * 10);
     let kill = async {
         silence.receive().await.unwrap();
         nats.server.kill();
     };
-    let (open, ()) = timeout(PATIENCE, futures::future::join(open, kill))
+    let (open, ()) = timeout(TIMEOUT, futures::future::join(open, kill))
         .await
         .unwrap();
     assert_eq!(open, Err(BusError::Disconnected));
@@ -63,7 +63,7 @@ async fn the_bus_recovers_after_a_server_restart() {
     wait_for_state(&client, BusState::Disconnected).await;
     wait_for_state(&server, BusState::Disconnected).await;
     assert_eq!(client.state(), BusState::Disconnected);
-    let response = timeout(PATIENCE, request(&client, "outage.echo", PATIENCE * 10))
+    let response = timeout(TIMEOUT, request(&client, "outage.echo", TIMEOUT * 10))
         .await
         .unwrap();
     assert_eq!(response, Err(BusError::Disconnected));
@@ -90,7 +90,7 @@ async fn the_bus_recovers_after_a_server_restart() {
         )
         .await
         .unwrap();
-    let message = timeout(PATIENCE, silence.receive()).await.unwrap().unwrap();
+    let message = timeout(TIMEOUT, silence.receive()).await.unwrap().unwrap();
     assert_eq!(&message.payload[..], b"new");
     assert_eq!((client.overruns(), silence.dropped()), (0, 0));
 }
@@ -111,13 +111,13 @@ async fn the_bus_connects_to_a_server_that_starts_later() {
     assert!(!reason.is_empty());
 
     nats.server.restart();
-    bus.wait_connected(PATIENCE).await.unwrap();
+    bus.wait_connected(TIMEOUT).await.unwrap();
     let mut messages = subscribe().await.unwrap();
     bus.publish(subject("later"), Headers::new(), Bytes::new())
         .await
         .unwrap();
     assert!(
-        timeout(PATIENCE, messages.receive())
+        timeout(TIMEOUT, messages.receive())
             .await
             .unwrap()
             .is_some()
@@ -140,7 +140,7 @@ async fn a_hanging_server_is_detected_and_reconnected() {
         }
         request(&bus, "outage.echo", deadline).await
     };
-    let response = timeout(PATIENCE, stopped).await.unwrap();
+    let response = timeout(TIMEOUT, stopped).await.unwrap();
     let unanswered = matches!(
         response,
         Err(BusError::Deadline { .. } | BusError::Disconnected)
@@ -152,11 +152,11 @@ async fn a_hanging_server_is_detected_and_reconnected() {
     wait_for_state(&bus, BusState::Connected).await;
     let answered = async {
         while !matches!(
-            request(&bus, "outage.nobody", PATIENCE).await,
+            request(&bus, "outage.nobody", TIMEOUT).await,
             Err(BusError::NoResponders { .. })
         ) {}
     };
-    timeout(PATIENCE, answered).await.unwrap();
+    timeout(TIMEOUT, answered).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -172,7 +172,7 @@ async fn a_bus_closes_without_its_server() {
         .unwrap();
     nats.server.kill();
     wait_for_state(&bus, BusState::Disconnected).await;
-    timeout(PATIENCE, bus.close()).await.unwrap().unwrap();
-    assert_eq!(timeout(PATIENCE, messages.receive()).await.unwrap(), None);
+    timeout(TIMEOUT, bus.close()).await.unwrap().unwrap();
+    assert_eq!(timeout(TIMEOUT, messages.receive()).await.unwrap(), None);
     assert_eq!(bus.state(), BusState::Closed);
 }

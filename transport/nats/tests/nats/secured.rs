@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::support::{rejection_reason, request, subject};
 use tempfile::TempDir;
 use tests::services::NatsServer;
-use tests::wait::PATIENCE;
+use tests::wait::TIMEOUT;
 use transport::{Bus, BusError, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 
@@ -30,8 +30,8 @@ fn certificate(directory: &TempDir, name: &str) -> (PathBuf, PathBuf) {
 
 async fn connects(options: &NatsOptions) {
     let bus = NatsBus::connect(options).await.unwrap();
-    bus.wait_connected(PATIENCE).await.unwrap();
-    let response = request(&bus, "nobody", PATIENCE).await;
+    bus.wait_connected(TIMEOUT).await.unwrap();
+    let response = request(&bus, "nobody", TIMEOUT).await;
     assert!(
         matches!(response, Err(BusError::NoResponders { .. })),
         "{response:?}"
@@ -125,5 +125,5 @@ async fn a_rejected_subscription_is_reported_and_works_once_it_is_allowed() {
             published.await.unwrap();
         }
     };
-    tokio::time::timeout(PATIENCE, scenario).await.unwrap();
+    tokio::time::timeout(TIMEOUT, scenario).await.unwrap();
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::{OnNats, rejection_reason, request, subject};
 use bytes::Bytes;
 use tests::services::NatsServer;
-use tests::wait::PATIENCE;
+use tests::wait::TIMEOUT;
 use transport::{
     Bus, BusError, ClusterId, GatewayOrigin, Headers, HopKind, HybridTime, Incarnation, MessageId,
     NodeId, Pattern, Stamp, SubscribeOptions,
@@ -22,7 +22,7 @@ struct Foreign {
 impl Foreign {
     fn connect(server: &NatsServer) -> Self {
         let stream = TcpStream::connect(("127.0.0.1", server.port())).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut foreign = Self {
             stream: BufReader::new(stream),
         };
@@ -75,7 +75,7 @@ async fn a_foreign_client_reads_the_stamp_and_answers() {
     let stamp = stamp();
     let to = subject("troupe.c.default.service.Mail");
     let body = Bytes::from_static(b"{\"n\":1}");
-    let response = bus.request(to, Headers::of_stamp(&stamp), body, PATIENCE);
+    let response = bus.request(to, Headers::of_stamp(&stamp), body, TIMEOUT);
     let serve = tokio::task::spawn_blocking(move || {
         let head: Vec<String> = foreign.line().split(' ').map(str::to_owned).collect();
         let [verb, _, _, reply, _, bytes] = head.as_slice() else {
@@ -131,7 +131,7 @@ async fn messages_of_foreign_clients_are_bounded() {
     ));
     foreign.sync();
     let mut next = async || {
-        let next = tokio::time::timeout(PATIENCE, messages.receive());
+        let next = tokio::time::timeout(TIMEOUT, messages.receive());
         next.await.unwrap().unwrap()
     };
     let message = next().await;
@@ -151,7 +151,7 @@ async fn messages_of_foreign_clients_are_bounded() {
 
 async fn connects(url: &str) {
     let bus = NatsBus::connect(&NatsOptions::new(url)).await.unwrap();
-    bus.wait_connected(PATIENCE).await.unwrap();
+    bus.wait_connected(TIMEOUT).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -167,7 +167,7 @@ async fn tokens_and_passwords_are_sent_and_wrong_ones_reported() {
     }
     options.auth = NatsAuth::Token("secret".to_owned());
     let bus = NatsBus::connect(&options).await.unwrap();
-    bus.wait_connected(PATIENCE).await.unwrap();
+    bus.wait_connected(TIMEOUT).await.unwrap();
 
     connects(&server.url().replace("//", "//secret@")).await;
 
@@ -184,8 +184,8 @@ async fn tokens_and_passwords_are_sent_and_wrong_ones_reported() {
         password: "b@,".to_owned(),
     };
     let bus = NatsBus::connect(&options).await.unwrap();
-    bus.wait_connected(PATIENCE).await.unwrap();
-    let response = request(&bus, "nobody", PATIENCE).await;
+    bus.wait_connected(TIMEOUT).await.unwrap();
+    let response = request(&bus, "nobody", TIMEOUT).await;
     assert!(
         matches!(response, Err(BusError::NoResponders { .. })),
         "{response:?}"
@@ -222,7 +222,7 @@ async fn a_flood_is_received_or_counted() {
     let (mut batch, mut received) = (Vec::new(), 0);
     while received < SENT {
         let taken = all.receive_many(&mut batch, SENT);
-        received += tokio::time::timeout(PATIENCE, taken).await.unwrap();
+        received += tokio::time::timeout(TIMEOUT, taken).await.unwrap();
         batch.clear();
     }
     assert_eq!((received, all.dropped(), receiver.overruns()), (SENT, 0, 0));
@@ -232,10 +232,10 @@ async fn a_flood_is_received_or_counted() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, counted).await.unwrap();
+    tokio::time::timeout(TIMEOUT, counted).await.unwrap();
     while batch.len() < 1_000 {
         let taken = few.receive_many(&mut batch, SENT);
-        tokio::time::timeout(PATIENCE, taken).await.unwrap();
+        tokio::time::timeout(TIMEOUT, taken).await.unwrap();
     }
     assert_eq!(few.dropped(), (SENT - 1_000) as u64);
 }

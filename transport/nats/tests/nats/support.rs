@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tests::services::NatsServer;
-use tests::wait::PATIENCE;
+use tests::wait::TIMEOUT;
 use transport::conformance::Harness;
 use transport::{Bus, BusError, Headers, Pattern, Subject, SubscribeOptions};
 use transport_nats::{NatsBus, NatsOptions};
@@ -28,7 +28,7 @@ impl OnNats {
         let bus = NatsBus::connect(&NatsOptions::new(self.server.url()))
             .await
             .unwrap();
-        bus.wait_connected(PATIENCE).await.unwrap();
+        bus.wait_connected(TIMEOUT).await.unwrap();
         bus
     }
 }
@@ -88,5 +88,5 @@ pub(crate) async fn rejection_reason(options: &NatsOptions) -> String {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, refused).await.unwrap()
+    tokio::time::timeout(TIMEOUT, refused).await.unwrap()
 }

@@ -60,11 +60,17 @@ fn branches_must_be_inside_their_parallel() {
 fn attempts_must_start_with_attempt_begin() {
     const ATTEMPT: &str = "attempt(fail(1), { otherwise: error => send(outbox, error) })";
     let skipped = verify_error(ATTEMPT, |code| code.instructions[1] = Instruction::Noop);
-    assert!(skipped.contains("does not start with `AttemptBegin`"), "{skipped}");
+    assert!(
+        skipped.contains("does not start with `AttemptBegin`"),
+        "{skipped}"
+    );
     let elsewhere = verify_error(ATTEMPT, |code| {
         code.instructions[2] = Instruction::AttemptBegin { block: B0 };
     });
-    assert!(elsewhere.contains("not the first instruction of an attempt"), "{elsewhere}");
+    assert!(
+        elsewhere.contains("not the first instruction of an attempt"),
+        "{elsewhere}"
+    );
     let itself = verify_error(ATTEMPT, |code| {
         if let BlockKind::Attempt { otherwise, .. } = &mut code.blocks[0].kind {
             *otherwise = Some(B0);

@@ -819,7 +819,10 @@ fn each_rejection_has_a_remedy() {
 
     let page = |initial: &str| format!("withState(() => ({initial}), page => waitFor(m => m.ok))");
     let (why, version) = remedy(&page("{ n: 1 }"), &page("{ n: 1, m: 1 }"));
-    assert!(why.starts_with("the initial value of the state `page`"), "{why}");
+    assert!(
+        why.starts_with("the initial value of the state `page`"),
+        "{why}"
+    );
     assert!(
         version.contains("`version`") && version.contains("--accept shape"),
         "{version}"

@@ -159,7 +159,7 @@ fn packages() -> Vec<Package> {
 }
 
 #[test]
-fn crates_depend_only_on_what_the_architecture_allows() {
+fn dependencies_follow_the_architecture() {
     let packages = packages();
     let edges = BTreeMap::from(EDGES);
     let test_edges = BTreeMap::from(TEST_EDGES);
@@ -204,7 +204,7 @@ fn every_other_crate_lies_under_tests() {
 }
 
 #[test]
-fn pure_crates_know_no_runtime_network_disk_or_chance() {
+fn pure_crates_use_no_runtime_network_disk_or_randomness() {
     let mut found = Vec::new();
     for package in packages()
         .iter()
@@ -223,13 +223,13 @@ fn pure_crates_know_no_runtime_network_disk_or_chance() {
 fn pure_crates_forbid_unsafe_code_and_carry_the_bans() {
     let mut found = Vec::new();
     let mut bans = Vec::new();
-    for (_, folder) in PURE {
-        let library = std::fs::read_to_string(root().join(folder).join("src/lib.rs")).unwrap();
+    for (_, directory) in PURE {
+        let library = std::fs::read_to_string(root().join(directory).join("src/lib.rs")).unwrap();
         if !library.contains("#![forbid(unsafe_code)]") {
-            found.push(format!("{folder}/src/lib.rs"));
+            found.push(format!("{directory}/src/lib.rs"));
         }
-        let mut around = std::path::Path::new(folder).ancestors();
-        let nearest = around.find(|folder| root().join(folder).join("clippy.toml").exists());
+        let mut around = std::path::Path::new(directory).ancestors();
+        let nearest = around.find(|directory| root().join(directory).join("clippy.toml").exists());
         let bans_of = root().join(nearest.unwrap()).join("clippy.toml");
         bans.push(std::fs::read_to_string(bans_of).unwrap());
     }

@@ -1,9 +1,9 @@
 //! Tests the notes that commands print about killed or cancelled runs, and about queued or undeliverable messages.
 
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::turn;
+use crate::share_machine;
 
 const SHOP: &str = "
 export const Slow = act(() => saga(() => sequence(() => [
@@ -18,8 +18,8 @@ export const Job = act(() => sequence(() => [waitFor(m => m.id), delay('1h')]), 
 ";
 
 #[test]
-fn whoever_ends_a_run_hears_what_is_left() {
-    let _turn = turn();
+fn kill_and_cancel_report_unfinished_undos_and_children() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("shop.js", SHOP)]);
     let url = cluster.any().url();
@@ -29,8 +29,12 @@ fn whoever_ends_a_run_hears_what_is_left() {
     }
     let cancelled = run(&["cancel", "Slow/a", "--within", "0s"]).expect_code(1);
     cancelled.prints(&["killed    Slow/a"]);
-    let what = "1 step of its saga not undone";
-    assert!(cancelled.stderr.contains(what), "{}", cancelled.stderr);
+    let description = "1 step of its saga not undone";
+    assert!(
+        cancelled.stderr.contains(description),
+        "{}",
+        cancelled.stderr
+    );
     let line = "shop.js:3 had not finished: compensate(noop(), delay('1h'))";
     assert!(cancelled.stderr.contains(line), "{}", cancelled.stderr);
     let awaited = run(&["kill", "Parent/a"]).expect_code(0);
@@ -46,8 +50,8 @@ fn whoever_ends_a_run_hears_what_is_left() {
 }
 
 #[test]
-fn a_message_that_waits_or_finds_nobody_is_told() {
-    let _turn = turn();
+fn queued_and_undeliverable_messages_are_reported() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("shop.js", SHOP)]);
     let url = cluster.any().url();
@@ -60,12 +64,12 @@ fn a_message_that_waits_or_finds_nobody_is_told() {
         run(&["start", "Job", "--key", job]).expect_code(0);
         run(&["send", &format!("Job/{job}"), r#"{ "id": 1 }"#]).expect_code(0);
     }
-    until("one job to wait for a slot", PATIENCE, || {
+    until("one job to wait for a slot", TIMEOUT, || {
         let shown = ["a", "b"].map(|job| run(&["get", &format!("Job/{job}")]).stdout);
-        let at_gate = shown
+        let queued = shown
             .iter()
             .filter(|one| one.contains("waits for a free slot"));
-        (at_gate.count() == 1).then_some(())
+        (queued.count() == 1).then_some(())
     });
     // Their keys are in several shards.
     for id in ["k1", "k2", "k3", "k4"] {

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use tests::cluster::{Ended, repository, run, troupe_binary};
+use tests::cluster::{CommandOutput, repository, run, troupe_binary};
 
 /// A recording, a script, a correct fragment of it, and the faulty replacement.
 type Bug = (&'static str, &'static str, &'static str, &'static str);
@@ -77,38 +77,42 @@ const BUGS: [Bug; 15] = [
     ),
 ];
 
-fn test(folder: &std::path::Path, file: &str) -> Ended {
+fn test(directory: &std::path::Path, file: &str) -> CommandOutput {
     run(Command::new(troupe_binary())
-        .current_dir(folder)
+        .current_dir(directory)
         .args(["test", file]))
 }
 
 /// Copies the examples to a temporary directory.
 fn examples() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let examples = repository().join("examples");
     for part in ["transfer", "fraud", "orders", "report", "exposure"] {
-        std::fs::create_dir(folder.path().join(part)).unwrap();
+        std::fs::create_dir(directory.path().join(part)).unwrap();
         for file in std::fs::read_dir(examples.join(part)).unwrap() {
             let file = file.unwrap();
-            std::fs::copy(file.path(), folder.path().join(part).join(file.file_name())).unwrap();
+            std::fs::copy(
+                file.path(),
+                directory.path().join(part).join(file.file_name()),
+            )
+            .unwrap();
         }
     }
-    folder
+    directory
 }
 
 #[test]
 fn recordings_of_the_examples_fail_for_each_bug_in_their_scripts() {
-    let folder = examples();
+    let directory = examples();
     for recording in [TRANSFERS, ALERT, SOLD_OUT, DAILY, WATCHED] {
-        test(folder.path(), recording).expect_code(0);
+        test(directory.path(), recording).expect_code(0);
     }
     for (recording, script, right, wrong) in BUGS {
-        let path = folder.path().join(script);
+        let path = directory.path().join(script);
         let source = std::fs::read_to_string(&path).unwrap();
         assert!(source.contains(right), "{script} has no `{right}`");
         std::fs::write(&path, source.replacen(right, wrong, 1)).unwrap();
-        let ended = test(folder.path(), recording).expect_code(1);
+        let ended = test(directory.path(), recording).expect_code(1);
         assert!(ended.stdout.contains('✗'), "`{wrong}`: {}", ended.stdout);
         std::fs::write(&path, source).unwrap();
     }

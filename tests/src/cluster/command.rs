@@ -75,7 +75,7 @@ pub fn repository() -> &'static Path {
 
 /// The result of a finished command.
 #[derive(Clone, Debug)]
-pub struct Ended {
+pub struct CommandOutput {
     /// The exit code, or -1 if a signal killed the process.
     pub code: i32,
     /// The standard output.
@@ -84,7 +84,7 @@ pub struct Ended {
     pub stderr: String,
 }
 
-impl Ended {
+impl CommandOutput {
     /// Asserts the exit code, showing both outputs on failure.
     pub fn expect_code(self, code: i32) -> Self {
         let Self { stdout, stderr, .. } = &self;
@@ -115,16 +115,16 @@ impl Ended {
 }
 
 /// Runs `troupe` with these arguments and waits for it to exit.
-pub fn troupe(arguments: &[&str]) -> Ended {
+pub fn troupe(arguments: &[&str]) -> CommandOutput {
     run(Command::new(troupe_binary()).args(arguments))
 }
 
 /// Runs a command without input and waits for it to exit. Panics after three minutes.
-pub fn run(command: &mut Command) -> Ended {
-    let folder = tempfile::tempdir().unwrap();
-    let file = |name: &str| std::fs::File::create(folder.path().join(name)).unwrap();
+pub fn run(command: &mut Command) -> CommandOutput {
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name: &str| std::fs::File::create(directory.path().join(name)).unwrap();
     let text = |name: &str| {
-        let bytes = std::fs::read(folder.path().join(name)).unwrap();
+        let bytes = std::fs::read(directory.path().join(name)).unwrap();
         String::from_utf8_lossy(&bytes).into_owned()
     };
     command.env("NO_COLOR", "1");
@@ -134,21 +134,21 @@ pub fn run(command: &mut Command) -> Ended {
         .stderr(file("stderr"))
         .spawn()
         .unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
-    let Some(status) = end(&mut child) else {
+    let Some(status) = wait_or_kill(&mut child) else {
         panic!(
             "TIMEOUT: {command:?} ran for more than {DEADLINE:?}:\n{}{}",
             text("stdout"),
             text("stderr")
         );
     };
-    Ended {
+    CommandOutput {
         code: status.code().unwrap_or(-1),
         stdout: text("stdout"),
         stderr: text("stderr"),
     }
 }
 
-fn end(child: &mut Child) -> Option<std::process::ExitStatus> {
+fn wait_or_kill(child: &mut Child) -> Option<std::process::ExitStatus> {
     let ended = try_until(DEADLINE, || child.try_wait().unwrap());
     if ended.is_none() {
         child.kill().unwrap();

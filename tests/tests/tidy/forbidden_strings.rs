@@ -52,10 +52,10 @@ fn names_private_path(line: &str) -> bool {
     }
     ["/work/", "/root/", "/home/", "/farm/", "/Users/"]
         .iter()
-        .any(|folder| {
-            line.match_indices(folder).any(|(at, _)| {
+        .any(|directory| {
+            line.match_indices(directory).any(|(at, _)| {
                 let before = line[..at].chars().next_back();
-                let after = line[at + folder.len()..].chars().next();
+                let after = line[at + directory.len()..].chars().next();
                 let begins = before.is_none_or(|c| c != '.' && c != '}' && !c.is_alphanumeric());
                 begins && after.is_some_and(|c| c.is_alphanumeric() || c == '.')
             })
@@ -63,7 +63,7 @@ fn names_private_path(line: &str) -> bool {
 }
 
 #[test]
-fn private_paths_are_told_from_others() {
+fn private_paths_are_distinguished_from_others() {
     let private = [
         concat!("cd /ro", "ot/x"),
         concat!("/ho", "me/ann"),

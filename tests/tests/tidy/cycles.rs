@@ -11,7 +11,7 @@ use crate::sources::{report, rust};
 type Edges = BTreeMap<(String, String), BTreeMap<String, Vec<String>>>;
 
 #[test]
-fn neighbours_do_not_import_each_other_in_a_circle() {
+fn sibling_modules_have_no_import_cycles() {
     let sources = rust();
     let mut cyclic = Vec::new();
     let mut seen = BTreeSet::new();
@@ -25,7 +25,7 @@ fn neighbours_do_not_import_each_other_in_a_circle() {
         if !seen.insert(root.clone()) {
             continue;
         }
-        for edges in folders(&root, &imports(&root, &sources)).values() {
+        for edges in edges_by_directory(&root, &imports(&root, &sources)).values() {
             cyclic.extend(cyclic_imports(edges));
         }
     }
@@ -36,7 +36,7 @@ fn neighbours_do_not_import_each_other_in_a_circle() {
 }
 
 /// Groups imports by the directory in which their two ends are siblings.
-fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
+fn edges_by_directory(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
     let mut found: BTreeMap<String, Edges> = BTreeMap::new();
     for import in imports {
         let common = import
@@ -48,15 +48,15 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
         let (Some(from), Some(to)) = (import.from.get(common), import.to.get(common)) else {
             continue; // One module contains the other.
         };
-        let mut folder = root.to_owned();
+        let mut directory = root.to_owned();
         for name in &import.from[..common] {
-            folder = format!("{folder}/{name}");
+            directory = format!("{directory}/{name}");
         }
         let name = match import.name.as_str() {
             "" => import.to.last().unwrap_or(to),
             name => name,
         };
-        let edges = found.entry(folder).or_default();
+        let edges = found.entry(directory).or_default();
         let files = edges.entry((from.clone(), to.clone())).or_default();
         let names = files.entry(import.file.clone()).or_default();
         names.push(name.to_owned());
@@ -66,7 +66,7 @@ fn folders(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
 
 /// Describes every import that is part of a cycle.
 fn cyclic_imports(edges: &Edges) -> Vec<String> {
-    let components = circles(edges);
+    let components = cycles(edges);
     let mut lines = Vec::new();
     for ((from, to), files) in edges {
         if components
@@ -85,7 +85,7 @@ fn cyclic_imports(edges: &Edges) -> Vec<String> {
 }
 
 /// Returns the strongly connected components that contain a cycle.
-fn circles(edges: &Edges) -> Vec<BTreeSet<&str>> {
+fn cycles(edges: &Edges) -> Vec<BTreeSet<&str>> {
     let mut next: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (from, to) in edges.keys() {
         next.entry(from).or_default().push(to);
@@ -106,7 +106,7 @@ fn circles(edges: &Edges) -> Vec<BTreeSet<&str>> {
         .collect();
     let mut found: Vec<BTreeSet<&str>> = Vec::new();
     for (from, seen) in &reached {
-        if !seen.contains(from) || found.iter().any(|circle| circle.contains(from)) {
+        if !seen.contains(from) || found.iter().any(|cycle| cycle.contains(from)) {
             continue;
         }
         let back = |to: &&str| reached.get(to).is_some_and(|seen| seen.contains(from));
@@ -116,7 +116,7 @@ fn circles(edges: &Edges) -> Vec<BTreeSet<&str>> {
 }
 
 #[test]
-fn a_circle_has_all_that_reach_each_other_and_nobody_else() {
+fn a_cycle_has_exactly_the_mutually_reachable_modules() {
     let edges: Edges = ["ab", "bc", "ca", "cd", "de", "ed", "fa"]
         .iter()
         .map(|pair| {
@@ -127,5 +127,5 @@ fn a_circle_has_all_that_reach_each_other_and_nobody_else() {
         })
         .collect();
     let expected = [BTreeSet::from(["a", "b", "c"]), BTreeSet::from(["d", "e"])];
-    assert_eq!(circles(&edges), expected);
+    assert_eq!(cycles(&edges), expected);
 }

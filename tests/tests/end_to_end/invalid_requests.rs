@@ -6,7 +6,7 @@ use serde_json::json;
 use tests::cluster::{Cluster, HttpClient, Options};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::turn;
+use crate::share_machine;
 
 /// Invalid requests: method, path, body, expected status and expected code.
 #[rustfmt::skip]
@@ -57,7 +57,7 @@ fn seen(node: &HttpClient) -> serde_json::Value {
 
 #[test]
 fn wrong_requests_have_a_code_and_change_nothing() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (cluster, node) = start();
     let before = seen(&node);
     let mut wrong = Vec::new();
@@ -91,7 +91,7 @@ fn wrong_requests_have_a_code_and_change_nothing() {
 
 #[test]
 fn a_body_that_is_too_large_is_refused() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (_cluster, node) = start();
     let before = seen(&node);
     for mebibytes in [9, 20, 30] {
@@ -105,7 +105,7 @@ fn a_body_that_is_too_large_is_refused() {
 
 #[test]
 fn a_node_may_take_smaller_messages_than_its_cluster() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options {
         settings: "message_kib_max = 64\n".to_owned(),
         ..Options::default()
@@ -117,14 +117,14 @@ fn a_node_may_take_smaller_messages_than_its_cluster() {
         let add = json!({ "type": "add", "name": "a", "amount": 1, "text": text });
         node.post("/v1/workers/Counter/messages", &add)
     };
-    let refused = sent(66 << 10).expect_problem(413, "E-too-large");
-    assert!(refused.text.contains("65536"), "{}", refused.text);
+    let rejected = sent(66 << 10).expect_problem(413, "E-too-large");
+    assert!(rejected.text.contains("65536"), "{}", rejected.text);
     sent(60 << 10).expect(202);
 }
 
 #[test]
 fn a_deep_body_is_refused() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (_cluster, node) = start();
     let before = seen(&node);
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
@@ -137,7 +137,7 @@ fn a_deep_body_is_refused() {
 
 #[test]
 fn an_idempotency_key_has_a_limit() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (_cluster, node) = start();
     let key = "k".repeat(1000);
     let add = json!({ "type": "add", "name": "a", "amount": 3 }).to_string();
@@ -153,8 +153,8 @@ fn an_idempotency_key_has_a_limit() {
 }
 
 #[test]
-fn what_is_no_http_does_no_harm() {
-    let _turn = turn();
+fn malformed_http_does_no_harm() {
+    let _guard = share_machine();
     let (cluster, node) = start();
     let address = cluster.any().url().trim_start_matches("http://").to_owned();
     for bytes in [
@@ -164,9 +164,7 @@ fn what_is_no_http_does_no_harm() {
         b"",
     ] {
         let mut stream = std::net::TcpStream::connect(&address).unwrap();
-        stream
-            .set_read_timeout(Some(tests::wait::PATIENCE))
-            .unwrap();
+        stream.set_read_timeout(Some(tests::wait::TIMEOUT)).unwrap();
         stream.write_all(bytes).unwrap();
         stream.shutdown(std::net::Shutdown::Write).unwrap();
         let mut answer = Vec::new();
@@ -183,16 +181,16 @@ fn what_is_no_http_does_no_harm() {
 
 #[test]
 fn a_script_with_an_error_deploys_nothing() {
-    let _turn = turn();
+    let _guard = share_machine();
     let (_cluster, node) = start();
     let good = "export const Good = act(() => noop());";
     let files = json!({ "files": [
         { "name": "good.js", "source": good },
         { "name": "bad.js", "source": "export const Bad = act(() =>\n  send(outbox, 1));" } ] });
-    let refused = node
+    let rejected = node
         .post("/v1/programs", &files)
         .expect_problem(422, "E-script");
-    let diagnostic = refused.body["diagnostics"][0].as_str().unwrap();
+    let diagnostic = rejected.body["diagnostics"][0].as_str().unwrap();
     assert!(
         diagnostic.contains("bad.js:2:8") && diagnostic.contains("outbox"),
         "{diagnostic}"

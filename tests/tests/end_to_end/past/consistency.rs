@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
 use super::forks::BANK;
-use crate::turn;
+use crate::share_machine;
 
 const ACCOUNTS: [&str; 3] = ["ann", "bob", "carl"];
 const TRANSFERS: usize = 12;
@@ -34,8 +34,8 @@ fn paid(cluster: &Cluster) -> BTreeMap<String, (String, i64)> {
 }
 
 #[test]
-fn no_money_is_missing_or_there_twice_at_any_moment() {
-    let _turn = turn();
+fn money_is_conserved_at_every_point_in_time() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -52,7 +52,7 @@ fn no_money_is_missing_or_there_twice_at_any_moment() {
             .body;
     }
     let instances = ACCOUNTS.map(|account| format!("Account/{account}"));
-    let steps = assert_eventually("all money to arrive", PATIENCE, || {
+    let steps = assert_eventually("all money to arrive", TIMEOUT, || {
         let page = node.get("/v1/workers/Account/instances").expect(200).body;
         let instances = page["instances"].as_array().unwrap().iter();
         let steps: Vec<u64> = instances.map(|one| one["step"].as_u64().unwrap()).collect();
@@ -60,15 +60,15 @@ fn no_money_is_missing_or_there_twice_at_any_moment() {
     });
     let paid = paid(&cluster);
     assert_eq!(paid.len(), TRANSFERS);
-    let mut on_the_way = 0;
+    let mut in_flight = 0;
     for first in 0..3 {
         let mut instances = instances.clone();
         instances.swap(0, first);
         for step in 1..=*steps.iter().min().unwrap() {
             let request = json!({ "instances": instances, "at": step.to_string() });
             let moment = node.post("/v1/moments", &request).expect(200).body;
-            let stood = moment["instances"].as_array().unwrap();
-            let there = stood.iter().filter(|one| one["last"].is_object());
+            let snapshots = moment["instances"].as_array().unwrap();
+            let there = snapshots.iter().filter(|one| one["last"].is_object());
             let states: BTreeMap<&str, &Value> = there
                 .map(|one| (one["instance"].as_str().unwrap(), &one["last"]["state"][0]))
                 .collect();
@@ -89,13 +89,13 @@ fn no_money_is_missing_or_there_twice_at_any_moment() {
                 );
                 if times == 1 {
                     sum += amount;
-                    on_the_way += 1;
+                    in_flight += 1;
                 }
             }
             assert_eq!(sum, 100 * states.len() as i64, "{moment:#}");
         }
     }
-    assert!(on_the_way > 0, "no point in time had a transfer in flight");
+    assert!(in_flight > 0, "no point in time had a transfer in flight");
     shown_on_the_command_line(&cluster, last["message"].as_str().unwrap());
 }
 

@@ -9,9 +9,9 @@ use serde_json::json;
 use tests::cluster::{Cluster, Node, Options, run, troupe_binary};
 use tests::nats_client::NatsClient;
 use tests::services::NatsServer;
-use tests::wait::{self, PATIENCE};
+use tests::wait::{self, TIMEOUT};
 
-use crate::turn;
+use crate::share_machine;
 
 const SHOP: &str = r#"
 export const Shop = act(() => waitFor(m => m.item, order =>
@@ -19,29 +19,29 @@ export const Shop = act(() => waitFor(m => m.item, order =>
 "#;
 
 /// Runs `troupe secrets` and returns its output.
-fn secrets(arguments: &[&str], folder: &Path) -> String {
+fn secrets(arguments: &[&str], directory: &Path) -> String {
     let mut command = Command::new(troupe_binary());
     let (verb, rest) = arguments.split_first().unwrap();
-    command.args(["secrets", verb]).arg(folder).args(rest);
+    command.args(["secrets", verb]).arg(directory).args(rest);
     run(&mut command).expect_code(0).stdout.trim().to_owned()
 }
 
 /// Returns whether a client receives anything on a subject within two seconds.
-fn hears(client: &mut NatsClient, subject: &str) -> bool {
+fn receives(client: &mut NatsClient, subject: &str) -> bool {
     client.subscribe(subject, None);
     client.next(Duration::from_secs(2)).is_some()
 }
 
 #[test]
-fn each_client_of_the_bus_does_what_its_rights_say() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
-    let own = folder.path().join("secrets");
+fn bus_clients_are_limited_to_their_permissions() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
+    let own = directory.path().join("secrets");
     let admin = secrets(&["new", "--admin", "ann"], &own);
     let prices = secrets(&["key", "prices", "--may", "serve default/Prices"], &own);
     let shop = secrets(&["key", "web", "--may", "send default/Shop"], &own);
     let users = secrets(&["nats", "--cluster", "test"], &own);
-    let file = folder.path().join("nats.conf");
+    let file = directory.path().join("nats.conf");
     std::fs::write(&file, users).unwrap();
     let options = Options {
         bus: vec!["--config".to_owned(), file.display().to_string()],
@@ -73,19 +73,17 @@ fn each_client_of_the_bus_does_what_its_rights_say() {
         r#"{"item":"tea"}"#,
     );
     let request = service
-        .next(PATIENCE)
+        .next(TIMEOUT)
         .expect("the service receives the request");
     assert_eq!(request.payload, r#""tea""#);
     service.publish(request.reply.as_deref().unwrap(), None, "125");
-    let answer = client
-        .next(PATIENCE)
-        .expect("the client receives the reply");
+    let answer = client.next(TIMEOUT).expect("the client receives the reply");
     assert_eq!(answer.payload, "125");
 
     let nodes = std::fs::read_to_string(own.join("bus.key")).unwrap();
     let mut insider = NatsClient::connect_as(port, nodes.trim());
     assert!(
-        hears(&mut insider, "troupe.test.node.>"),
+        receives(&mut insider, "troupe.test.node.>"),
         "nodes exchange messages"
     );
     assert_cannot_reach_nodes(port, "the service", &prices);
@@ -98,27 +96,27 @@ fn each_client_of_the_bus_does_what_its_rights_say() {
         None,
         r#"{"item":"salt"}"#,
     );
-    assert!(service.next(PATIENCE).is_some());
+    assert!(service.next(TIMEOUT).is_some());
     assert!(thief.next(Duration::from_millis(200)).is_none());
 }
 
 fn assert_cannot_reach_nodes(port: u16, who: &str, seed: &str) {
     let mut program = NatsClient::connect_as(port, seed);
-    assert!(!hears(&mut program, "troupe.test.node.>"), "{who}");
-    assert!(!hears(&mut program, ">"), "{who}");
+    assert!(!receives(&mut program, "troupe.test.node.>"), "{who}");
+    assert!(!receives(&mut program, ">"), "{who}");
     // NATS drops the request, so no node replies.
     let hello = program.request("troupe.test.hello", "", Duration::from_secs(1));
     assert!(hello.is_none(), "{who}: {hello:?}");
 }
 
 #[test]
-fn a_node_that_the_bus_turns_away_says_so_and_comes_in_with_the_new_key() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
-    let own = folder.path().join("secrets");
+fn a_node_logs_a_rejected_bus_key_and_connects_with_a_new_one() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
+    let own = directory.path().join("secrets");
     secrets(&["new", "--admin", "ann"], &own);
     let users = secrets(&["nats", "--cluster", "test"], &own);
-    let file = folder.path().join("nats.conf");
+    let file = directory.path().join("nats.conf");
     std::fs::write(&file, users).unwrap();
     let right = std::fs::read_to_string(own.join("bus.key")).unwrap();
     let wrong = nkeys::KeyPair::new_user().seed().unwrap();
@@ -128,20 +126,20 @@ fn a_node_that_the_bus_turns_away_says_so_and_comes_in_with_the_new_key() {
     };
     let arguments = ["--cluster", "test", "--bus", &server.url(), "--secrets"].map(str::to_owned);
     let arguments = [arguments.as_slice(), &[own.display().to_string()]].concat();
-    let mut node = Node::new("node-1", &folder.path().join("node-1"), &arguments);
+    let mut node = Node::new("node-1", &directory.path().join("node-1"), &arguments);
     node.start();
-    wait::until("the rejection in the log", PATIENCE, || {
-        let said = node.output().to_lowercase();
-        said.contains("authorization").then_some(())
+    wait::until("the rejection in the log", TIMEOUT, || {
+        let output = node.output().to_lowercase();
+        output.contains("authorization").then_some(())
     });
     std::fs::write(own.join("bus.key"), right).unwrap();
     node.await_ready();
 }
 
 #[test]
-fn a_bus_of_another_machine_is_not_used_as_nobody() {
-    let _turn = turn();
-    let folder = tempfile::tempdir().unwrap();
+fn a_remote_bus_requires_credentials() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(troupe_binary());
     // This address is reserved for documentation. Nothing is sent to it, because the node exits before it connects.
     command.args([
@@ -152,8 +150,8 @@ fn a_bus_of_another_machine_is_not_used_as_nobody() {
         "nats://192.0.2.1:4222",
         "--data",
     ]);
-    let refused = run(command.arg(folder.path().join("data"))).expect_code(1);
+    let rejected = run(command.arg(directory.path().join("data"))).expect_code(1);
     for word in ["E-open", "troupe secrets new", "--open"] {
-        assert!(refused.stderr.contains(word), "{}", refused.stderr);
+        assert!(rejected.stderr.contains(word), "{}", rejected.stderr);
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde_json::json;
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{PATIENCE, until};
+use tests::wait::{TIMEOUT, until};
 
-use crate::alone;
+use crate::reserve_machine;
 use crate::scripts::COUNTER;
 
 /// Longer than a lease and an election.
@@ -29,29 +29,29 @@ fn sum(client: &HttpClient) -> Option<u64> {
 }
 
 #[test]
-fn a_leader_that_stood_still_does_no_harm() {
-    let _turn = alone();
+fn a_suspended_leader_serves_no_stale_reads() {
+    let _guard = reserve_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.deploy(&[COUNTER]);
     let acknowledged = AtomicU64::new(0);
     let first = cluster.any().http();
-    until("the first add", PATIENCE, || add(&first));
+    until("the first add", TIMEOUT, || add(&first));
     acknowledged.fetch_add(1, Ordering::SeqCst);
     let paused = cluster.leader_of("Counter", "a");
     let other = cluster.nodes[(paused + 1) % 3].http();
-    let patient = || HttpClient::with_deadline(&cluster.nodes[paused].url(), PATIENCE);
+    let patient = || HttpClient::with_deadline(&cluster.nodes[paused].url(), TIMEOUT);
     let clients: Vec<(HttpClient, HttpClient)> =
         (0..CLIENTS).map(|_| (patient(), patient())).collect();
     cluster.nodes[paused].pause();
-    let began = std::time::Instant::now();
+    let started = std::time::Instant::now();
     let unknown = AtomicU64::new(0);
     std::thread::scope(|scope| {
         let mut waiting = Vec::new();
         for (reader, writer) in &clients {
             for _ in 0..5 {
-                until("another node to take over", PATIENCE, || {
+                until("another node to take over", TIMEOUT, || {
                     add(&other).or_else(|| {
                         unknown.fetch_add(1, Ordering::SeqCst);
                         None
@@ -63,7 +63,7 @@ fn a_leader_that_stood_still_does_no_harm() {
             let read = scope.spawn(move || (least, sum(reader)));
             waiting.push((read, scope.spawn(move || add(writer))));
         }
-        std::thread::sleep(PAUSE.saturating_sub(began.elapsed()));
+        std::thread::sleep(PAUSE.saturating_sub(started.elapsed()));
         cluster.nodes[paused].resume();
         for (read, written) in waiting {
             let (least, seen) = read.join().unwrap();
@@ -82,10 +82,10 @@ fn a_leader_that_stood_still_does_no_harm() {
     });
     let known = acknowledged.load(Ordering::SeqCst);
     let unknown = unknown.into_inner();
-    let last = until("a read at the end", PATIENCE, || {
+    let last = until("a read at the end", TIMEOUT, || {
         sum(&cluster.nodes[paused].http())
     });
     println!("{known} acknowledged, {unknown} unknown, {last} applied");
     assert!((known..=known + unknown).contains(&last), "{last}");
-    cluster.await_equal_replicas(PATIENCE);
+    cluster.await_equal_replicas(TIMEOUT);
 }

@@ -4,11 +4,11 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use serde_json::{Value, json};
-use tests::cluster::{Answer, Cluster};
-use tests::wait::{PATIENCE, assert_eventually, until};
+use tests::cluster::{Cluster, Response};
+use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use super::access::{closed, token};
-use crate::turn;
+use super::access::{start_secured, token};
+use crate::share_machine;
 
 /// Appears in the state and in the replies of `Account/private`, and in the state of `Audit`.
 const SECRET: &str = "CH93-PRIVATE";
@@ -29,7 +29,7 @@ export const Payment = act(() => waitFor(m => m.account, m => sequence(() => [
 struct Client<'a>(&'a Cluster, String);
 
 impl Client<'_> {
-    fn call(&self, method: &str, path: &str, body: &Value) -> Answer {
+    fn call(&self, method: &str, path: &str, body: &Value) -> Response {
         let bearer = format!("Bearer {}", self.1);
         let node = self.0.any().http();
         node.call_with(
@@ -40,16 +40,16 @@ impl Client<'_> {
         )
     }
 
-    fn get(&self, path: &str) -> Answer {
+    fn get(&self, path: &str) -> Response {
         self.call("GET", path, &Value::Null)
     }
 
-    fn post(&self, path: &str, body: &Value) -> Answer {
+    fn post(&self, path: &str, body: &Value) -> Response {
         self.call("POST", path, body)
     }
 
     fn await_status(&self, path: &str, status: u16) {
-        until("the rules to be reloaded", PATIENCE, || {
+        until("the rules to be reloaded", TIMEOUT, || {
             (self.get(path).status == status).then_some(())
         });
     }
@@ -59,7 +59,7 @@ impl Client<'_> {
         let url = self.0.any().url();
         let host = url.trim_start_matches("http://");
         let mut stream = TcpStream::connect(host).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let (token, length) = (&self.1, body.len());
         write!(
             stream,
@@ -81,7 +81,7 @@ fn open_bank(admin: &Client<'_>) -> String {
     admin
         .post("/v1/workers/Payment/messages?wait=turn", &payment)
         .expect(200);
-    assert_eventually("the payment to be booked", PATIENCE, || {
+    assert_eventually("the payment to be booked", TIMEOUT, || {
         let payment = admin.get("/v1/workers/Payment/instances/1").body;
         (payment["step"] == 3).then_some(())
     });
@@ -90,11 +90,11 @@ fn open_bank(admin: &Client<'_>) -> String {
 
 #[test]
 fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
-    let _turn = turn();
-    let (cluster, folder, admin) = closed();
+    let _guard = share_machine();
+    let (cluster, directory, admin) = start_secured();
     let admin = Client(&cluster, admin);
-    let rights = ["read default/Payment", "read other"];
-    let support = Client(&cluster, token(folder.path(), "support", &rights));
+    let permissions = ["read default/Payment", "read other"];
+    let support = Client(&cluster, token(directory.path(), "support", &permissions));
     let id = open_bank(&admin);
     support.await_status("/v1/whoami", 200);
     let payment = "/v1/workers/Payment/instances/1";
@@ -158,12 +158,12 @@ fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
 }
 
 #[test]
-fn streams_and_long_polls_end_when_their_right_is_revoked() {
-    let _turn = turn();
-    let (cluster, folder, admin) = closed();
+fn streams_and_long_polls_end_when_their_permission_is_revoked() {
+    let _guard = share_machine();
+    let (cluster, directory, admin) = start_secured();
     let admin = Client(&cluster, admin);
-    let rights = ["operate default/Payment", "read default/Account"];
-    let support = Client(&cluster, token(folder.path(), "support", &rights));
+    let permissions = ["operate default/Payment", "read default/Account"];
+    let support = Client(&cluster, token(directory.path(), "support", &permissions));
     open_bank(&admin);
     support.await_status("/v1/whoami", 200);
     let payment = "/v1/workers/Payment/instances/1";
@@ -178,7 +178,7 @@ fn streams_and_long_polls_end_when_their_right_is_revoked() {
     let mut kept = support.open("GET /v1/workers/Account/instances/public/history", "");
     read_until(&mut stream.try_clone().unwrap(), "waits");
 
-    let path = folder.path().join("access.toml");
+    let path = directory.path().join("access.toml");
     let rules = std::fs::read_to_string(&path).unwrap();
     let rules = format!(
         "\u{feff}{}",

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{PATIENCE, assert_eventually};
+use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::turn;
+use crate::share_machine;
 
 fn start() -> Cluster {
     let cluster = Cluster::single(&Options::default());
@@ -21,8 +21,8 @@ fn add(node: &HttpClient, name: &str, amount: i64) -> Value {
 }
 
 #[test]
-fn what_a_deploy_made_is_told() {
-    let _turn = turn();
+fn a_deploy_returns_its_workers() {
+    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let deployed = cluster.deploy(&[
         COUNTER,
@@ -43,7 +43,7 @@ fn what_a_deploy_made_is_told() {
 
 #[test]
 fn messages_reach_instances_by_name_and_by_key() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
 
@@ -85,17 +85,17 @@ fn messages_reach_instances_by_name_and_by_key() {
     assert_eq!(keys, ["apples", "pears/ü 1"]);
 
     let message = accepted["message"].as_str().unwrap();
-    let fate = node
+    let status = node
         .get(&format!("/v1/messages/{message}"))
         .expect(200)
         .body;
-    assert_eq!(fate["status"], "applied");
-    assert_eq!(fate["applied"]["to"], "Counter/apples");
+    assert_eq!(status["status"], "applied");
+    assert_eq!(status["applied"]["to"], "Counter/apples");
 }
 
 #[test]
 fn lists_come_in_pages() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     for number in 0..25 {
@@ -125,7 +125,7 @@ fn lists_come_in_pages() {
 
 #[test]
 fn runs_start_end_and_are_waited_for() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     let instances = "/v1/workers/Errand/instances";
@@ -186,7 +186,7 @@ fn runs_start_end_and_are_waited_for() {
 
 #[test]
 fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     let instances = "/v1/workers/Errand/instances";
@@ -210,19 +210,19 @@ fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
     );
     assert_eq!(letters[0]["cause"]["code"], "E-ended", "{letters:?}");
     assert!(!letters[0]["cause"]["message"].as_str().unwrap().is_empty());
-    let fate = node
+    let status = node
         .get(&format!(
             "/v1/messages/{}",
             sent["message"].as_str().unwrap()
         ))
         .expect(200)
         .body;
-    assert_eq!(fate["status"], "dead-letter");
+    assert_eq!(status["status"], "dead-letter");
 }
 
 #[test]
-fn a_failed_turn_is_undone_and_can_be_sent_again() {
-    let _turn = turn();
+fn a_failed_turn_is_rolled_back_and_becomes_a_dead_letter() {
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     add(&node, "a", 1);
@@ -235,7 +235,7 @@ fn a_failed_turn_is_undone_and_can_be_sent_again() {
     );
     assert_eq!(error["stack"][0]["file"], "counter.js", "{error}");
 
-    let state = assert_eventually("the counter to recover from its failure", PATIENCE, || {
+    let state = assert_eventually("the counter to recover from its failure", TIMEOUT, || {
         let view = node.get("/v1/workers/Counter/instances/a").expect(200).body;
         (view["status"] == "waiting").then(|| view["state"][0].clone())
     });
@@ -243,8 +243,8 @@ fn a_failed_turn_is_undone_and_can_be_sent_again() {
     add(&node, "a", 2);
     let letters = node.get("/v1/dead-letters").expect(200).body["dead_letters"].clone();
     assert_eq!(letters[0]["message"]["amount"], -1, "{letters}");
-    let place = format!("{}/{}", letters[0]["shard"], letters[0]["number"]);
-    node.delete(&format!("/v1/dead-letters/{place}"))
+    let location = format!("{}/{}", letters[0]["shard"], letters[0]["number"]);
+    node.delete(&format!("/v1/dead-letters/{location}"))
         .expect(200);
     let letters = node.get("/v1/dead-letters").expect(200).body["dead_letters"].clone();
     assert_eq!(letters, json!([]));
@@ -256,7 +256,7 @@ fn a_failed_turn_is_undone_and_can_be_sent_again() {
 
 #[test]
 fn an_idempotency_key_applies_once_and_binds_its_body() {
-    let _turn = turn();
+    let _guard = share_machine();
     let mut cluster = start();
     let node = cluster.any().http();
     let path = "/v1/workers/Counter/messages?wait=turn";
@@ -285,17 +285,17 @@ fn an_idempotency_key_applies_once_and_binds_its_body() {
 
 #[test]
 fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     add(&node, "a", 1);
-    let say = |what: &str| {
-        let body = json!({ "type": what });
+    let emit = |description: &str| {
+        let body = json!({ "type": description });
         node.post("/v1/workers/Counter/instances/a/messages?wait=turn", &body)
             .expect(200);
     };
     for number in 0..5 {
-        say(&format!("q{number}"));
+        emit(&format!("q{number}"));
     }
     let path = "/v1/workers/Counter/instances/a/outbox";
     let page = node.get(&format!("{path}?limit=2")).expect(200).body;
@@ -323,7 +323,7 @@ fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
         let (node, last) = (node.clone(), events[4].id.clone());
         move || node.follow(path, Some(&last), 1)
     });
-    say("live");
+    emit("live");
     assert_eq!(asked(&following.join().unwrap()[0]), "live");
     let far = format!("{path}?after=bad");
     node.get(&far).expect_problem(400, "E-bad-request");
@@ -331,7 +331,7 @@ fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
 
 #[test]
 fn nothing_is_lost_by_kill_9() {
-    let _turn = turn();
+    let _guard = share_machine();
     let mut cluster = start();
     let node = cluster.any().http();
     for amount in 1..=20 {
@@ -369,10 +369,13 @@ fn nothing_is_lost_by_kill_9() {
     assert!(history.as_array().unwrap().len() >= 6, "{history}");
     assert_eq!(history[1]["message"]["type"], "add", "{history}");
 
-    let began = std::time::Instant::now();
+    let started = std::time::Instant::now();
     cluster.nodes[0].kill();
     cluster.nodes[0].restart();
-    println!("from kill -9 to ready: {} ms", began.elapsed().as_millis());
+    println!(
+        "from kill -9 to ready: {} ms",
+        started.elapsed().as_millis()
+    );
     assert_eq!(read(&cluster.any().http()), before);
     assert_eq!(add(&node, "k0", 1)["outcome"]["status"], "waiting");
     let done = json!({ "type": "go", "by": "after" });
@@ -395,7 +398,7 @@ fn nothing_is_lost_by_kill_9() {
 
 #[test]
 fn an_instance_that_was_named_is_found_at_once() {
-    let _turn = turn();
+    let _guard = share_machine();
     let Some(cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -431,7 +434,7 @@ fn an_instance_that_was_named_is_found_at_once() {
 
 #[test]
 fn history_is_followed_as_a_stream_that_resumes() {
-    let _turn = turn();
+    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     add(&node, "a", 1);
