@@ -25,10 +25,6 @@ use crate::record::{Failure, KeptState, LabelsRecord, TurnInput};
 /// A loader of programs.
 pub trait Engine: Send + Sync {
     /// Decodes and verifies a program.
-    ///
-    /// # Errors
-    ///
-    /// Describes why the bytes are invalid.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String>;
 }
 
@@ -79,17 +75,9 @@ pub trait Program: Send + Sync {
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>>;
 
     /// Restores a run from a [`Run::snapshot`].
-    ///
-    /// # Errors
-    ///
-    /// Describes why the snapshot is invalid.
     fn resume(&self, snapshot: &[u8]) -> Result<Box<dyn Run>, String>;
 
     /// Prepares a migration of runs from another program to this one.
-    ///
-    /// # Errors
-    ///
-    /// Describes why the plan is invalid.
     fn migration(&self, _plan: &[u8]) -> Result<Box<dyn Migration>, String> {
         Err("this engine does not support migration".to_owned())
     }
@@ -99,10 +87,6 @@ pub trait Program: Send + Sync {
 pub trait Migration: Send {
     /// Migrates a run. If the run left the target program with its last step, `unconverted` is its snapshot from before
     /// that step.
-    ///
-    /// # Errors
-    ///
-    /// Describes why the run cannot be migrated.
     fn migrate(
         &self,
         run: &dyn Run,

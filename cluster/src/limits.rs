@@ -117,9 +117,6 @@ pub const SERVICE_CONCURRENCY_MAX: u64 = 256;
 /// Proposers use much smaller batches, and store large payloads beside the log.
 pub const ENTRY_BYTES_MAX: usize = 20 * 1024 * 1024;
 
-/// The maximum number of commands in one entry.
-pub const ENTRY_COMMANDS_MAX: usize = 4096;
-
 /// The maximum size of a store key. Storage engines use 16-bit lengths, and the largest length is reserved for a
 /// store's internal keys.
 pub const KEY_BYTES_MAX: usize = u16::MAX as usize - 1;

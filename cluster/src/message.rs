@@ -66,10 +66,6 @@ impl Body {
     }
 
     /// Decodes the value. An empty body is `undefined`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the bytes do not encode a value.
     pub fn data(&self) -> Result<vm::Data, vm::data::DecodeError> {
         match &self.data {
             Some(data) => Ok(data.clone()),
@@ -230,10 +226,6 @@ impl Parcel {
     }
 
     /// Decodes the output of [`Parcel::encode`].
-    ///
-    /// # Errors
-    ///
-    /// Fails if the bytes are not a parcel.
     pub fn decode(bytes: &[u8]) -> Result<Parcel, transport::DecodeError> {
         transport::codec::decode(bytes, crate::limits::PARCEL_BYTES_MAX)
     }

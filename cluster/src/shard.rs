@@ -377,10 +377,6 @@ impl Shard {
 
     /// Derives the actions that a new leader must perform from the state, so that none of an earlier leader's are
     /// needed.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails or a record is corrupt.
     pub fn rebuild_actions(&self) -> Result<Vec<Action>, ShardError> {
         let mut actions = Vec::new();
         if self.agreement.is_stopped() || self.awaits_incarnation() {
@@ -490,7 +486,6 @@ impl Shard {
     }
 }
 
-/// Reads all pairs of a key family.
 fn scan_all(store: &dyn StateRead, family: u8) -> Result<Vec<Pair>, StoreError> {
     scan_range(store, vec![family], &[family + 1])
 }

@@ -32,10 +32,6 @@ pub struct System {
 
 impl System {
     /// Opens the system group. An empty store gives an empty state.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails or a record is corrupt.
     pub fn open(store: Box<dyn StateStore>) -> Result<System, SystemError> {
         let state = state::load(&*store)?;
         Ok(System { state, store })
@@ -116,10 +112,6 @@ impl System {
     }
 
     /// Converts the state to that of a restored cluster with one node. The caller commits the unit.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails.
     pub fn restore(&mut self, restored: &Restored) -> Result<(), SystemError> {
         restored::apply(&mut self.state, &mut *self.store, restored);
         state::save_meta(&self.state, &mut *self.store)
@@ -132,10 +124,6 @@ impl System {
     }
 
     /// Returns an encoded program.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails.
     pub fn program(&self, program: ProgramId) -> Result<Option<bytes::Bytes>, SystemError> {
         programs::read(&*self.store, program)
     }

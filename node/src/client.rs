@@ -113,9 +113,6 @@ impl Client {
     }
 
     /// Fetches `/metrics`.
-    ///
-    /// # Errors
-    /// See [`Client::get`].
     pub fn metrics(&self) -> anyhow::Result<String> {
         let sent = self.agent.get(format!("{}/metrics", self.url)).call();
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
@@ -126,9 +123,6 @@ impl Client {
     }
 
     /// Sends a `POST` request with a JSON body to `path` under `/v1`.
-    ///
-    /// # Errors
-    /// See [`Client::get`].
     pub fn post<B: Serialize, T: DeserializeOwned>(
         &self,
         path: &str,
@@ -143,9 +137,6 @@ impl Client {
     }
 
     /// Sends a `DELETE` request to `path` under `/v1`.
-    ///
-    /// # Errors
-    /// See [`Client::get`].
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let sent = self.agent.delete(self.address(path)?).call();
         self.read(sent)
@@ -194,9 +185,6 @@ impl Client {
     }
 
     /// Sends a `POST` request to `path` under `/v1` and streams the response body.
-    ///
-    /// # Errors
-    /// See [`Client::get`].
     pub fn download(&self, path: &str) -> anyhow::Result<impl Read + use<>> {
         let sent = self.agent.post(self.address(path)?).send_empty();
         let mut response = sent.map_err(|error| self.unreachable(&error))?;

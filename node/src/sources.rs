@@ -44,8 +44,8 @@ impl ScriptRoot {
             .collect::<anyhow::Result<Vec<PathBuf>>>()?;
         let root = root(&paths)?;
         let mut names = Vec::with_capacity(paths.len());
-        for (file, place) in scripts.iter().zip(&paths) {
-            let inside = place.strip_prefix(&root).unwrap_or(place);
+        for (file, full_path) in scripts.iter().zip(&paths) {
+            let inside = full_path.strip_prefix(&root).unwrap_or(full_path);
             let Some(name) = name(inside) else {
                 bail!("the path `{}` is not valid UTF-8", file.display());
             };

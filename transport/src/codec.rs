@@ -82,9 +82,6 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, max: usize) -> Result<Bytes, Enc
 }
 
 /// Encodes `value` after the given version byte. Small values allocate exactly their size.
-///
-/// # Errors
-/// Fails if postcard cannot encode the value.
 pub fn with_version<T: Serialize + ?Sized>(
     value: &T,
     version: u8,

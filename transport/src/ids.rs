@@ -12,26 +12,26 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdError {
     /// The string has the wrong length.
-    #[error("{what} has {expected} hexadecimal digits, this has {found} characters")]
+    #[error("{kind} has {expected} hexadecimal digits, this has {found} characters")]
     Length {
         /// The kind of id.
-        what: &'static str,
+        kind: &'static str,
         /// The expected number of digits.
         expected: usize,
         /// The actual number of characters.
         found: usize,
     },
     /// A character is not a lower-case hexadecimal digit.
-    #[error("{what} has only the digits 0-9 and a-f")]
+    #[error("{kind} has only the digits 0-9 and a-f")]
     Digit {
         /// The kind of id.
-        what: &'static str,
+        kind: &'static str,
     },
     /// The string is not a decimal number in the id's range.
-    #[error("{what} is a decimal number from 0 to {max}")]
+    #[error("{kind} is a decimal number from 0 to {max}")]
     Number {
         /// The kind of id.
-        what: &'static str,
+        kind: &'static str,
         /// The largest value.
         max: u64,
     },
@@ -39,7 +39,7 @@ pub enum IdError {
 
 /// Defines a byte-array id that is formatted as fixed-width lower-case hexadecimal.
 macro_rules! hex_id {
-    ($(#[$doc:meta])* $name:ident, $bytes:literal, $what:literal) => {
+    ($(#[$doc:meta])* $name:ident, $bytes:literal, $kind:literal) => {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub struct $name(pub [u8; $bytes]);
@@ -62,7 +62,7 @@ macro_rules! hex_id {
 
             fn from_str(text: &str) -> Result<Self, IdError> {
                 let mut bytes = [0u8; $bytes];
-                read_hex(text, &mut bytes, $what)?;
+                read_hex(text, &mut bytes, $kind)?;
                 Ok(Self(bytes))
             }
         }
@@ -92,7 +92,7 @@ macro_rules! hex_id {
 
 /// Defines a numeric id that is formatted as decimal.
 macro_rules! number_id {
-    ($(#[$doc:meta])* $name:ident, $what:literal) => {
+    ($(#[$doc:meta])* $name:ident, $kind:literal) => {
         $(#[$doc])*
         #[derive(
             Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
@@ -110,7 +110,7 @@ macro_rules! number_id {
             type Err = IdError;
 
             fn from_str(text: &str) -> Result<Self, IdError> {
-                read_decimal(text, $what).map(Self)
+                read_decimal(text, $kind).map(Self)
             }
         }
     };
@@ -206,19 +206,19 @@ pub fn hex(bytes: &[u8]) -> String {
 }
 
 /// Parses exactly enough digits to fill `bytes`. Rejects upper case, so that every id has one string form.
-pub(crate) fn read_hex(text: &str, bytes: &mut [u8], what: &'static str) -> Result<(), IdError> {
+pub(crate) fn read_hex(text: &str, bytes: &mut [u8], kind: &'static str) -> Result<(), IdError> {
     let digits = text.as_bytes();
     if digits.len() != bytes.len() * 2 {
         let found = text.chars().count();
         return Err(IdError::Length {
-            what,
+            kind,
             expected: bytes.len() * 2,
             found,
         });
     }
     for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        let high = hex_digit(pair[0]).ok_or(IdError::Digit { what })?;
-        let low = hex_digit(pair[1]).ok_or(IdError::Digit { what })?;
+        let high = hex_digit(pair[0]).ok_or(IdError::Digit { kind })?;
+        let low = hex_digit(pair[1]).ok_or(IdError::Digit { kind })?;
         *byte = high << 4 | low;
     }
     Ok(())
@@ -232,9 +232,9 @@ fn hex_digit(digit: u8) -> Option<u8> {
     }
 }
 
-fn read_decimal(text: &str, what: &'static str) -> Result<u32, IdError> {
+fn read_decimal(text: &str, kind: &'static str) -> Result<u32, IdError> {
     let error = IdError::Number {
-        what,
+        kind,
         max: u64::from(u32::MAX),
     };
     let plain = text.bytes().all(|byte| byte.is_ascii_digit());

@@ -91,7 +91,7 @@ predicates! {
         stores_failure_values,
         /// `idle` waits for work in progress, and cancels an unfinished run instead of completing it.
         idle_considers_work,
-        /// Rate limits count starts in a sliding window.
+        /// Rate limits count starts in a sliding window. A fixed one admits twice the rate around its end.
         slides_rate_windows,
         /// Concurrency limiters store which runs hold their slots, for deadlock detection.
         tracks_slot_holders,

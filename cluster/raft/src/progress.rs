@@ -15,11 +15,11 @@ impl Progress {
     }
 
     /// Sets the current step and logs it if it has changed.
-    pub(crate) fn wait_for(&self, what: String) {
+    pub(crate) fn wait_for(&self, condition: String) {
         let mut waiting_for = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if *waiting_for != what {
-            tracing::info!("this node is not serving yet: {what}");
-            *waiting_for = what;
+        if *waiting_for != condition {
+            tracing::info!("this node is not serving yet: {condition}");
+            *waiting_for = condition;
         }
     }
 }

@@ -220,7 +220,6 @@ pub(crate) fn story_root(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) 
     }
 }
 
-/// Records a turn.
 pub(crate) fn turn(event: &TurnEvent, times: (u64, u64), sink: &dyn SpanSink) {
     let stamp = &event.stamp;
     if !is_sampled(stamp, sink) {

@@ -57,9 +57,6 @@ pub struct Sandbox<O> {
 
 impl<O: ExternalServices> Sandbox<O> {
     /// Creates a sandbox without programs.
-    ///
-    /// # Errors
-    /// Fails if the in-memory store fails.
     pub fn empty(settings: Settings, services: O) -> Result<Sandbox<O>, SandboxError> {
         Sandbox::with_engine(settings, services, Arc::new(ScriptEngine))
     }

@@ -72,9 +72,6 @@ impl<O: ExternalServices> Sandbox<O> {
     }
 
     /// Replaces the leader with a replica that has only the stored state. Open requests are sent again.
-    ///
-    /// # Errors
-    /// Fails if the in-memory store fails.
     pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
         self.shard = Shard::open(SHARD, self.shard.into_store())?;
         self.shard.observe(true);

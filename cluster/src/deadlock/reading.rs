@@ -17,10 +17,6 @@ use crate::{large, query};
 
 /// Returns the waits of a blocked node, or `None` if it can continue or its status is unknown. `program` loads a
 /// program.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn read(
     reader: &dyn StateRead,
     node: &Node,

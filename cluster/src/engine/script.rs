@@ -57,10 +57,6 @@ fn no_limits() -> Limits {
 }
 
 /// Decodes an installed program.
-///
-/// # Errors
-///
-/// Fails if the bytes are not a valid program.
 pub fn decode(program: &[u8]) -> Result<vm::Program, String> {
     vm::Program::decode(program, &no_limits()).map_err(|error| error.to_string())
 }

@@ -67,10 +67,6 @@ impl Agreement {
     }
 
     /// Reads the agreement from a shard's state.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails or a record is corrupt.
     pub fn read(store: &dyn StateRead) -> Result<Agreement, QueryError> {
         match store.get(&[keys::AGREEMENT])? {
             Some(bytes) => decode(&[keys::AGREEMENT], &bytes),

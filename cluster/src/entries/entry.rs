@@ -60,10 +60,6 @@ impl Entry {
     }
 
     /// Decodes the output of [`Entry::encode`]. Never panics.
-    ///
-    /// # Errors
-    ///
-    /// See [`codec::decode`].
     pub fn decode(bytes: &[u8]) -> Result<Entry, DecodeError> {
         codec::decode(bytes, ENTRY_BYTES_MAX)
     }

@@ -22,10 +22,6 @@ pub struct RequestStatus {
 }
 
 /// Returns the status of a call's request, if this shard has it.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestStatus>, QueryError> {
     let Some(request) = request_of_call(reader, call)? else {
         return Ok(None);
@@ -39,10 +35,6 @@ pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestSta
 }
 
 /// Returns whether a call still waits for this request.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn is_wanted(
     reader: &dyn StateRead,
     call: &CallId,

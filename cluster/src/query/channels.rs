@@ -22,10 +22,6 @@ pub struct ChannelHead {
 }
 
 /// Returns all outbound channels of this shard.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn channels(reader: &dyn StateRead) -> Result<Vec<ChannelHead>, QueryError> {
     let mut heads = Vec::new();
     let mut from = vec![keys::OUTBOUND];
@@ -50,10 +46,6 @@ pub fn channels(reader: &dyn StateRead) -> Result<Vec<ChannelHead>, QueryError> 
 }
 
 /// Returns the number of the last parcel added to the channel to `target`; 0 for none.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn sent(reader: &dyn StateRead, target: ShardId) -> Result<u64, QueryError> {
     let heads = channels(reader)?;
     let to_target = heads.iter().filter(|head| head.target == target);
@@ -62,10 +54,6 @@ pub fn sent(reader: &dyn StateRead, target: ShardId) -> Result<u64, QueryError> 
 }
 
 /// Returns the number of the last parcel accepted from `source`; 0 for none.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn received(reader: &dyn StateRead, source: ShardId) -> Result<u64, QueryError> {
     let from = keys::inbound(source, Incarnation(0));
     let until = keys::inbound(ShardId(source.0 + 1), Incarnation(0));
@@ -79,10 +67,6 @@ pub fn received(reader: &dyn StateRead, source: ShardId) -> Result<u64, QueryErr
 }
 
 /// Returns the number of the shard's last backup cut; 0 before the first.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn last_cut(reader: &dyn StateRead) -> Result<u64, QueryError> {
     match reader.get(&[keys::CUT])? {
         Some(bytes) => decode(&[keys::CUT], &bytes),
@@ -92,10 +76,6 @@ pub fn last_cut(reader: &dyn StateRead) -> Result<u64, QueryError> {
 
 /// Returns consecutive parcels from number `first`: at least one, and as many as fit into `bytes_max`. Returns `None`
 /// if there are none.
-///
-/// # Errors
-///
-/// Fails if the store fails.
 pub fn channel(
     reader: &dyn StateRead,
     target: ShardId,

@@ -6,10 +6,6 @@ use crate::record::DeadLetter;
 use crate::store::StateRead;
 
 /// Returns up to `limit` dead letters, starting at number `from`.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn dead_letters(
     reader: &dyn StateRead,
     from: u64,
@@ -28,10 +24,6 @@ pub fn dead_letters(
 }
 
 /// Returns the dead letter with this number.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn dead_letter(reader: &dyn StateRead, number: u64) -> Result<Option<DeadLetter>, QueryError> {
     let key = keys::dead_letter(number);
     match reader.get(&key)? {

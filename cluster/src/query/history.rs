@@ -16,10 +16,6 @@ pub struct HistorySize {
 }
 
 /// Returns the size of a shard's history.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn history_size(reader: &dyn StateRead) -> Result<HistorySize, QueryError> {
     let Some(bytes) = reader.get(&[keys::META])? else {
         return Ok(HistorySize::default());

@@ -13,10 +13,6 @@ use crate::record::{DisplayStatus, InstanceCounts};
 use crate::store::{StateRead, prefix_end, successor};
 
 /// Returns one page of instance counts by name, after `after`, for one namespace or all.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn instance_counts(
     reader: &dyn StateRead,
     namespace: Option<&Namespace>,
@@ -36,10 +32,6 @@ pub fn instance_counts(
 }
 
 /// Returns one page of the names that have mailbox messages, with their numbers.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn backlog(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
     let prefix = keys::backlogs();
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;
@@ -48,10 +40,6 @@ pub fn backlog(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError
 }
 
 /// Returns up to `limit` instances of a namespace or name that have this status, in key order, after `after`.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn instances_by_status(
     reader: &dyn StateRead,
     status: DisplayStatus,

@@ -60,10 +60,6 @@ impl InstanceView {
 }
 
 /// Returns the instance at this address.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn instance(
     reader: &dyn StateRead,
     address: &Address,
@@ -72,10 +68,6 @@ pub fn instance(
 }
 
 /// Returns when the instance's next delay or timeout ends, in milliseconds of shard time.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u64>, QueryError> {
     let timers = record(reader, address)?.map(|record| record.timers);
     let due = timers.into_iter().flatten().map(|timer| timer.due_ms);
@@ -83,10 +75,6 @@ pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u6
 }
 
 /// Returns whether the instance has mailbox messages and has deferred all of them to a later wait.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn has_only_deferred_messages(
     reader: &dyn StateRead,
     address: &Address,
@@ -96,10 +84,6 @@ pub fn has_only_deferred_messages(
 }
 
 /// Returns up to `limit` instances of a name or a namespace, in key order, after `after`.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn instances(
     reader: &dyn StateRead,
     namespace: &Namespace,
@@ -125,10 +109,6 @@ pub fn instances(
 }
 
 /// Returns up to `limit` history steps, starting at `from`. Empty if the instance does not exist.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn history(
     reader: &dyn StateRead,
     address: &Address,
@@ -151,10 +131,6 @@ pub fn history(
 
 /// Returns the last frame at or before step `at`, with its step. Returns `None` if none is retained, or the history
 /// predates frames.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn frame(
     reader: &dyn StateRead,
     address: &Address,
@@ -176,10 +152,6 @@ pub fn frame(
 
 /// Returns the frame from before a migration out of `program`, if that migration was the instance's last step and
 /// converted a state.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn unconverted(
     reader: &dyn StateRead,
     address: &Address,

@@ -85,20 +85,12 @@ fn lanes(
 }
 
 /// Returns the budget of a command under fair scheduling, or `None` if that is disabled.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn share(reader: &dyn StateRead) -> Result<Option<u64>, QueryError> {
     let bytes = reader.get(&keys::SHARE)?;
     bytes.map(|bytes| decode(&keys::SHARE, &bytes)).transpose()
 }
 
 /// Returns the names that have a backlog or are paused.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn backlogs(reader: &dyn StateRead) -> Result<BTreeMap<Address, Backlog>, QueryError> {
     let mut all = BTreeMap::<Address, Backlog>::new();
     for (name, lane) in lanes(reader)? {
@@ -116,19 +108,11 @@ pub fn backlogs(reader: &dyn StateRead) -> Result<BTreeMap<Address, Backlog>, Qu
 }
 
 /// Returns the namespaces that have a quota.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn quotas(reader: &dyn StateRead) -> Result<Vec<(Namespace, QuotaRecord)>, QueryError> {
     rows(reader, keys::QUOTAS)
 }
 
 /// Returns the quota and the number of running instances of a namespace.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, QueryError> {
     let key = keys::row(keys::QUOTAS, namespace);
     let row = reader
@@ -148,10 +132,6 @@ pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, Que
 
 /// Measures a bounded part of a namespace's data: deferred jobs, and instances with their frames, mailboxes, history
 /// and output. Returns the bytes, and a cursor unless the measurement is complete.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn stored_bytes(
     reader: &dyn StateRead,
     namespace: &Namespace,

@@ -13,10 +13,6 @@ use crate::store::StateRead;
 const TYPE_CHARS_MAX: usize = 64;
 
 /// Returns the label of a message in this shard.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn kind(reader: &dyn StateRead, message: &MessageRecord) -> Result<String, QueryError> {
     let (named, other) = match &message.fate {
         MessageFate::Applied { step, .. } => {

@@ -16,10 +16,6 @@ type Page = (Vec<InstanceView>, Option<Address>);
 
 /// Returns the instances of a namespace or name that have all these labels, in key order, after `after`. Scans at most
 /// `limit` instances.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn labelled(
     reader: &dyn StateRead,
     wanted: &[Label],
@@ -59,10 +55,6 @@ pub fn labelled(
 }
 
 /// Returns the labels of an instance, or the error that prevented computing them.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn labels(reader: &dyn StateRead, address: &Address) -> Result<LabelsRecord, QueryError> {
     let Some(instance) = record(reader, address)? else {
         return Ok(LabelsRecord::default());

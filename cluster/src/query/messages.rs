@@ -13,10 +13,6 @@ use crate::record::{MessageFate, MessageRecord, ReplyRecord, StoredMessage, Turn
 use crate::store::{StateRead, prefix_end, successor};
 
 /// Returns this shard's record of a message.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn message(reader: &dyn StateRead, id: MessageId) -> Result<Option<MessageRecord>, QueryError> {
     let key = keys::message(id);
     match reader.get(&key)? {
@@ -26,10 +22,6 @@ pub fn message(reader: &dyn StateRead, id: MessageId) -> Result<Option<MessageRe
 }
 
 /// Returns a worker's reply to the client that sent a message.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn reply(reader: &dyn StateRead, message: MessageId) -> Result<Option<Body>, QueryError> {
     let key = keys::reply(message);
     let Some(bytes) = reader.get(&key)? else {
@@ -40,10 +32,6 @@ pub fn reply(reader: &dyn StateRead, message: MessageId) -> Result<Option<Body>,
 }
 
 /// Returns whether a message is an open service request.
-///
-/// # Errors
-///
-/// Fails if the store fails.
 pub fn is_open_request(reader: &dyn StateRead, id: MessageId) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::request(id))?.is_some())
 }
@@ -52,10 +40,6 @@ pub fn is_open_request(reader: &dyn StateRead, id: MessageId) -> Result<bool, Qu
 ///
 /// Two stories may share a tag, so the caller must compare the roots. Migration steps are omitted, because no message
 /// caused them.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn story(
     reader: &dyn StateRead,
     id: MessageId,
@@ -129,10 +113,6 @@ fn complete(
 }
 
 /// Returns the webhook token of a step, or `None` if the shard has not created its secret yet.
-///
-/// # Errors
-///
-/// Fails if the store fails.
 pub fn webhook_token(
     reader: &dyn StateRead,
     step: StepKey,

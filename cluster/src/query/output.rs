@@ -29,10 +29,6 @@ pub struct OutputPage {
 }
 
 /// Returns up to `limit` values, starting at number `from`, or `None` if the instance does not exist.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn output(
     reader: &dyn StateRead,
     address: &Address,

@@ -11,10 +11,6 @@ use crate::message::ProgramId;
 use crate::store::{StateRead, successor};
 
 /// Returns the turn limits, each with the time at which it took effect, in milliseconds.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn limits_since(reader: &dyn StateRead) -> Result<Vec<(u64, vm::limits::Limits)>, QueryError> {
     let (from, until) = ([keys::LIMITS_SINCE], [keys::LIMITS_SINCE + 1]);
     let page = reader.scan_back(&from, Some(&until), PAGE_ROWS_MAX)?;
@@ -26,10 +22,6 @@ pub fn limits_since(reader: &dyn StateRead) -> Result<Vec<(u64, vm::limits::Limi
 
 /// Returns the program that served a name before the current one, if known. Deploys that were rolled back are skipped,
 /// so each rollback goes one deploy further back.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn served_before(
     reader: &dyn StateRead,
     name: &Address,
@@ -60,10 +52,6 @@ pub fn served_before(
 }
 
 /// Returns the program that served a name at a time: `None` if that is unknown, and `Some(None)` if no program did.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn served_at(
     reader: &dyn StateRead,
     name: &Address,

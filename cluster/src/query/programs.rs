@@ -11,10 +11,6 @@ use crate::record::NameRecord;
 use crate::store::StateRead;
 
 /// Returns an encoded program.
-///
-/// # Errors
-///
-/// Fails if the store fails.
 pub fn installed_program(
     reader: &dyn StateRead,
     program: ProgramId,
@@ -23,10 +19,6 @@ pub fn installed_program(
 }
 
 /// Returns a decoded program and its encoded size. Decoding is slow, so callers should cache the result.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn decoded_program(
     reader: &dyn StateRead,
     program: ProgramId,
@@ -86,10 +78,6 @@ pub fn shown_result(
 }
 
 /// Returns the program that serves a name in this shard.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn active_program(
     reader: &dyn StateRead,
     namespace: &Namespace,

@@ -54,10 +54,6 @@ pub(crate) fn scope_of_step(step: StepKey) -> [u8; 32] {
 }
 
 /// Returns the last request of a step that is answered through a webhook.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn request_of_step(
     store: &dyn StateRead,
     step: StepKey,

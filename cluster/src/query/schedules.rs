@@ -7,19 +7,11 @@ use crate::record::MissedTimes;
 use crate::store::StateRead;
 
 /// Returns whether an operator has paused the schedule.
-///
-/// # Errors
-///
-/// Fails if the store fails.
 pub fn schedule_is_paused(reader: &dyn StateRead, name: &Address) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::paused_schedule(name))?.is_some())
 }
 
 /// Returns the schedule's oldest active run. With `overlap: "skip"`, it prevents further runs.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn scheduled_run(
     reader: &dyn StateRead,
     name: &Address,
@@ -31,10 +23,6 @@ pub fn scheduled_run(
 
 impl MissedTimes {
     /// Returns the latest scheduled times that started no run, oldest first.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails or a record is corrupt.
     pub fn of(reader: &dyn StateRead, name: &Address) -> Result<Vec<MissedTimes>, QueryError> {
         let key = keys::missed_times(name);
         let missed = reader.get(&key)?.map(|bytes| decode(&key, &bytes));

@@ -8,10 +8,6 @@ use crate::record::DispatcherRecord;
 use crate::store::{StateRead, prefix_end};
 
 /// Returns the services that have open requests in this shard, with their numbers, including requests in flight.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn requests_waiting(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
     let prefix = [keys::DISPATCHER];
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;

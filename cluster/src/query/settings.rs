@@ -5,10 +5,6 @@ use crate::limits::ShardLimits;
 use crate::store::StateRead;
 
 /// Returns the active semantics version (`vm::semantics`); the oldest one if none was set.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
     match reader.get(&[keys::SEMANTICS])? {
         Some(bytes) => decode(&[keys::SEMANTICS], &bytes),
@@ -17,10 +13,6 @@ pub fn semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
 }
 
 /// Returns the active limits; the defaults if none were set.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn limits(reader: &dyn StateRead) -> Result<ShardLimits, QueryError> {
     match reader.get(&[keys::LIMITS])? {
         Some(bytes) => decode(&[keys::LIMITS], &bytes),

@@ -9,10 +9,6 @@ use crate::record::WatchedRecord;
 use crate::store::{StateRead, successor};
 
 /// Returns each subscribed part once, in store order.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn sources(reader: &dyn StateRead) -> Result<Vec<(Address, Part)>, QueryError> {
     let (mut from, mut sources) = (vec![keys::WATCHED], Vec::new());
     loop {

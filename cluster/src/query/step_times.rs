@@ -21,10 +21,6 @@ pub enum PointInTime {
 }
 
 /// Returns the instance's last step at that time, or `None` if no such step is retained.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn last_step_at(
     reader: &dyn StateRead,
     address: &Address,
@@ -57,10 +53,6 @@ pub fn last_step_at(
 }
 
 /// Returns when an instance executed a step. Steps from earlier versions have only millisecond precision.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn executed_at(
     reader: &dyn StateRead,
     address: &Address,

@@ -28,7 +28,6 @@ pub(crate) struct Meta {
     pub time_ms: u64,
     /// The last hybrid time issued.
     pub hybrid: HybridTime,
-    /// The number of runs started.
     pub runs: u64,
     /// The number of messages that the shard itself has generated.
     pub generated: u64,
@@ -36,7 +35,6 @@ pub(crate) struct Meta {
     pub slots: u64,
     /// Number of the next job of the run queue.
     pub queue_next: u64,
-    /// Dead letters.
     pub dead_letters: Span,
     /// The message records outside history, in order of creation.
     pub messages: Span,

@@ -5,7 +5,6 @@ use transport::Address;
 
 use crate::message::Message;
 
-/// The dispatcher of one service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DispatcherRecord {
     /// Its bare name.
@@ -20,7 +19,6 @@ pub(crate) struct DispatcherRecord {
     pub concurrency: u64,
 }
 
-/// One request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RequestRecord {
     /// The message, whose id identifies the request.
@@ -28,7 +26,6 @@ pub(crate) struct RequestRecord {
     pub state: RequestState,
     /// Its number in the request index.
     pub number: u64,
-    /// The number of failed attempts.
     pub attempts: u32,
     /// The expiry time, in milliseconds of shard time.
     pub expires_ms: u64,

@@ -164,7 +164,6 @@ impl Records {
         }
     }
 
-    /// Stores new limits.
     pub(crate) fn configure(&mut self, limits: &crate::limits::ShardLimits) {
         self.limits = limits.clone();
         self.store.put(&[keys::LIMITS], keys::encode_record(limits));

@@ -90,10 +90,6 @@ impl Shard {
 
     /// Returns the commands that bring this shard's programs and names in line with `system`. They differ if a deploy
     /// was in progress at the cut.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store fails or a record is corrupt.
     pub fn missing_deploys(&self, system: &System) -> Result<Vec<Command>, CatchUpError> {
         let (state, store) = (system.state(), self.store());
         let mut missing = Vec::new();

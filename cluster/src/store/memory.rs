@@ -188,7 +188,6 @@ impl Handle {
     }
 }
 
-/// The store of one group.
 struct MemoryStore {
     handle: Handle,
     mode: FlushMode,

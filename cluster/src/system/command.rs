@@ -33,10 +33,6 @@ impl SystemEntry {
     }
 
     /// Decodes the output of [`SystemEntry::encode`]. Never panics.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the bytes are not an entry.
     pub fn decode(bytes: &[u8]) -> Result<SystemEntry, DecodeError> {
         codec::decode(bytes, ENTRY_BYTES_MAX)
     }

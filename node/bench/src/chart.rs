@@ -70,7 +70,6 @@ impl Axes {
     }
 }
 
-/// Returns the chart as SVG.
 pub(super) fn chart(title: &str, points: &[Point], marks: &[Mark]) -> String {
     let axes = Axes::of(points, marks);
     let mut svg = format!(

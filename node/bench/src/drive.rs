@@ -134,7 +134,6 @@ async fn client<W: Workload>(
     }
 }
 
-/// The outcome of an operation.
 enum Outcome {
     Done(Bytes),
     /// Not applied. Contains the `Retry-EngineState` delay.

@@ -41,7 +41,6 @@ use work::fan_in::FanIn;
 use work::mixed::Mixed;
 use work::workflow::{StepPlacement, Workflows};
 
-/// The results of one benchmark.
 type Results = (Vec<Row>, Vec<Figure>);
 
 /// The functions that print results.

@@ -143,7 +143,6 @@ fn written(process: u32) -> anyhow::Result<u64> {
     Ok(line.context("write_bytes is there")?.trim().parse()?)
 }
 
-/// Returns the resident memory of a process.
 pub(super) fn resident_bytes(process: u32) -> anyhow::Result<u64> {
     let path = format!("/proc/{process}/status");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;

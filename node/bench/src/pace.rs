@@ -18,7 +18,6 @@ pub(super) struct Load {
     pub clients: u32,
     /// The total requests per second, or `None` for a closed loop.
     pub rate: Option<u64>,
-    /// The duration.
     pub length: Duration,
     /// The maximum number of requests.
     pub count: Option<u64>,

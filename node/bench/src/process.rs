@@ -52,7 +52,6 @@ impl Process {
         Ok(())
     }
 
-    /// Waits for the process to exit.
     pub(super) fn wait(&mut self) -> anyhow::Result<()> {
         self.0.wait()?;
         Ok(())
@@ -96,7 +95,6 @@ impl Nats {
         })
     }
 
-    /// Returns the process id.
     pub(super) fn id(&self) -> u32 {
         self.process.id()
     }
@@ -113,7 +111,6 @@ impl Nats {
     }
 }
 
-/// Returns a port that is currently free.
 pub(super) fn free_port() -> anyhow::Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }

@@ -40,7 +40,6 @@ pub(super) struct Settings {
     pub direct: bool,
     /// Whether the bus and each node run in their own network namespace.
     pub uses_namespaces: bool,
-    /// The secrets directory.
     pub secrets: Option<PathBuf>,
     /// The NATS server binary, or `None` to search `PATH`.
     pub nats: Option<PathBuf>,
@@ -268,7 +267,6 @@ impl Servers {
         self.client(0).get("/v1/cluster").await
     }
 
-    /// Returns the process ids of the nodes.
     pub(super) fn node_processes(&self) -> impl Iterator<Item = u32> + '_ {
         self.nodes.iter().map(Process::id)
     }

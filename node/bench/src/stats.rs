@@ -13,10 +13,8 @@ const LANES: usize = 16;
 /// The significant digits of the histograms.
 const DIGITS: u8 = 3;
 
-/// The timing of one request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request {
-    /// The index of the client.
     pub client: usize,
     pub due: Instant,
     pub sent: Instant,
@@ -148,7 +146,6 @@ impl ClientStats {
         self.first_failure.get().map(String::as_str)
     }
 
-    /// Returns the merged latency histograms.
     pub(super) fn latencies(&self) -> LatencyHistograms {
         let mut all = LatencyHistograms::new();
         for lane in &self.lanes {

@@ -130,9 +130,6 @@ impl Network {
     }
 
     /// Starts dropping packets from `from` to `to`.
-    ///
-    /// # Errors
-    /// Fails if `ip` fails.
     pub fn cut(&self, from: u8, to: u8) -> Result<(), Error> {
         let (namespace, address) = (self.namespace(from), self.address(to));
         ip(&format!(

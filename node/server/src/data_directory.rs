@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-/// The lock file in the data directory.
 pub(crate) const LOCK: &str = "lock";
 
 /// The subdirectories of the data directory that a restore replaces.

@@ -27,9 +27,6 @@ const MARK: &str = "restoring";
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// Opens a backup file.
-///
-/// # Errors
-/// If it cannot be opened.
 pub fn open(file: &Path) -> anyhow::Result<File> {
     let opened = File::open(file);
     opened.with_context(|| format!("cannot read the backup `{}`", file.display()))

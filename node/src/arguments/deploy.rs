@@ -21,7 +21,7 @@ pub struct DeployArguments {
     pub dry_run: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
-    pub words: MigrationArguments,
+    pub migration: MigrationArguments,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
@@ -71,7 +71,7 @@ pub struct RollbackArguments {
     pub dry_run: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
-    pub words: MigrationArguments,
+    pub migration: MigrationArguments,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,

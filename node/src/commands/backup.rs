@@ -96,7 +96,6 @@ struct ResumePoint {
 }
 
 impl PartialFile {
-    /// Opens or creates the partial file.
     fn open(target: &Path) -> anyhow::Result<PartialFile> {
         let mut name = target.as_os_str().to_owned();
         name.push(".part");

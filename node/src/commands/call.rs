@@ -16,7 +16,7 @@ const ONE_WAIT: Duration = Duration::from_secs(70);
 pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
     let message = super::json::argument("the message", &arguments.message)?;
     let (name, key) = instance(&arguments.target);
-    let place = match key {
+    let route = match key {
         Some(key) => format!(
             "/workers/{}/instances/{}/messages",
             segment(name),
@@ -25,7 +25,7 @@ pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
         None => format!("/workers/{}/messages", segment(name)),
     };
     let client = Client::new(&arguments.client);
-    let accepted = client.post(&place, &message, arguments.idempotency_key.as_deref())?;
+    let accepted = client.post(&route, &message, arguments.idempotency_key.as_deref())?;
     let Some(timeout_ms) = arguments.timeout else {
         return print_reply(name, &accepted, |path| client.get(path));
     };

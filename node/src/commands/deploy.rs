@@ -20,14 +20,14 @@ use crate::sources::ScriptRoot;
 /// Deploys the scripts. If any of them does not compile, none is deployed.
 pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     let mut scripts = read(&arguments.files)?;
-    let wanted = arguments.migrate || arguments.dry_run || !arguments.words.is_empty();
-    scripts.migrate = wanted.then(|| arguments.words.request(arguments.dry_run));
+    let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
+    scripts.migrate = wanted.then(|| arguments.migration.request(arguments.dry_run));
     let client = match wanted {
         true => Client::for_migration(&arguments.client),
         false => Client::new(&arguments.client),
     };
     let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
-    let restart = arguments.words.restart;
+    let restart = arguments.migration.restart;
     let code = match arguments.dry_run {
         true => migration_report::exit_code(&response.migrated, restart),
         false => ExitCode::SUCCESS,

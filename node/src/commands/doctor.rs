@@ -28,7 +28,6 @@ enum Verdict {
     Bad,
 }
 
-/// A completed check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct Check {
     /// The subject of the check.

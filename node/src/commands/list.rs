@@ -77,7 +77,6 @@ fn is_filtered(arguments: &ListArguments) -> bool {
     arguments.status.is_some() || !arguments.labels.is_empty()
 }
 
-/// Returns the message for an empty list.
 fn empty_message(arguments: &ListArguments) -> String {
     if !is_filtered(arguments) {
         return "no instances found; `troupe list --deployed` lists the workers".to_owned();

@@ -10,7 +10,6 @@ use server::restore;
 use crate::arguments::{Output, RestoreArguments};
 use crate::{output, timestamps};
 
-/// The printed summary of a backup.
 #[derive(Debug, Serialize)]
 pub(super) struct BackupSummary {
     file: String,

@@ -11,10 +11,10 @@ use crate::output;
 
 pub(super) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     let client = Client::for_migration(&arguments.client);
-    let request = arguments.words.request(arguments.dry_run);
+    let request = arguments.migration.request(arguments.dry_run);
     let path = format!("/programs/{}/rollback", segment(&arguments.name));
     let response: RollbackResponse = client.post(&path, &request, None)?;
-    let restart = arguments.words.restart;
+    let restart = arguments.migration.restart;
     let moved = &response.migrated;
     let code = match arguments.dry_run {
         true => migration_report::exit_code(moved, restart),

@@ -90,7 +90,6 @@ impl Cluster {
             .map_or(0, |node| node.components.gateway.shards().len())
     }
 
-    /// Returns the running nodes.
     pub(super) fn live(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().flatten()
     }

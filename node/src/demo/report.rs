@@ -9,13 +9,10 @@ use crate::output::line;
 pub(super) struct TrafficStats {
     /// The number of transactions sent, from the start of the data file.
     pub transactions: usize,
-    /// The number of acknowledged requests.
     pub acknowledged: usize,
     /// The number of failed attempts that were retried.
     pub retries: u64,
-    /// The duration of the phase.
     pub took: Duration,
-    /// The median latency.
     pub median_ms: f64,
     /// The 99th percentile of latency.
     pub p99_ms: f64,
@@ -37,7 +34,6 @@ pub(super) fn fact(text: &str) {
     line(&format!("  {text}"));
 }
 
-/// Prints the result of a check.
 pub(super) fn check(passed: bool, text: &str) {
     line(&format!(
         "  {} {text}",

@@ -17,9 +17,6 @@ pub fn colours() -> bool {
 }
 
 /// Prints a value as indented JSON.
-///
-/// # Errors
-/// Fails if the value cannot be serialized.
 pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
     line(&indent::indented(&serde_json::to_string(value)?));
     Ok(())

@@ -23,9 +23,7 @@ use crate::sources::{ScriptRoot, is_test};
 pub(super) struct Bundle {
     /// The path of the test file.
     pub(super) entry: String,
-    /// The modules by path.
     pub(super) modules: BTreeMap<String, Module>,
-    /// The scripts under test.
     pub(super) scripts: Vec<TestScript>,
     /// Whether the scripts were found by searching the directory, because the test file imports none.
     pub(super) discovered_scripts: bool,

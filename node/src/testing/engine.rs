@@ -19,7 +19,6 @@ use super::workers::{Shared, install};
 use super::{mock_services, recordings};
 use crate::output;
 
-/// A test declared by the file.
 struct DeclaredTest {
     name: Vec<String>,
     mode: String,

@@ -39,7 +39,6 @@ impl Deadline {
 pub(super) enum PromiseError<'js> {
     /// It was rejected, or the call threw before returning a promise.
     Thrown(Value<'js>),
-    /// The engine failed.
     Engine(Error),
     TimedOut,
     /// The promise is pending and the job queue is empty.

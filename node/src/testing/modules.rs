@@ -99,7 +99,6 @@ impl Loader for Modules {
 }
 
 impl Modules {
-    /// Returns the source of a module.
     fn text(&self, name: &str) -> Option<String> {
         let module = self.bundle.modules.get(file_of(name))?;
         match module.script {

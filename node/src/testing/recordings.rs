@@ -130,7 +130,6 @@ fn programs(
     Ok(programs)
 }
 
-/// Serializes a request as JSON.
 fn request_json(request: &ExternalCall) -> String {
     let message = request.message.to_json();
     let text = |text: String| vm::Data::from(text.as_str()).to_json();

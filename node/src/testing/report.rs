@@ -219,9 +219,6 @@ pub fn summary(files: &[FileOutcome], took: Duration) {
 }
 
 /// Prints all results as JSON.
-///
-/// # Errors
-/// Fails only if serialization fails.
 pub fn json(files: &[FileOutcome], took: Duration) -> anyhow::Result<()> {
     #[derive(Serialize)]
     struct All<'a> {
@@ -238,9 +235,6 @@ pub fn json(files: &[FileOutcome], took: Duration) -> anyhow::Result<()> {
 }
 
 /// Writes a JUnit XML report.
-///
-/// # Errors
-/// Fails if the file cannot be written.
 pub fn junit(path: &Path, files: &[FileOutcome], took: Duration) -> anyhow::Result<()> {
     std::fs::write(path, junit_text(files, took))
         .with_context(|| format!("cannot write `{}`", path.display()))

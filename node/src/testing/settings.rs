@@ -27,7 +27,6 @@ impl Settings {
         }
     }
 
-    /// Returns whether a test matches the filter.
     pub(super) fn matches_filter(&self, name: &[String]) -> bool {
         let filter = self.filter.as_deref();
         filter.is_none_or(|filter| name.join(" > ").contains(filter))

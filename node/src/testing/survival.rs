@@ -65,10 +65,10 @@ fn migration_options(
         })
     });
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
-    let placed = place.iter().map(|pair| pair.parse());
+    let pairs = place.iter().map(|pair| pair.parse());
     Ok(MigrationOptions {
         accepted: views::accepted(&accept),
-        placed: placed.collect::<std::result::Result<_, _>>()?,
+        pairs: pairs.collect::<std::result::Result<_, _>>()?,
     })
 }
 

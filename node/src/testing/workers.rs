@@ -22,7 +22,6 @@ pub(super) struct Shared {
     dropped_lines: RefCell<usize>,
 }
 
-/// A worker under test.
 struct WorkerUnderTest {
     script: usize,
     worker: TestWorker,
@@ -54,7 +53,6 @@ impl Shared {
         }
     }
 
-    /// Returns and clears the output.
     pub(super) fn take_output(&self) -> Vec<String> {
         let mut output = std::mem::take(&mut *self.output.borrow_mut());
         let dropped = std::mem::take(&mut *self.dropped_lines.borrow_mut());

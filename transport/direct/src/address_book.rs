@@ -46,7 +46,6 @@ impl AddressBook {
         lock(&self.own).insert(node)
     }
 
-    /// Returns the ids of this node.
     pub(crate) fn own(&self) -> Vec<NodeId> {
         lock(&self.own).iter().copied().collect()
     }

@@ -23,7 +23,6 @@ const ANNOUNCEMENT_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Announcement {
-    /// The node ids that it serves.
     nodes: Vec<NodeId>,
     /// Its listening address.
     address: String,

@@ -46,7 +46,6 @@ impl DirectBus {
         &self.lane
     }
 
-    /// Returns the node that a subject addresses.
     fn node_of(&self, subject: &str) -> Option<NodeId> {
         match self.shared.subjects.parse(subject) {
             Ok(Route::Node { node, .. } | Route::Raft { node, .. }) => Some(node),

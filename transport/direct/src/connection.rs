@@ -28,7 +28,6 @@ pub(crate) struct Halves {
 pub(crate) enum RequestError {
     /// The peer has no subscriber for the subject.
     NoResponders,
-    /// The deadline passed.
     Deadline,
     /// The connection closed. The request may or may not have been processed.
     Ended,
@@ -38,7 +37,6 @@ pub(crate) enum RequestError {
 
 type ReplySender = oneshot::Sender<Result<Content, RequestError>>;
 
-/// An open connection.
 pub(crate) struct Connection {
     outgoing: mpsc::Sender<Frame>,
     next: AtomicU64,

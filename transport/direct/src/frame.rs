@@ -15,7 +15,6 @@ pub(crate) enum Frame {
     Reply(u64, Content),
     /// The subject of the request with that number has no subscriber.
     NoResponders(u64),
-    /// A one-way message.
     Message(Content),
 }
 

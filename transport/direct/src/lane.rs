@@ -74,7 +74,6 @@ impl Lane {
         (!connection.is_closed()).then(|| Arc::clone(connection))
     }
 
-    /// Returns all open outgoing connections.
     pub(crate) fn open(&self) -> Vec<Arc<Connection>> {
         let peers = self.peers();
         let connections = peers.values().filter_map(|peer| peer.connection.clone());

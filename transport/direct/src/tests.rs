@@ -99,8 +99,8 @@ impl TestNode {
         }
     }
 
-    async fn request(&self, node: NodeId, what: &str) -> Result<String, BusError> {
-        let payload = Bytes::copy_from_slice(what.as_bytes());
+    async fn request(&self, node: NodeId, request_text: &str) -> Result<String, BusError> {
+        let payload = Bytes::copy_from_slice(request_text.as_bytes());
         let response = self
             .bus
             .request(shard_subject(node), Headers::new(), payload, TIMEOUT);
@@ -114,10 +114,10 @@ impl TestNode {
     }
 }
 
-async fn until(what: &str, condition: impl Fn() -> bool) {
+async fn until(description: &str, condition: impl Fn() -> bool) {
     let started = Instant::now();
     while !condition() {
-        assert!(started.elapsed() < TIMEOUT, "{what}");
+        assert!(started.elapsed() < TIMEOUT, "{description}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

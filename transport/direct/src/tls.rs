@@ -24,13 +24,11 @@ use crate::socket;
 use files::Certificates;
 pub use files::TlsFiles;
 
-/// The TLS mode of a node.
 #[derive(Clone, Default)]
 pub(crate) enum Tls {
     /// Plain TCP.
     #[default]
     None,
-    /// Mutual TLS.
     Mutual(Arc<Certificates>),
 }
 

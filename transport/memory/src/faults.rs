@@ -23,7 +23,6 @@ pub struct LinkFaults {
     pub delay_max: Duration,
 }
 
-/// The faults of all links of a network.
 #[derive(Default)]
 pub(crate) struct Faults {
     /// Whether faults were ever set. Stays true, so that delayed messages are not overtaken.

@@ -68,7 +68,6 @@ impl Pending {
         }
     }
 
-    /// Fails all pending requests of a node.
     pub(crate) fn fail_node(&self, node: NodeId) {
         self.lock().retain(|_, open| open.requester != node);
     }

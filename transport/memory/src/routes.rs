@@ -17,7 +17,6 @@ use crate::links::Links;
 pub(crate) enum Routed {
     /// There is a subscriber. A faulty link or a full queue may still drop the message.
     Sent,
-    /// There is no subscriber.
     NoSubscriber,
 }
 

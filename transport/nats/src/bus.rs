@@ -72,13 +72,6 @@ impl NatsBus {
         }
     }
 
-    /// Returns whether the server accepts clients without authentication. Always `false` before the first connection.
-    #[must_use]
-    pub fn allows_anonymous(&self) -> bool {
-        let server = self.client.server_info();
-        !server.version.is_empty() && !server.auth_required
-    }
-
     /// Waits until state watchers have seen the connection too.
     async fn sync_watchers(&self) {
         let mut state = self.shared.watch();

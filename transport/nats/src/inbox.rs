@@ -12,7 +12,6 @@ use crate::pending::{Pending, Response, Ticket};
 use crate::resubscribe::Resubscriber;
 use crate::state::Shared;
 
-/// The subscription for replies.
 pub(crate) struct Inbox {
     /// The prefix of reply subjects, including the final dot.
     prefix: String,

@@ -7,7 +7,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 use transport::BusMessage;
 
-/// The response to a request.
 pub(crate) enum Response {
     /// A reply from a subscriber.
     Message(BusMessage),
@@ -50,7 +49,6 @@ impl Pending {
         }
     }
 
-    /// Fails all pending requests.
     pub(crate) fn fail_all(&self) {
         let open = std::mem::take(&mut *self.lock());
         drop(open);

@@ -127,7 +127,6 @@ impl Shared {
         self.overruns.load(Ordering::Relaxed)
     }
 
-    /// Returns the last connection error.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.last_error
             .lock()

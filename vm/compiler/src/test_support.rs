@@ -13,6 +13,7 @@ use vm::program::Program;
 use vm::source::Source;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
+use vm::turn::TurnContext;
 
 use crate::functions::{Module, Names, compile_module};
 
@@ -20,6 +21,16 @@ use crate::functions::{Module, Names, compile_module};
 mod commands;
 
 pub(crate) use commands::{Random, worker_script};
+
+pub(crate) fn turn_context(now_ms: u64, limits: &Limits) -> TurnContext<'_> {
+    TurnContext {
+        now_ms,
+        seed: [3; 16],
+        limits,
+        input: Some([4; 16]),
+        semantics: vm::semantics::LATEST,
+    }
+}
 
 /// A stub script API whose only name, `act`, has no value.
 struct TestNames;

@@ -242,7 +242,6 @@ impl TextBuilder {
         }
     }
 
-    /// Returns the string as a value.
     pub(super) fn finish_value<'p>(self, machine: &mut Machine<'p>) -> Result<Value<'p>, Trap> {
         machine.charge(32)?;
         Ok(machine.text(self.finish()))

@@ -391,7 +391,6 @@ impl Code {
         arguments == 1 && matches!(known, Some(Some(_)))
     }
 
-    /// Returns a constant as a value.
     #[inline(always)]
     pub(crate) fn constant(&self, constant: u32) -> Value<'_> {
         Value::of(&self.constants[constant as usize])

@@ -333,7 +333,6 @@ fn takes_two(instruction: Instruction) -> bool {
     is_arithmetic || is_comparison || is_property || is_array
 }
 
-/// Returns whether all indices of an instruction are in range.
 fn indices_fit(code: &Code, function: &Function, instruction: Instruction) -> bool {
     use Instruction::*;
     let slot_fits = |slot: u16| slot < function.slots;

@@ -15,7 +15,6 @@ pub(crate) const LINEAR_MAX: usize = 8;
 pub(crate) enum MapKey {
     /// A scalar other than a string.
     Scalar(u8, u64),
-    /// A string.
     Text(Text),
     /// A value with identity, by kind and index.
     Identity(u8, u64),

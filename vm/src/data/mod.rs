@@ -556,7 +556,6 @@ impl MapData {
         &self.index
     }
 
-    /// Returns the value of a key.
     pub(crate) fn get(&self, key: &Value<'_>) -> Option<&Data> {
         let position = position_of(&self.entries, |(key, _)| key, &self.index, key)?;
         Some(&self.entries[position].1)

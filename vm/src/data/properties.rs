@@ -316,7 +316,6 @@ impl<V: Clone> PropertyTable<V> {
         self.entries.chunks()
     }
 
-    /// Iterates over the properties of a chunk.
     pub(super) fn chunk(&self, at: usize) -> impl Iterator<Item = &(Text, V)> {
         self.entries.chunk(at).iter().flatten()
     }

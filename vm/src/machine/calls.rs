@@ -156,7 +156,6 @@ impl<'p> Machine<'p> {
         result
     }
 
-    /// Returns the steps and captured variables of a script function.
     #[inline(always)]
     pub(super) fn script_function(&self, function: Value<'p>) -> Option<(&'p Steps, Captured<'p>)> {
         match function {

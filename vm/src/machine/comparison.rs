@@ -154,8 +154,8 @@ impl<'p> Machine<'p> {
     /// Returns the error for comparing a build-stage value.
     #[cold]
     pub(super) fn equality_misuse(&mut self, host: HostRef) -> Trap {
-        let places = self.call_sites();
-        let instruction = places.first().and_then(|(function, at)| {
+        let sites = self.call_sites();
+        let instruction = sites.first().and_then(|(function, at)| {
             let instructions = &self.code.function(*function).instructions;
             instructions.get(*at as usize)
         });

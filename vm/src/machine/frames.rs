@@ -36,7 +36,6 @@ pub(super) struct Position<'p> {
     pub(super) captured: Captured<'p>,
     /// The stack position of its first register. The position below holds the function and receives the result.
     pub(super) base: u32,
-    /// The next step.
     pub(super) next: u32,
     /// The index of the failing property, if the last step reads a chain of properties.
     pub(super) within: u32,
@@ -49,7 +48,6 @@ pub(super) enum Captured<'p> {
     Closure(ClosureId),
     /// In a frozen function.
     Frozen(&'p FunctionData),
-    /// The function captures nothing.
     Nothing,
 }
 

@@ -77,7 +77,6 @@ fn built_in_method<'p>(
     code.links.methods[key as usize].get(prototype)
 }
 
-/// Returns the prototype of a heap object.
 fn prototype_of_kind(kind: &ObjectKind<'_>) -> Prototype {
     match kind {
         ObjectKind::Plain => Prototype::Object,

@@ -174,7 +174,6 @@ impl<'p> Window<'_, 'p> {
         self.set(to, Value::boolean(boolean))
     }
 
-    /// Copies a register.
     #[inline(always)]
     pub(super) fn copy(&mut self, to: Register, from: Register) -> bool {
         self.set(to, self[from].by_words())

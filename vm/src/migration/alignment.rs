@@ -29,7 +29,7 @@ impl Sums {
     }
 }
 
-/// Returns for each row the column that it is certainly paired with. `likeness` returns 0 for an impossible pair.
+/// Returns for each row the column that it is certainly paired with. `similarity` returns 0 for an impossible pair.
 pub(super) fn align(
     rows: usize,
     columns: usize,

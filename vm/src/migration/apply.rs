@@ -27,10 +27,6 @@ pub struct Migrated {
 
 /// Migrates a waiting run. For a rollback, `unconverted` is the run as it was in the target program, if its last step
 /// was the migration away from that program.
-///
-/// # Errors
-///
-/// Returns the reason why the run cannot migrate.
 pub fn migrate(
     (old, new): (&Program, &Program),
     plan: &Plan,

@@ -11,7 +11,6 @@ use crate::program::{Program, WorkerDefinition};
 use crate::turn::control::HTTP_FIELDS;
 use render::Renderer;
 
-/// A command of a worker.
 #[derive(Debug)]
 pub(super) struct Command {
     /// The index of its instruction.
@@ -48,7 +47,6 @@ pub(super) enum Role {
     Main,
     /// The `otherwise` block.
     Otherwise,
-    /// The timeout handler.
     Timeout,
     /// A concurrent branch.
     Branch(usize),

@@ -94,30 +94,30 @@ fn narrow(candidates: &mut Vec<usize>, is_preferred: impl Fn(&usize) -> bool) {
     }
 }
 
-fn one(found: &[usize], what: &str) -> Result<usize, PlanError> {
+fn one(found: &[usize], description: &str) -> Result<usize, PlanError> {
     match found {
         [one] => Ok(*one),
         [] => Err(PlanError::InvalidPair(format!(
-            "`{what}` matches no wait or state in the new script"
+            "`{description}` matches no wait or state in the new script"
         ))),
         more => Err(PlanError::InvalidPair(format!(
-            "`{what}` matches {} waits or states; put them on separate lines, or name them with `as`",
+            "`{description}` matches {} waits or states; put them on separate lines, or name them with `as`",
             more.len()
         ))),
     }
 }
 
 /// Returns the commands on a line, or the states with a name.
-fn find((program, worker): Side<'_>, commands: &[Command], what: &str) -> Vec<usize> {
-    let number = what.rsplit(':').next().unwrap_or(what);
+fn find((program, worker): Side<'_>, commands: &[Command], description: &str) -> Vec<usize> {
+    let number = description.rsplit(':').next().unwrap_or(description);
     let is_line = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
     let is_match = |command: &Command| match is_line {
         true => {
-            let has_place = matches!(command.kind, Kind::Parallel | Kind::Items | Kind::Attempt);
-            let stands = command.kind.is_step() || has_place;
-            stands && is_at(&program.line_of(worker, command.at), what)
+            let has_position = matches!(command.kind, Kind::Parallel | Kind::Items | Kind::Attempt);
+            let is_pairable = command.kind.is_step() || has_position;
+            is_pairable && is_at(&program.line_of(worker, command.at), description)
         }
-        false => command.kind == Kind::State && command.name.as_deref() == Some(what),
+        false => command.kind == Kind::State && command.name.as_deref() == Some(description),
     };
     let found = commands.iter().enumerate();
     let found = found.filter(|(_, command)| is_match(command));
@@ -129,7 +129,7 @@ fn find((program, worker): Side<'_>, commands: &[Command], what: &str) -> Vec<us
 }
 
 /// Returns whether a position such as `shop/orders.js:14` matches `14`, `orders.js:14` or the full form.
-fn is_at(line: &str, what: &str) -> bool {
-    let rest = line.strip_suffix(what);
+fn is_at(line: &str, description: &str) -> bool {
+    let rest = line.strip_suffix(description);
     rest.is_some_and(|rest| rest.is_empty() || rest.ends_with([':', '/']))
 }

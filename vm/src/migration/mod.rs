@@ -210,10 +210,6 @@ impl Plan {
     }
 
     /// Decodes a plan.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the bytes are not a valid plan.
     pub fn decode(bytes: &[u8]) -> Result<Plan, PlanError> {
         let malformed = |error: postcard::Error| PlanError::Malformed(error.to_string());
         let (mut plan, mut rest) = postcard::take_from_bytes::<Plan>(bytes).map_err(malformed)?;

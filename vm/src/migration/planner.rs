@@ -17,7 +17,6 @@ use crate::program::{Program, WorkerDefinition};
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 
-/// The contents of a plan.
 pub(super) struct PlanParts {
     pub(super) destinations: Vec<(u32, Destination)>,
     pub(super) undos: Vec<(BlockIndex, Destination)>,
@@ -25,7 +24,6 @@ pub(super) struct PlanParts {
     pub(super) guards: Vec<Guard>,
 }
 
-/// Finds the destinations of all waits and undos of a worker.
 pub(super) fn find(
     old: Side<'_>,
     new: Side<'_>,

@@ -27,14 +27,14 @@ pub(super) struct Similarity<'a> {
 fn count<'a, T: Ord>(
     before: &'a [Command],
     after: &'a [Command],
-    what: impl Fn(&'a Command) -> T,
+    property: impl Fn(&'a Command) -> T,
 ) -> Counts<T> {
     let mut counts = Counts::new();
     for command in before {
-        counts.entry(what(command)).or_default().0 += 1;
+        counts.entry(property(command)).or_default().0 += 1;
     }
     for command in after {
-        counts.entry(what(command)).or_default().1 += 1;
+        counts.entry(property(command)).or_default().1 += 1;
     }
     counts
 }

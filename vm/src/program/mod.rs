@@ -216,12 +216,10 @@ impl Program {
         self.workers().find(|worker| worker.name == name)
     }
 
-    /// Returns the worker at an index.
     pub(crate) fn definition(&self, index: WorkerIndex) -> Option<&WorkerDefinition> {
         self.content.workers.get(index.0 as usize)
     }
 
-    /// Returns the index of the worker with a name.
     pub(crate) fn index_of(&self, name: &str) -> Option<WorkerIndex> {
         self.content
             .workers

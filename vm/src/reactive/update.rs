@@ -70,7 +70,6 @@ impl SourceUpdate {
         })
     }
 
-    /// Decodes an update.
     pub(crate) fn from_data(data: &Data) -> SourceUpdate {
         let current = match (data.property("error"), data.property("value")) {
             (Some(error), _) => Some(SourceValue::Error(error.clone())),

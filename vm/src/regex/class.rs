@@ -54,7 +54,6 @@ const SPACES: &[(u32, u32)] = &[
 ];
 const LINE_ENDS: &[(u32, u32)] = &[(0x0A, 0x0A), (0x0D, 0x0D), (0x2028, 0x2029)];
 
-/// Returns whether a character is a line terminator.
 pub(super) fn is_line_end(character: u32) -> bool {
     matches!(character, 0x0A | 0x0D | 0x2028 | 0x2029)
 }

@@ -118,7 +118,6 @@ impl Emitter {
         }
     }
 
-    /// Allocates a register.
     pub(super) fn register(&mut self) -> u32 {
         self.program.registers += 1;
         self.program.registers - 1

@@ -49,7 +49,6 @@ fn variant_table(end: u32, fold: Fold) -> CaseVariants {
     all
 }
 
-/// Returns the canonical form of a character.
 pub(super) fn canonical(character: u32, fold: Fold) -> u32 {
     let Some(letter) = char::from_u32(character) else {
         return character;

@@ -90,7 +90,6 @@ impl Flags {
         !(self.has(Flags::UNICODE) && self.has(Flags::UNICODE_SETS))
     }
 
-    /// Returns whether a flag is set.
     pub(crate) fn has(self, flag: Flags) -> bool {
         self.0 & flag.0 != 0
     }
@@ -121,7 +120,6 @@ impl std::fmt::Display for Flags {
 }
 
 impl Program {
-    /// Compiles a pattern.
     pub(crate) fn compile(source: &Text, flags: Flags) -> Result<Program, PatternError> {
         let allocator = Allocator::default();
         let pattern = parse::parse(&allocator, source, flags)?;

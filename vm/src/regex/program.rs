@@ -73,9 +73,7 @@ pub(super) enum Op {
     LoopInit(u32),
     /// Chooses between another iteration and the exit.
     LoopEnter(u32),
-    /// Starts an iteration.
     LoopIteration(u32),
-    /// Ends an iteration.
     LoopEnd(u32),
     /// Starts a lookaround. `register` and its successor save the stack height and the position.
     Look {

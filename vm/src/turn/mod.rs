@@ -257,7 +257,6 @@ impl Effect {
         }
     }
 
-    /// Returns whether it withdraws a call.
     fn withdraws(&self) -> bool {
         matches!(
             self,

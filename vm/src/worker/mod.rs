@@ -199,7 +199,6 @@ pub(crate) enum Wait {
 pub(crate) enum PendingExit {
     /// Continue at the join, because a race has ended.
     Join,
-    /// Leave a block.
     Exit(BlockIndex),
     /// Start the next iteration of a loop.
     Iteration(BlockIndex),
@@ -326,7 +325,6 @@ pub(crate) enum Slot {
 }
 
 impl Slot {
-    /// Returns the size of its value.
     fn size_bytes(&self) -> u64 {
         match self {
             Slot::State(value)

@@ -59,13 +59,13 @@ impl UnresolvedKind {
 
 impl fmt::Display for Unresolved {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = match self.kind {
+        let description = match self.kind {
             UnresolvedKind::UndoFailed => "undo failed",
             UnresolvedKind::NotUndone => "not undone",
             UnresolvedKind::Interrupted => "outcome unknown and not undone",
             UnresolvedKind::OpenCall => "outcome unknown",
         };
-        write!(out, "{what} at {}", self.at)?;
+        write!(out, "{description} at {}", self.at)?;
         if self.count > 1 {
             write!(out, " ({} times)", self.count)?;
         }

@@ -147,9 +147,6 @@ impl Holds {
     }
 
     /// Returns whether a local replica has applied a cut before, which proves that all members can decode cuts.
-    ///
-    /// # Errors
-    /// Fails if a replica's state cannot be read.
     pub(crate) fn has_applied_cut(&self) -> Result<bool, HoldError> {
         for local in self.router.locals() {
             if query::last_cut(&*local.reader).map_err(HoldError::new)? > 0 {

@@ -19,7 +19,6 @@ pub(super) const RETENTION: Duration = Duration::from_secs(300);
 /// A position in the file at which a download can resume.
 #[derive(Clone)]
 pub(super) struct ResumePoint {
-    /// The offset in the file.
     pub(super) offset: u64,
     /// The hash state of all preceding bytes.
     pub(super) hasher: blake3::Hasher,
@@ -47,7 +46,6 @@ impl UnfinishedBackups {
         backups
     }
 
-    /// Registers a new backup.
     pub(super) fn register(&self, head: &Header, groups: &[(GroupId, NodeId)]) {
         let unfinished = Unfinished {
             head: head.clone(),

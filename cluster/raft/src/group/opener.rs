@@ -35,13 +35,10 @@ pub struct Opener {
     pub(crate) network: Arc<Network>,
     /// Raft's timeouts.
     pub(crate) timing: Timing,
-    /// The limits on proposals.
     pub(crate) limits: Arc<ProposerLimits>,
-    /// The clock for spans.
     pub(crate) clock: Arc<dyn Clock>,
     /// The source of each entry's random seed.
     pub(crate) entropy: Arc<dyn Entropy>,
-    /// The sink for message spans.
     pub(crate) spans: Arc<dyn SpanSink>,
     /// The memory budget of the node's shards.
     pub(crate) memory: Arc<Memory>,
@@ -130,7 +127,6 @@ impl Opener {
         repairs.end_discard(address).map_err(failed)
     }
 
-    /// Starts the group's proposer.
     pub(crate) fn start_proposer<P>(&self, group: &Group, time: &Arc<ShardTime>) -> Proposer<P>
     where
         P: Protocol,

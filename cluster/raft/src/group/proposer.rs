@@ -114,9 +114,6 @@ impl<P: Protocol> Proposer<P> {
     }
 
     /// Proposes commands, which stay together and in order, and waits for their outcomes.
-    ///
-    /// # Errors
-    /// See [`ProposeError`].
     pub async fn propose(
         &self,
         mut commands: Vec<P::Command>,

@@ -156,7 +156,6 @@ impl OpenReplicas {
         drop(removed);
     }
 
-    /// Removes and returns all local shard replicas.
     pub(crate) fn take_shards(&self) -> Vec<Arc<LocalShard>> {
         let mut shards = self.shards.write().unwrap_or_else(PoisonError::into_inner);
         std::mem::take(&mut *shards).into_values().collect()

@@ -25,7 +25,6 @@ pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, Syste
 pub(crate) struct ReportTrigger(Arc<Notify>);
 
 impl ReportTrigger {
-    /// Requests a report.
     pub(crate) fn trigger(&self) {
         self.0.notify_one();
     }
@@ -50,9 +49,6 @@ impl Drop for HeartbeatListener {
 }
 
 /// Subscribes to the heartbeats of all nodes. Reports older than `silent_after` are ignored when looking up leaders.
-///
-/// # Errors
-/// Fails if the bus rejects the subscription.
 pub async fn listen(
     endpoint: &Endpoint,
     silent_after: Duration,

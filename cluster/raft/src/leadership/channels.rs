@@ -53,7 +53,6 @@ pub(super) async fn run(
     while pump.step().await.is_some() {}
 }
 
-/// A buffer of consecutive parcels.
 #[derive(Default)]
 struct ParcelBuffer {
     first: u64,

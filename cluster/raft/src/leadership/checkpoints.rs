@@ -109,7 +109,7 @@ async fn settle(
     open: &mut PendingCheckpoint,
 ) -> bool {
     let (unit, own) = checkpoint;
-    let said = reported_hashes(parts, unit, own);
+    let reports = reported_hashes(parts, unit, own);
     let (voters, _) = parts.group.members();
     let voters: BTreeSet<NodeId> = voters.into_iter().map(NodeId).collect();
     let is_late = open.since(unit).elapsed() >= Duration::from_millis(parts.limits.agreement_ms);
@@ -117,21 +117,21 @@ async fn settle(
         true => voters.clone(),
         false => BTreeSet::new(),
     };
-    let hash = match decide(&voters, &said, &lost) {
+    let hash = match decide(&voters, &reports, &lost) {
         Decision::Majority(hash) => Some(hash),
         Decision::Impossible if parts.agreement_status.is_stopped() => return false,
         Decision::Impossible => None,
         Decision::Open => {
-            open.warn(parts.shard, &said);
+            open.warn(parts.shard, &reports);
             open.is_abandoned = is_late;
             return false;
         }
     };
-    let said = said.into_iter().take(VERDICT_REPLICAS_MAX).collect();
+    let reports = reports.into_iter().take(VERDICT_REPLICAS_MAX).collect();
     let verdict = Verdict {
         unit,
         hash,
-        reported: said,
+        reported: reports,
     };
     parts.propose(Command::Agreed(verdict)).await;
     true

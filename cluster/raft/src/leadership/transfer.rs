@@ -11,15 +11,12 @@ use crate::group::Group;
 use crate::routing::Router;
 use crate::types::NodeId;
 
-/// The timeout of a leadership transfer.
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The requirement on the clock of the new leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ClockRequirement {
-    /// A correct clock is preferred.
     Preferred,
-    /// A correct clock is required.
     Required,
 }
 

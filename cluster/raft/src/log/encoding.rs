@@ -20,19 +20,19 @@ const VERSION: u8 = 1;
 pub enum EncodingError {
     /// The format version is unsupported.
     #[error(
-        "E-log-encoding: {what} has format version {found}, but this build reads version {VERSION}"
+        "E-log-encoding: {record_kind} has format version {found}, but this build reads version {VERSION}"
     )]
     Version {
         /// The kind of value being decoded.
-        what: &'static str,
+        record_kind: &'static str,
         /// The version byte.
         found: u8,
     },
     /// The bytes are malformed.
-    #[error("E-log-encoding: cannot decode {what}: {cause}")]
+    #[error("E-log-encoding: cannot decode {record_kind}: {cause}")]
     Malformed {
         /// The kind of value being decoded.
-        what: &'static str,
+        record_kind: &'static str,
         /// The decoder's error.
         cause: String,
     },
@@ -114,8 +114,8 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
 /// # Errors
 /// Another version, or bytes that are not an entry.
 pub fn decode_entry(index: u64, bytes: &Bytes) -> Result<Entry, EncodingError> {
-    let what = "a log entry";
-    let (head, rest): (EntryHead, usize) = decode_front(what, bytes)?;
+    let record_kind = "a log entry";
+    let (head, rest): (EntryHead, usize) = decode_front(record_kind, bytes)?;
     let payload = match head.payload {
         PayloadRecord::Blank => Payload::Blank,
         PayloadRecord::Normal => Payload::Normal(EntryData(bytes.slice(bytes.len() - rest..))),
@@ -239,7 +239,7 @@ fn membership(record: MembershipRecord) -> Result<Membership, EncodingError> {
         return Ok(Membership::default());
     }
     Membership::new(record.configs, nodes).map_err(|cause| EncodingError::Malformed {
-        what: "a membership",
+        record_kind: "a membership",
         cause: cause.to_string(),
     })
 }
@@ -252,16 +252,16 @@ fn encode<T: Serialize>(value: &T, extra_capacity: usize) -> Vec<u8> {
 
 /// Decodes a value from the start of `bytes`, and returns it with the number of remaining bytes.
 fn decode_front<'a, T: Deserialize<'a>>(
-    what: &'static str,
+    record_kind: &'static str,
     bytes: &'a [u8],
 ) -> Result<(T, usize), EncodingError> {
-    let malformed = |cause: String| EncodingError::Malformed { what, cause };
+    let malformed = |cause: String| EncodingError::Malformed { record_kind, cause };
     let (version, body) = bytes
         .split_first()
         .ok_or_else(|| malformed("it is empty".to_owned()))?;
     if *version != VERSION {
         return Err(EncodingError::Version {
-            what,
+            record_kind,
             found: *version,
         });
     }

@@ -12,7 +12,6 @@ use super::GroupId;
 
 /// Version of everything in this file.
 pub(super) const VERSION: u16 = 1;
-/// Bytes of a segment's header.
 pub(super) const HEADER_BYTES: usize = 64;
 /// Bytes of a record besides its payload.
 pub(super) const RECORD_BYTES: usize = 25;
@@ -23,7 +22,6 @@ const MAGIC: [u8; 8] = *b"TRPRAFTL";
 const FRAME_BYTES: usize = 8;
 const BODY_BYTES_MIN: usize = RECORD_BYTES - FRAME_BYTES;
 
-/// The header of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
     /// The segment's number, consecutive from 1. A reused file gets a new one.
@@ -107,7 +105,6 @@ impl SegmentHeader {
 pub(super) enum Kind {
     /// Starts a write; `index` is the batch's number.
     Batch = 1,
-    /// One entry of a group.
     Entry = 2,
     /// An entry rewritten from an older segment; truncates nothing.
     Moved = 3,
@@ -188,7 +185,6 @@ impl BatchHead {
     }
 }
 
-/// Returns the size of a record with this payload.
 pub(super) fn record_bytes(payload_bytes: usize) -> usize {
     RECORD_BYTES + payload_bytes
 }
@@ -287,7 +283,6 @@ fn find(haystack: &[u8], needle: &[u8; 8]) -> Option<usize> {
 
 const ZEROS: [u8; 4096] = [0; 4096];
 
-/// Returns whether all bytes are zero.
 pub(super) fn is_zero(bytes: &[u8]) -> bool {
     bytes
         .chunks(ZEROS.len())
@@ -313,7 +308,6 @@ fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(number)
 }
 
-/// Returns the file name of a segment.
 pub(super) fn segment_name(sequence: u32) -> String {
     format!("raft-{sequence:010}.log")
 }

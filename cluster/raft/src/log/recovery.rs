@@ -389,7 +389,6 @@ fn finish(
     Ok((log, writer))
 }
 
-/// Creates the first segment of an empty log.
 fn first_segment(shared: &Shared) -> Result<Active, LogError> {
     shared.maintain(Need::Now)?;
     let mut state = shared.lock();

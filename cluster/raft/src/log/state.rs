@@ -100,7 +100,6 @@ pub(super) struct ReadySegment {
     pub(super) header: SegmentHeader,
 }
 
-/// A segment in use.
 pub(super) struct Segment {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) seed: u32,

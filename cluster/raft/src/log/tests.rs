@@ -131,7 +131,6 @@ impl Rig {
         while self.writer.step() {}
     }
 
-    /// All entries of a group.
     pub(super) fn entries(&self, group: u64) -> Vec<(u64, Vec<u8>)> {
         let read = self
             .log

@@ -62,7 +62,6 @@ impl Active {
 pub struct LogWriter {
     pub(super) shared: Arc<Shared>,
     pub(super) active: Active,
-    /// Number of the last batch.
     pub(super) batch: u64,
     /// All groups as of the last write.
     pub(super) written: BTreeMap<GroupId, WrittenGroup>,

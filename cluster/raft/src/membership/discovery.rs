@@ -155,9 +155,6 @@ const PROMISE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Bootstrap<'_> {
     /// Runs until a cluster is found or formed.
-    ///
-    /// # Errors
-    /// See [`BootstrapError`].
     pub async fn find(&self) -> Result<Discovered, BootstrapError> {
         if self.discovery == Discovery::Alone {
             return Ok(Discovered::Form(self.propose(&BTreeMap::new())?));

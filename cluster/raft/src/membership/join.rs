@@ -99,7 +99,6 @@ pub(crate) struct Joining<'a> {
     pub(crate) router: &'a Router,
     pub(crate) identity_store: &'a IdentityStore,
     pub(crate) join_mode: &'a JoinMode,
-    /// The configured cluster name.
     pub(crate) cluster: &'a ClusterName,
     /// This node's name and address.
     pub(crate) info: &'a NodeInfo,

@@ -27,7 +27,6 @@ use crate::state_machine::activity::Activity;
 use crate::state_machine::memory::Memory;
 use crate::status::Overview;
 
-/// The parts of a node.
 pub(super) struct Parts {
     /// This node's identity.
     pub(super) identity_store: Arc<IdentityStore>,

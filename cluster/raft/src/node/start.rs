@@ -138,7 +138,6 @@ async fn enter(config: &Config, ports: &Ports, parts: &Parts) -> Result<JoinMode
     Ok(join::enter(&search, parts.opener.has_log(SYSTEM)).await?)
 }
 
-/// Initialises the system group if this node forms the cluster.
 async fn form_cluster(
     config: &Config,
     parts: &Parts,

@@ -69,7 +69,6 @@ pub struct PayloadStatistics {
     pub fetched: u64,
 }
 
-/// The metadata of a stored payload.
 struct StoredPayload {
     length: u32,
     /// The last time that the payload was known to be needed.
@@ -97,9 +96,6 @@ pub struct PayloadStore {
 
 impl PayloadStore {
     /// Opens the directory and removes incomplete files. The store leaves `free_bytes_min` free on the disk.
-    ///
-    /// # Errors
-    /// Fails on an I/O error.
     pub fn open(
         disk: Arc<dyn Disk>,
         free_bytes_min: u64,
@@ -214,9 +210,6 @@ impl PayloadStore {
     }
 
     /// Reads a payload. A damaged file is removed and reported as missing.
-    ///
-    /// # Errors
-    /// `Io` if the disk cannot be read.
     pub fn get(&self, reference: Reference) -> Result<Option<Bytes>, PayloadError> {
         if !self.has(reference) {
             return Ok(None);
@@ -357,7 +350,6 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    /// Returns the claimed payload.
     pub(crate) fn reference(&self) -> Reference {
         self.reference
     }

@@ -28,7 +28,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Access to the payloads of this node and of others.
 pub struct Payloads {
-    /// The local payloads.
     pub(crate) store: Arc<PayloadStore>,
     /// The connection to other nodes.
     pub(crate) endpoint: Arc<Endpoint>,

@@ -287,9 +287,9 @@ pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Placement)> {
 /// Returns a command that clears the rebalance placements that have been reached.
 fn reached(view: &View) -> Option<SystemCommand> {
     let is_reached = |shard: &&ShardView| {
-        let place = shard.placement.as_ref();
-        place.is_some_and(|place| {
-            place.reason == PlacementReason::Rebalance && place.is_reached(shard)
+        let requested = shard.placement.as_ref();
+        requested.is_some_and(|requested| {
+            requested.reason == PlacementReason::Rebalance && requested.is_reached(shard)
         })
     };
     let reached = view.shards.iter().filter(is_reached);

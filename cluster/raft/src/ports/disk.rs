@@ -48,21 +48,12 @@ pub trait Disk: Send + Sync + 'static {
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Returns all file names, sorted.
-    ///
-    /// # Errors
-    /// Any I/O error.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Makes all creations, renames and removals so far durable.
-    ///
-    /// # Errors
-    /// Any I/O error.
     fn sync_directory(&self) -> io::Result<()>;
 
     /// Returns the free space available to this process.
-    ///
-    /// # Errors
-    /// Any I/O error.
     fn free_bytes(&self) -> io::Result<u64>;
 }
 
@@ -87,8 +78,5 @@ pub trait DiskFile: Send + Sync + 'static {
     fn sync_data(&self) -> io::Result<()>;
 
     /// Returns the file's length.
-    ///
-    /// # Errors
-    /// Any I/O error.
     fn length_bytes(&self) -> io::Result<u64>;
 }

@@ -14,7 +14,6 @@ pub(crate) fn write(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()>
     disk.rename(&next, name)
 }
 
-/// Removes a file if it exists.
 pub(crate) fn remove(disk: &dyn Disk, name: &str) -> io::Result<()> {
     match disk.remove(name) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

@@ -98,9 +98,6 @@ impl IdentityFile {
     }
 
     /// Reads the identity, or returns `None` if there is no file.
-    ///
-    /// # Errors
-    /// See [`IdentityError`].
     pub fn load(&self) -> Result<Option<Identity>, IdentityError> {
         let file = match self.disk.open(FILE) {
             Ok(file) => file,
@@ -113,9 +110,6 @@ impl IdentityFile {
     }
 
     /// Replaces the identity atomically.
-    ///
-    /// # Errors
-    /// Any I/O error.
     pub fn save(&self, identity: &Identity) -> Result<(), IdentityError> {
         let bytes = encode(identity);
         match self.disk.remove(NEXT_FILE) {
@@ -172,9 +166,6 @@ impl IdentityStore {
     }
 
     /// Changes the identity durably. If saving fails, the identity in memory is unchanged.
-    ///
-    /// # Errors
-    /// Any I/O error.
     pub fn change<T>(&self, change: impl FnOnce(&mut Identity) -> T) -> Result<T, IdentityError> {
         let mut identity = self.lock();
         let mut next = identity.clone();

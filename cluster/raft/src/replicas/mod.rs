@@ -30,7 +30,6 @@ use open::ReplicaOpener;
 /// The manager of this node's shard replicas.
 pub(crate) struct Replicas {
     pub(crate) router: Arc<Router>,
-    /// The open replicas.
     pub(crate) open: Arc<OpenReplicas>,
     pub(crate) opener: ReplicaOpener,
     /// Removes and claims logs.

@@ -44,9 +44,6 @@ pub(crate) struct ReplicaOpener {
 
 impl ReplicaOpener {
     /// Opens the replica with the given number from its log and store, and joins the shard's group.
-    ///
-    /// # Errors
-    /// Fails if the log or the store cannot be read.
     pub(crate) async fn open(
         &self,
         identity: ShardIdentity,

@@ -63,7 +63,6 @@ impl Reporter {
         })
     }
 
-    /// Broadcasts the report.
     pub(crate) async fn broadcast(&self) {
         if let Some(report) = self.report() {
             let endpoint = &self.overview.router.endpoint;

@@ -33,7 +33,6 @@ pub(crate) struct SystemGroup {
 }
 
 impl SystemGroup {
-    /// Returns this node's id.
     pub(super) fn local(&self) -> NodeId {
         self.groups.network.endpoint.local
     }

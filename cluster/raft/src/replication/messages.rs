@@ -46,7 +46,6 @@ impl ReplicaAddress {
         }
     }
 
-    /// Returns the group.
     pub(crate) const fn group(self) -> GroupId {
         GroupId(self.group & ((1 << GROUP_BITS) - 1))
     }
@@ -56,7 +55,6 @@ impl ReplicaAddress {
         self.incarnation > 1
     }
 
-    /// Returns the replica number.
     pub(crate) const fn number(self) -> u16 {
         (self.group >> GROUP_BITS) as u16
     }

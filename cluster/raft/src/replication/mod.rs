@@ -266,7 +266,6 @@ impl Network {
         }
     }
 
-    /// Returns the batcher for one node and channel.
     fn batcher(self: &Arc<Self>, target: NodeId, channel: RaftChannel) -> Batcher {
         let mut all = self.batchers.lock().unwrap_or_else(PoisonError::into_inner);
         let start = || Batcher::start(self, target, self.batch_options(channel));

@@ -33,7 +33,6 @@ const REPORTED_FOR: Duration = Duration::from_secs(60 * 60);
 /// The shortest time between two rebuilds of a replica, so that a failing disk does not keep its leader busy.
 const REBUILD_BACKOFF: Duration = Duration::from_secs(10);
 
-/// A repair in progress.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Repair {
     replica: ReplicaAddress,
@@ -70,7 +69,6 @@ struct State {
     finished: BTreeMap<GroupId, (Instant, String)>,
     /// Groups whose state is older than the start of their log.
     stale: BTreeMap<GroupId, String>,
-    /// The errors of groups that failed to open.
     open_errors: BTreeMap<GroupId, String>,
     reversions: u64,
     rebuilds: u64,
@@ -313,8 +311,8 @@ impl Repairs {
     pub(crate) fn problem(&self, group: GroupId) -> Option<Problem> {
         let damage = self.damage(group);
         let state = self.state();
-        let text = |what: &str, cause: &str| {
-            format!("its replica of {} {what}: {cause}", group_name(group))
+        let text = |summary: &str, cause: &str| {
+            format!("its replica of {} {summary}: {cause}", group_name(group))
         };
         if let Some(cause) = damage {
             return Some(Problem::error(KIND, text("is damaged", &cause)));

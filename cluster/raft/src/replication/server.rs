@@ -33,9 +33,6 @@ impl Drop for Server {
 }
 
 /// Starts receiving raft requests for this node.
-///
-/// # Errors
-/// Fails if the bus rejects a subscription.
 pub async fn serve(network: &Arc<Network>) -> Result<Server, BusError> {
     let mut tasks = Vec::new();
     let channels = [

@@ -27,10 +27,8 @@ use crate::types::{Config, NodeId, Vote};
 /// The source of transfer ids.
 static TRANSFERS: AtomicU64 = AtomicU64::new(1);
 
-/// A snapshot that is being received.
 pub(super) struct Incoming {
     transfer: u64,
-    /// Number of the next chunk.
     next: u32,
     bytes: u64,
     spool: Spool,

@@ -31,7 +31,6 @@ impl Buses {
 
 /// A node's access to the bus.
 pub struct Endpoint {
-    /// The node.
     pub(crate) local: NodeId,
     /// The cluster's subjects.
     pub(crate) subjects: Subjects,

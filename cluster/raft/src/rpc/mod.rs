@@ -156,9 +156,6 @@ impl Drop for RpcServer {
 }
 
 /// Starts handling requests to this node.
-///
-/// # Errors
-/// Fails if the bus rejects the subscription.
 pub async fn serve(
     endpoint: &Endpoint,
     requests: Arc<dyn RpcHandler>,

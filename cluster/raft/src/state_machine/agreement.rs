@@ -129,9 +129,6 @@ impl AgreementStatus {
 
     /// Loads the status from the store. A hash that arrived with another node's snapshot is ignored, because this
     /// replica did not compute it.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be read.
     pub(crate) fn load(&self, store: &dyn StateRead) -> Result<(), MachineError> {
         let broken = |error: &dyn std::fmt::Display| MachineError::Broken(error.to_string());
         let stored: Option<OwnRecord> = match store.get(OWN_KEY)? {
@@ -237,29 +234,29 @@ mod tests {
 
     #[test]
     fn a_replica_compares_itself_with_the_verdict_on_its_own_checkpoint_only() {
-        let standing = agreement_status(17);
-        assert_eq!(standing.undecided(), None);
+        let replica = agreement_status(17);
+        assert_eq!(replica.undecided(), None);
         let apply_verdict = |unit, of| {
             let (verdict, agreement) = verdict(unit, of);
-            standing.apply_verdict(&verdict, &agreement)
+            replica.apply_verdict(&verdict, &agreement)
         };
         apply_verdict(5, Some(9)).unwrap();
-        standing.record_hash(8, hash(1));
-        assert_eq!(standing.undecided(), Some((8, hash(1))));
+        replica.record_hash(8, hash(1));
+        assert_eq!(replica.undecided(), Some((8, hash(1))));
         apply_verdict(7, Some(9)).unwrap();
         apply_verdict(8, None).unwrap();
-        assert!(standing.is_stopped() && standing.check().is_err());
+        assert!(replica.is_stopped() && replica.check().is_err());
         assert_eq!(
-            standing.undecided(),
+            replica.undecided(),
             Some((8, hash(1))),
             "a majority may still form"
         );
         apply_verdict(8, Some(1)).unwrap();
-        assert!(standing.check().is_ok());
-        assert_eq!((standing.undecided(), standing.divergence()), (None, None));
+        assert!(replica.check().is_ok());
+        assert_eq!((replica.undecided(), replica.divergence()), (None, None));
         let differs = apply_verdict(8, Some(2));
         assert!(matches!(differs, Err(MachineError::Diverged(_))));
-        let divergence = standing.divergence().unwrap();
+        let divergence = replica.divergence().unwrap();
         assert_eq!((divergence.index(), divergence.own), (7, hash(1)));
         assert_eq!(divergence.majority, hash(2));
     }

@@ -43,9 +43,6 @@ pub struct ThreadPool {
 
 impl ThreadPool {
     /// Starts `threads` threads, at least one.
-    ///
-    /// # Errors
-    /// Fails if a thread cannot be spawned.
     pub fn start(threads: usize) -> io::Result<Arc<Self>> {
         let mut queues = Vec::new();
         for number in 0..threads.max(1) {

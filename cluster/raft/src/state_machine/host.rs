@@ -87,9 +87,6 @@ pub struct Host {
 impl Host {
     /// Creates the host of an open machine that runs on `lane`. `memory` limits its unflushed state; the system group
     /// changes little and has no limit.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be read.
     pub fn new(
         mut machine: Box<dyn Machine>,
         lane: Lane,

@@ -39,9 +39,6 @@ pub trait Machine: Send + 'static {
     fn set_leading(&mut self, leading: bool) -> Result<(), MachineError>;
 
     /// Returns the hash of the state.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be read.
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError>;
 }
 

@@ -20,9 +20,6 @@ const HEAD_BYTES: usize = 8;
 static SPOOLS: AtomicU64 = AtomicU64::new(1);
 
 /// Removes the files left by a crash. Call it only at startup.
-///
-/// # Errors
-/// Any I/O error.
 pub fn sweep(disk: &dyn Disk) -> io::Result<()> {
     for name in disk.list()? {
         disk.remove(&name)?;

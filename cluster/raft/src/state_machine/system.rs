@@ -23,9 +23,6 @@ pub struct SystemMachine {
 impl SystemMachine {
     /// Opens the state in `store`. It is published to `states` now and after every change, unless its version is below
     /// `version_min`.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be read.
     pub fn open(
         store: Box<dyn StateStore>,
         states: watch::Sender<Arc<SystemState>>,

@@ -12,7 +12,6 @@ use crate::types::{DIVERGED, NodeId, Problem, SYSTEM, group_of};
 const PROBLEMS_MAX: usize = 20;
 
 impl Overview {
-    /// Returns all groups of the cluster.
     pub(crate) fn groups(&self) -> Vec<GroupId> {
         let shards = self.router.states.borrow().shard_count;
         let shards = (0..shards).map(|shard| group_of(ShardId(shard)));

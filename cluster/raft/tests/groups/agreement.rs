@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::faults::Fault;
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, change, config, eventually};
+use crate::common::{Machine, TIMEOUT, agree, change, config, eventually, start_with};
 use cluster::engine::Run;
 use cluster::engine::model::{Do, ModelRun};
 use cluster::store::StoreProvider;
@@ -50,14 +50,7 @@ impl Cluster {
             machine
         };
         let machines: Vec<Machine> = (0..3).map(machine).collect();
-        let starts = machines
-            .iter()
-            .map(|machine| machine.start(config(machine.label.0)));
-        let started = futures::future::join_all(starts).await;
-        let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-        for node in &nodes {
-            assert!(node.wait_ready(TIMEOUT).await);
-        }
+        let nodes = start_with(&machines, config).await;
         deploy(&nodes[0], SHARDS).await;
         Self {
             machines,
@@ -330,15 +323,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
     for node in cluster.nodes.drain(..) {
         node.shutdown().await;
     }
-    let starts = cluster
-        .machines
-        .iter()
-        .map(|machine| machine.start(eager(machine.label.0)));
-    let started = futures::future::join_all(starts).await;
-    let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
+    let nodes = start_with(&cluster.machines, eager).await;
     let refused = nodes[0].submit(shard, vec![change(8)], TIMEOUT).await;
     assert!(
         matches!(refused, Err(ProposeError::Halted { .. })),

@@ -3,7 +3,7 @@
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, TIMEOUT, config, eventually, start_all};
+use crate::common::{Machine, TIMEOUT, config, eventually, start_all, start_with};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Command, Outcome, query, shard_of};
@@ -17,17 +17,12 @@ use transport_memory::MemoryNetwork;
 
 /// Starts nodes with one replica per shard, so that most shards are read from another node.
 async fn spread(machines: &[Machine]) -> Vec<Groups> {
-    let starts = machines.iter().map(|machine| {
-        let mut config = config(machine.label.0, Discovery::Expect(3), SHARDS);
+    start_with(machines, |label| {
+        let mut config = config(label, Discovery::Expect(3), SHARDS);
         config.founding.settings.replicas = 1;
-        machine.start(config)
-    });
-    let started = futures::future::join_all(starts).await;
-    let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
-    nodes
+        config
+    })
+    .await
 }
 
 async fn read(node: &Groups) -> Vec<u8> {

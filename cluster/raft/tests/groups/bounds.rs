@@ -1,7 +1,7 @@
 //! Tests of the limits on unflushed state and on history.
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, change, config, eventually};
+use crate::common::{Machine, TIMEOUT, agree, change, config, eventually, start_with};
 use cluster::engine::model::Do;
 use cluster::query;
 use cluster::store::{GroupId, StoreProvider};
@@ -111,14 +111,7 @@ async fn all_replicas_prune_the_same_history() {
     const BYTES_MAX: u64 = 128 << 10;
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
-    let starts = machines
-        .iter()
-        .map(|machine| machine.start(bounded(machine.label.0, 3, BYTES_MAX)));
-    let started = futures::future::join_all(starts).await;
-    let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
+    let nodes = start_with(&machines, |label| bounded(label, 3, BYTES_MAX)).await;
     deploy(&nodes[0], 2).await;
     let counter = address("Counter", 1);
     let shard = cluster::shard_of(&counter, 2);

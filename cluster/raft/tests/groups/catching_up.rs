@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_with, write};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -75,14 +75,7 @@ async fn watch(nodes: Arc<Vec<Groups>>, is_over: Arc<AtomicBool>) -> Seen {
 async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
-    let starts = machines
-        .iter()
-        .map(|machine| machine.start(tiny(machine.label.0)));
-    let started = futures::future::join_all(starts).await;
-    let mut nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
+    let mut nodes = start_with(&machines, tiny).await;
     deploy(&nodes[0], SHARDS).await;
     let away = nodes.pop().unwrap();
     away.shutdown().await;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, config, eventually};
+use crate::common::{Machine, TIMEOUT, config, eventually, start_with};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -102,14 +102,7 @@ async fn three(ahead_ms: [i64; 3]) -> (Vec<Groups>, Vec<Arc<SetClock>>, Vec<Mach
         machine
     };
     let machines: Vec<Machine> = (0..3).map(machine).collect();
-    let starts = machines
-        .iter()
-        .map(|machine| machine.start(quick(machine.label.0, Discovery::Expect(3))));
-    let started = futures::future::join_all(starts).await;
-    let nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
+    let nodes = start_with(&machines, |label| quick(label, Discovery::Expect(3))).await;
     deploy(&nodes[0], SHARDS).await;
     (nodes, clocks, machines)
 }

@@ -211,7 +211,6 @@ async fn bus_publishes_in_order_and_waits_for_a_connection() {
     .await;
 }
 
-/// A sink that records spans.
 #[derive(Default)]
 struct RecordingSink(Mutex<Vec<Span>>);
 

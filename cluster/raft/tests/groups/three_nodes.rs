@@ -179,14 +179,7 @@ async fn a_replica_that_missed_purged_entries_gets_a_snapshot() {
         config.timing.keep_entries = 4;
         config
     };
-    let starts = machines
-        .iter()
-        .map(|machine| machine.start(small(machine.label.0)));
-    let started = futures::future::join_all(starts).await;
-    let mut nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
+    let mut nodes = start_with(&machines, small).await;
     let late = nodes
         .iter()
         .position(|node| !node.leads(ShardId(0)))

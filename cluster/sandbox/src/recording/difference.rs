@@ -37,8 +37,8 @@ impl Recording {
             let state_differs = result.state_hash != step.left;
             // If this step did not change the state, it cannot explain its own differing output.
             if state_differs && !result.changed_at.is_empty() {
-                let place = location(step, &result.changed_at);
-                since.entry(&step.of).or_insert(place);
+                let position = location(step, &result.changed_at);
+                since.entry(&step.of).or_insert(position);
             }
             if let Some(mut difference) = step_difference(step, &result) {
                 let since = since.get(step.of.as_str());

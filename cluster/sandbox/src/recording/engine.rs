@@ -31,7 +31,6 @@ type Bytes16 = [u8; 16];
 /// The recorded run ids, seeds and timer times.
 #[derive(Default)]
 pub(super) struct Runs {
-    /// The instances of the recording.
     pub(super) instances: BTreeSet<String>,
     /// Their runs, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
@@ -46,7 +45,6 @@ pub(super) struct Runs {
 /// The maximum delay at which a recorded firing still counts as the same timer.
 const LATE_MS_MAX: u64 = 1000;
 
-/// The starting point of a run.
 #[derive(Clone, Default)]
 pub(super) struct RunStart {
     pub(super) run: [u8; 16],

@@ -30,7 +30,7 @@ pub struct MigrationOptions {
     /// The suspicious changes that the author accepts.
     pub accepted: AcceptedRisks,
     /// Explicit mappings from old waits and states to new ones.
-    pub placed: Vec<ManualPair>,
+    pub pairs: Vec<ManualPair>,
 }
 
 /// The result of a migration check.
@@ -133,12 +133,12 @@ fn plans(
         old_programs.insert(old.hash(), old);
     }
     let is_unknown = |pair: &&ManualPair| !old_programs.values().any(|old| pair.is_in(old, worker));
-    if let Some(pair) = options.placed.iter().find(is_unknown) {
+    if let Some(pair) = options.pairs.iter().find(is_unknown) {
         let message = format!("`{pair}` matches no wait or state of the recorded {worker}");
         return Err(PlanError::InvalidPair(message).into());
     }
     let plans = old_programs.into_iter().map(|(hash, old)| {
-        let plan = Plan::with_pairs(old, new, worker, options.accepted, &options.placed)?;
+        let plan = Plan::with_pairs(old, new, worker, options.accepted, &options.pairs)?;
         Ok((hash, plan))
     });
     plans.collect()

@@ -142,17 +142,17 @@ fn a_removed_wait_is_reported_with_its_line_and_a_fix() {
     assert!(remedy.contains("--place 7="), "{remedy}");
 
     let options = |pair: &str| MigrationOptions {
-        placed: vec![pair.parse().unwrap()],
+        pairs: vec![pair.parse().unwrap()],
         ..MigrationOptions::default()
     };
     let new = program(&script);
-    let placed = recording
+    let paired = recording
         .check_migration("Order", &new, &options("7=7"))
         .unwrap();
     assert!(
-        placed.blocked_waits.is_empty(),
+        paired.blocked_waits.is_empty(),
         "{:?}",
-        placed.blocked_waits
+        paired.blocked_waits
     );
     let unknown = recording.check_migration("Order", &new, &options("99=7"));
     assert!(unknown.unwrap_err().to_string().contains("99=7"));

@@ -23,24 +23,24 @@ const TRIES: u64 = 20;
 /// Fails if a path matches nothing or the scripts' behaviour depends on the redacted values.
 pub fn redact(
     recording: &mut Recording,
-    places: &[String],
+    patterns: &[String],
     programs: &Programs<'_>,
 ) -> Result<(), RecordingError> {
     let mut replacements = Replacements::default();
-    for place in places {
-        let path = parts(place);
+    for pattern in patterns {
+        let path = parts(pattern);
         let before = replacements.count;
         visit_values(recording, &mut |recorded| {
             replacements.collect(&recorded.0, &mut Vec::new(), &path);
         });
         if replacements.count == before {
             return Err(RecordingError::NotRedacted(format!(
-                "no value in the recording matches `{place}`; expected a property path such as `email` or \
+                "no value in the recording matches `{pattern}`; expected a property path such as `email` or \
                  `customer.email`"
             )));
         }
     }
-    let redactor = Redactor::new(&replacements, places)?;
+    let redactor = Redactor::new(&replacements, patterns)?;
     let mut encoded = None;
     visit_values(recording, &mut |recorded| {
         let shown = recorded.readable();
@@ -117,7 +117,10 @@ struct Redactor<'a> {
 }
 
 impl<'a> Redactor<'a> {
-    fn new(found: &'a Replacements, places: &'a [String]) -> Result<Redactor<'a>, RecordingError> {
+    fn new(
+        found: &'a Replacements,
+        patterns: &'a [String],
+    ) -> Result<Redactor<'a>, RecordingError> {
         let hidden: Vec<&str> = found.texts.keys().map(String::as_str).collect();
         let search = AhoCorasick::builder()
             .match_kind(MatchKind::LeftmostLongest)
@@ -127,7 +130,7 @@ impl<'a> Redactor<'a> {
             hidden,
             others: found.texts.values().map(String::as_str).collect(),
             search: search.map_err(|error| RecordingError::NotRedacted(error.to_string()))?,
-            paths: places.iter().map(|place| parts(place)).collect(),
+            paths: patterns.iter().map(|pattern| parts(pattern)).collect(),
         })
     }
 
@@ -177,8 +180,8 @@ impl<'a> Redactor<'a> {
     }
 }
 
-fn parts(place: &str) -> Vec<&str> {
-    place.split('.').collect()
+fn parts(pattern: &str) -> Vec<&str> {
+    pattern.split('.').collect()
 }
 
 /// Returns whether `at` is at or below `path`.

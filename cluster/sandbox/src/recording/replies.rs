@@ -119,7 +119,6 @@ fn name_of(address: &str) -> &str {
     address.split('/').next().unwrap_or_default()
 }
 
-/// Collects the calls to services.
 #[derive(Default)]
 pub(super) struct CallCollector {
     /// Calls not yet processed by the simulation.

@@ -46,7 +46,6 @@ pub struct Simulation {
     pub(super) events: Vec<Event>,
     /// Iterations of the main loop so far.
     pub(super) rounds: u64,
-    /// Set to abort the simulation.
     pub(super) is_aborted: Arc<AtomicBool>,
 }
 
@@ -320,9 +319,6 @@ impl Simulation {
     }
 
     /// Returns the current status and state of the recorded instances.
-    ///
-    /// # Errors
-    /// Fails if the sandbox's state cannot be read.
     pub fn final_states(&self) -> Result<Vec<FinalState>, RecordingError> {
         let final_states = self.programs.iter().map(|(instance, program)| {
             let address = address(instance)?;

@@ -19,10 +19,8 @@
 //!             ])))), { daemon: true });
 //! ")?;
 //! let mut counter = script.worker("Counter").start()?;
-//! counter.process_messages([
-//!     json!({ "type": "add", "amount": 2 }),
-//!     json!({ "type": "add", "amount": 3 }),
-//! ])?;
+//! counter.process_message(json!({ "type": "add", "amount": 2 }))?;
+//! counter.process_message(json!({ "type": "add", "amount": 3 }))?;
 //! assert_eq!(counter.state(None), Some(json!(5)));
 //! assert_eq!(counter.emitted_messages(), [json!({ "total": 2 }), json!({ "total": 5 })]);
 //! # Ok::<(), sandbox::testing::TestError>(())
@@ -157,7 +155,6 @@ impl From<AddressError> for TestError {
 /// [`TestWorker::failures`].
 pub struct TestWorker {
     program: Arc<Program>,
-    /// The worker's name.
     name: String,
     /// The start options, until the instance has started.
     start_options: Option<TestOptions>,
@@ -167,7 +164,6 @@ pub struct TestWorker {
     record: Record,
     /// Mock services by name.
     served: BTreeMap<String, Service>,
-    /// Number of calls that the test has made.
     calls_made: u64,
     /// Whether the key came from the first message.
     keyed_by_message: bool,
@@ -205,16 +201,6 @@ impl TestWorker {
     pub fn process_message(&mut self, message: impl Into<Value>) -> Result<(), TestError> {
         let body = self.data_of(&message.into())?;
         self.process_data(None, None, body)
-    }
-
-    /// Sends the worker several messages in order.
-    pub fn process_messages(
-        &mut self,
-        messages: impl IntoIterator<Item = impl Into<Value>>,
-    ) -> Result<(), TestError> {
-        messages
-            .into_iter()
-            .try_for_each(|message| self.process_message(message))
     }
 
     /// Sends the worker a message from `NAME/KEY` or `NAME`, which the script sees as `sender(h)`.

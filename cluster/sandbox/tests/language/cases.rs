@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-/// A fenced block.
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
     /// The word after the backticks.
@@ -16,7 +15,6 @@ pub(crate) struct Block {
     pub(crate) body: String,
 }
 
-/// One page.
 pub(crate) struct Document {
     /// All fenced blocks in order.
     pub(crate) blocks: Vec<Block>,
@@ -24,12 +22,10 @@ pub(crate) struct Document {
     pub(crate) cases: Vec<Case>,
 }
 
-/// One case.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Case {
     /// Its heading.
     pub(crate) title: String,
-    /// The script.
     pub(crate) script: Option<Block>,
     /// Additional files by path.
     pub(crate) files: BTreeMap<String, String>,

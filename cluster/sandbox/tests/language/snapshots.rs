@@ -20,6 +20,11 @@ struct Example {
     messages: Vec<Data>,
 }
 
+fn worker_names(program: &Program) -> Vec<String> {
+    let workers = program.workers();
+    workers.map(|worker| worker.name.clone()).collect()
+}
+
 fn examples() -> Vec<Example> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang");
     let mut paths: Vec<PathBuf> = std::fs::read_dir(directory)
@@ -127,7 +132,6 @@ fn message(random: &mut Random, known: &[Data]) -> Data {
         .unwrap_or_else(|| Data::from_json(made[choice - known.len()], &Limits::default()).unwrap())
 }
 
-/// Returns a random source update.
 fn source_update(random: &mut Random, watch: CallId) -> Input {
     let known = [
         r#"{"value":3}"#,
@@ -203,12 +207,7 @@ fn storing_between_turns_changes_nothing() {
         let bytes = example.program.encode();
         let decoded = Program::decode(&bytes, &limits).unwrap();
         assert_eq!(decoded.hash(), example.program.hash(), "{}", example.title);
-        let names: Vec<String> = example
-            .program
-            .workers()
-            .map(|worker| worker.name.clone())
-            .collect();
-        for name in &names {
+        for name in &worker_names(&example.program) {
             for _ in 0..4 {
                 let mut kept = new_worker(&example.program, name);
                 let mut stored = new_worker(&decoded, name);
@@ -292,12 +291,7 @@ fn a_trap_leaves_the_worker_as_it_was() {
     };
     let mut traps = 0;
     for example in examples() {
-        let names: Vec<String> = example
-            .program
-            .workers()
-            .map(|worker| worker.name.clone())
-            .collect();
-        for name in &names {
+        for name in &worker_names(&example.program) {
             let mut worker = new_worker(&example.program, name);
             let mut input = Input::Start {
                 config: Data::Null,
@@ -352,11 +346,7 @@ fn damaged_workers_are_rejected_or_run() {
     let limits = small_limits();
     let mut refused = 0;
     for example in examples() {
-        let names: Vec<String> = example
-            .program
-            .workers()
-            .map(|worker| worker.name.clone())
-            .collect();
+        let names = worker_names(&example.program);
         let mut worker = new_worker(&example.program, &names[0]);
         run(
             &example.program,
@@ -407,11 +397,7 @@ fn damaged_programs_are_rejected_or_run() {
 }
 
 fn run_everything(random: &mut Random, program: &Program, messages: &[Data], limits: &Limits) {
-    let names: Vec<String> = program
-        .workers()
-        .map(|worker| worker.name.clone())
-        .collect();
-    for name in &names {
+    for name in &worker_names(program) {
         let mut worker = new_worker(program, name);
         let mut input = Input::Start {
             config: Data::Null,

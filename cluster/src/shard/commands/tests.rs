@@ -183,13 +183,32 @@ impl Bench {
     }
 
     pub(super) fn start(&mut self, to: &str, list: &[Do]) -> Outcome {
+        self.start_with(to, Some(Do::body(list)))
+    }
+
+    pub(super) fn start_with(&mut self, to: &str, config: Option<crate::message::Body>) -> Outcome {
         let gateway = self.gateway();
         self.one(Command::Start(StartRequest {
             gateway,
             to: address(to),
-            config: Some(Do::body(list)),
+            config,
             message: None,
         }))
+    }
+
+    /// Switches to the latest semantics version without a log entry.
+    pub(super) fn force_latest_semantics(&mut self) {
+        let records = &mut self.shard.workers.outbox.records;
+        records.set_semantics(vm::semantics::LATEST);
+    }
+
+    /// Returns the service requests that the last entry dispatched.
+    pub(super) fn dispatched(&self) -> Vec<crate::entries::dispatch::Dispatch> {
+        let request = |action: &Action| match action {
+            Action::Dispatch(request) => Some(request.clone()),
+            _ => None,
+        };
+        self.last.actions.iter().filter_map(request).collect()
     }
 
     pub(super) fn kill(&mut self, target: &str) -> Outcome {

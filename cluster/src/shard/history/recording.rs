@@ -40,7 +40,7 @@ impl Records {
         console: Vec<String>,
     ) -> Result<(), ShardError> {
         let record = &mut *instance.record;
-        let bytes_max = match self.bounds_steps() {
+        let bytes_max = match vm::semantics::bounds_steps(self.semantics) {
             true => INPUT_BYTES_MAX,
             false => usize::MAX,
         };
@@ -246,7 +246,7 @@ impl Records {
         Ok(())
     }
 
-    /// Removes the records that a message got at `made_ms`, unless they were overwritten since.
+    /// Removes the records that a message got at `created_ms`, unless they were overwritten since.
     fn remove_message(&mut self, id: MessageId, created_ms: u64) -> Result<(), ShardError> {
         let key = keys::reply(id);
         if let Some(bytes) = self.store.get(&key)?

@@ -72,7 +72,7 @@ impl Workers {
         while budget > 0 && records.remove_oldest_output(record, ended, ended_ms)? {
             budget -= 1;
         }
-        if budget > 0 && records.retires_everything() {
+        if budget > 0 && vm::semantics::prunes_replies(records.semantics) {
             budget -= records.remove_replies(record, ended_ms, budget)?;
         }
         if budget == 0 {
@@ -105,11 +105,11 @@ impl Records {
         is_last: bool,
         ended_ms: u64,
     ) -> Result<bool, ShardError> {
-        if record.output.is_empty() || !(is_last || self.retires_everything()) {
+        if record.output.is_empty() || !(is_last || vm::semantics::prunes_replies(self.semantics)) {
             return Ok(false);
         }
         let key = keys::output(record.slot, record.output.first);
-        if self.retires_everything()
+        if vm::semantics::prunes_replies(self.semantics)
             && let Some(bytes) = self.store.get(&key)?
         {
             let output: OutputRecord = keys::decode(&key, &bytes)?;

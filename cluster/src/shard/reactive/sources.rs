@@ -352,7 +352,6 @@ impl Workers {
         Ok(())
     }
 
-    /// Returns the current value of a part.
     fn current_value(&mut self, source: &Address, part: &Part) -> Result<SourceValue, ShardError> {
         let Some((handle, mut instance)) = self.take(source)? else {
             let body = self.outbox.records.absent(source, part);
@@ -380,7 +379,6 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Sends a value to one reader.
     pub(crate) fn send_value(
         &mut self,
         source: &Address,

@@ -144,7 +144,6 @@ impl Outbox {
         }))
     }
 
-    /// Returns whether the instance is a reactive function.
     pub(crate) fn is_reactive(&mut self, instance: &Instance) -> Result<bool, ShardError> {
         let program = self.program_of(instance)?;
         let facts = program.worker(&instance.record.worker);
@@ -385,7 +384,6 @@ impl Workers {
         Ok(())
     }
 
-    /// Runs a job for a reactive function.
     pub(crate) fn run_reactive_job(&mut self, job: Job) -> Result<(), ShardError> {
         match job {
             Job::Unread(source) => self.end_unread(&source),

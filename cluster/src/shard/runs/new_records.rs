@@ -62,7 +62,6 @@ pub(in crate::shard) fn spawn_again(
     }
 }
 
-/// Builds the input of a run's first turn.
 pub(in crate::shard) fn first_input(spawn: &Spawn, carryover: Option<&mut Carryover>) -> TurnInput {
     let (program, worker) = (spawn.program, spawn.worker.clone());
     let (config, outbox) = (spawn.config.clone(), spawn.outbox.clone());

@@ -70,7 +70,6 @@ impl Programs {
         Ok(id)
     }
 
-    /// Returns an installed program.
     pub(crate) fn get(
         &mut self,
         store: &dyn StateRead,
@@ -113,7 +112,6 @@ impl Programs {
         names.get(address.name())?.program
     }
 
-    /// Returns all deployed names.
     pub(crate) fn active_names(&self) -> impl Iterator<Item = (&Namespace, &String)> {
         let all = self.names.iter();
         all.flat_map(|(namespace, names)| {

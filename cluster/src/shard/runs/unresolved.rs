@@ -13,10 +13,6 @@ use crate::shard::{Outbox, Records, ShardError};
 const SENDER_KEY: &str = "~error";
 
 impl Records {
-    fn reports_sagas(&self) -> bool {
-        vm::semantics::tracks_sagas(self.semantics)
-    }
-
     /// Returns whether a run whose turn was rolled back must undo its sagas before it fails. If the turn ends the run
     /// without undoing them, adds the unresolved steps to its remarks.
     pub(in crate::shard) fn prepare_end(
@@ -28,7 +24,7 @@ impl Records {
     ) -> bool {
         let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
         let must_undo = fails
-            && self.reports_sagas()
+            && vm::semantics::tracks_sagas(self.semantics)
             && !matches!(trigger.input, TurnInput::Cancel { .. })
             && instance
                 .run
@@ -65,7 +61,7 @@ impl Records {
     ) -> Option<Thrown> {
         let record = &instance.record;
         let is_undoing = record.failures > 0
-            && self.reports_sagas()
+            && vm::semantics::tracks_sagas(self.semantics)
             && program
                 .worker(&record.worker)
                 .is_some_and(|facts| !facts.restarts);
@@ -82,7 +78,7 @@ impl Records {
         let run = instance
             .run
             .as_ref()
-            .filter(|_| is_running && self.reports_sagas());
+            .filter(|_| is_running && vm::semantics::tracks_sagas(self.semantics));
         run.map(|run| run.abandoned()).unwrap_or_default()
     }
 }

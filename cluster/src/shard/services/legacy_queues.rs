@@ -28,7 +28,6 @@ pub(crate) struct Service {
     changed: bool,
 }
 
-/// All service queues of this shard.
 #[derive(Default)]
 pub(crate) struct Services {
     all: BTreeMap<Address, Service>,

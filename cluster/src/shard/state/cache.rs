@@ -44,9 +44,7 @@ impl<T> DerefMut for Tracked<T> {
 pub(crate) struct Instance {
     /// The stored record. While `run` is decoded, the snapshot is created only when the record is written.
     pub record: Tracked<InstanceRecord>,
-    /// The decoded run.
     pub run: Tracked<Option<Box<dyn Run>>>,
-    /// The hash of the stored record.
     stored_hash: Option<u128>,
     /// Its contribution to the counts when it was last read or written.
     tally: Option<Tally>,
@@ -62,7 +60,6 @@ pub(crate) struct Instance {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CacheHandle(usize);
 
-/// The cache.
 #[derive(Default)]
 pub(crate) struct InstanceCache {
     slots: SlotMap<Box<Instance>>,

@@ -228,10 +228,6 @@ impl Outbox {
 
 /// Builds the handshake from `own` to the assumed incarnation of `target`. Returns `None` if the target has already
 /// acknowledged it.
-///
-/// # Errors
-///
-/// Fails if the store fails or a record is corrupt.
 pub fn pending_handshake(
     reader: &dyn StateRead,
     own: (ShardId, Incarnation),

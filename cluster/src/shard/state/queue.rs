@@ -27,7 +27,6 @@ pub(crate) enum Job {
     Wake(Address),
     /// A timer of an instance is due.
     Timer {
-        /// The instance.
         instance: Address,
         /// The worker's number for the timer.
         timer: u64,
@@ -40,7 +39,6 @@ pub(crate) enum Job {
     Service(Address),
     /// The retention of an ended run has expired.
     Retire {
-        /// The instance.
         instance: Address,
         /// When the run ended, in milliseconds of shard time.
         ended_ms: u64,
@@ -56,19 +54,9 @@ pub(crate) enum Job {
     /// Continue the initial count of instances.
     Count,
     /// A cancelled run's time limit for its undos has expired.
-    Overdue {
-        /// The instance.
-        instance: Address,
-        /// The number of the run.
-        run: u64,
-    },
+    Overdue { instance: Address, run: u64 },
     /// A start leaves the window of a rate limit.
-    Limiter {
-        /// The limiter.
-        limiter: Address,
-        /// The key group.
-        group: u64,
-    },
+    Limiter { limiter: Address, group: u64 },
 }
 
 impl Job {
@@ -98,7 +86,6 @@ impl Job {
     }
 }
 
-/// The queue.
 #[derive(Default)]
 pub(crate) struct RunQueue {
     jobs: VecDeque<(u64, Job)>,

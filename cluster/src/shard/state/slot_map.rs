@@ -38,7 +38,6 @@ impl<T> SlotMap<T> {
         self.slots.len()
     }
 
-    /// Returns the slot of an address.
     pub(in crate::shard) fn find(&self, hash: u64, address: &Address) -> Option<usize> {
         let mut at = self.first.get(&hash).copied();
         while let Some(index) = at {

@@ -9,7 +9,6 @@ use crate::keys::{self, decode};
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
-/// The purpose of a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum TimerKind {
@@ -35,7 +34,6 @@ pub(crate) enum TimerKind {
     Lanes = 16,
 }
 
-/// A timer that is due.
 pub(crate) struct DueTimer {
     pub kind: TimerKind,
     /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, or the key group for

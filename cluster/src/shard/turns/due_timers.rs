@@ -72,7 +72,6 @@ impl Workers {
         self.turn(handle, instance, &TurnTrigger::input(stamp, input))
     }
 
-    /// Queues the job for a due timer.
     pub(crate) fn timer_job(&mut self, due: DueTimer) -> Result<(), ShardError> {
         let job = match due.kind {
             TimerKind::Backoff => Job::BackoffEnded(due.owner),

@@ -19,7 +19,6 @@ use crate::shard::turns::events::Event;
 use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// The summary of a turn's effects for history.
 pub(crate) struct EffectsSummary {
     /// The turn's hybrid time, after all its causes and before all its messages. Recorded since version 3.
     pub at: Option<HybridTime>,

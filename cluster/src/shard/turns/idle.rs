@@ -12,13 +12,12 @@ use crate::record::{Idle, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Records, ShardError, Workers};
+use crate::shard::{ShardError, Workers};
 
 /// The key of the sender that history shows when `idle` cancels a run.
 const SENDER_KEY: &str = "~idle";
 
 impl Workers {
-    /// Starts the idle timer of a new run.
     pub(in crate::shard) fn start_idle_timer(
         &mut self,
         instance: &mut Instance,
@@ -94,7 +93,7 @@ impl Workers {
 
     /// Returns the run's work in progress, if the active semantics consider it.
     fn activity(&mut self, instance: &mut Instance) -> Result<Activity, ShardError> {
-        if !self.outbox.records.idle_considers_work() {
+        if !vm::semantics::idle_considers_work(self.outbox.records.semantics) {
             return Ok(Activity::default());
         }
         self.outbox.load_run(instance)?;
@@ -138,13 +137,6 @@ impl Workers {
             .records
             .note_without_turn(instance, &trigger, &TurnOutcome::Completed)?;
         self.end_run(instance, InstanceStatus::Completed, None, None)
-    }
-}
-
-impl Records {
-    /// Before version 4, `idle` completed a run wherever it was.
-    fn idle_considers_work(&self) -> bool {
-        vm::semantics::idle_considers_work(self.semantics)
     }
 }
 

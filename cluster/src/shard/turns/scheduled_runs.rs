@@ -35,7 +35,6 @@ struct DueRun {
     since_ms: u64,
 }
 
-/// Returns whether a schedule made this call.
 pub(in crate::shard) fn is_schedule_call(call: CallId) -> bool {
     call.run == SCHEDULE_RUN
 }
@@ -93,7 +92,7 @@ impl Outbox {
         name: &Address,
         program: ProgramId,
     ) -> Result<bool, ShardError> {
-        Ok(self.records.orders_scheduled_runs()
+        Ok(vm::semantics::orders_scheduled_runs(self.records.semantics)
             && self
                 .installed(program)?
                 .is_ok_and(|program| program.is_limited(name.name())))
@@ -136,7 +135,9 @@ impl Outbox {
         cause: &Stamp,
     ) -> Result<(), ShardError> {
         let is_time = |key: &str| key.len() == "1970-01-01T00:00:00Z".len() && key.ends_with('Z');
-        if !(self.records.orders_scheduled_runs() && run.key().is_some_and(is_time)) {
+        if !(vm::semantics::orders_scheduled_runs(self.records.semantics)
+            && run.key().is_some_and(is_time))
+        {
             return Ok(());
         }
         let stamp = self.records.own_stamp(Some(cause));
@@ -200,10 +201,6 @@ impl Workers {
 }
 
 impl Records {
-    fn orders_scheduled_runs(&self) -> bool {
-        vm::semantics::orders_scheduled_runs(self.semantics)
-    }
-
     fn store_due(&mut self, run: Address, program: ProgramId, time_ms: u64) {
         let (key, since_ms) = (keys::due_run(&run, time_ms), self.now_ms);
         let bytes = keys::encode_record(&DueRun {

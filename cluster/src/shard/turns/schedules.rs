@@ -104,7 +104,7 @@ impl Workers {
 
     /// Handles the times that are due before a deploy replaces the timer. After an outage the deploy may come first.
     pub(crate) fn settle_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
-        if !self.outbox.records.accounts_for_missed_times() {
+        if !vm::semantics::records_missed_times(self.outbox.records.semantics) {
             return Ok(());
         }
         let before = self.outbox.programs.tick(name);

@@ -25,7 +25,6 @@ pub(crate) struct TurnTrigger {
     pub hops: u32,
     /// The mailbox position of the message, to which it returns if it is deferred.
     pub number: Option<u64>,
-    /// Whether the message started this run.
     pub started_run: bool,
 }
 
@@ -252,7 +251,7 @@ impl Records {
         };
         let result = catch_unwind(AssertUnwindSafe(|| {
             let mut ran = run.turn(trigger.engine_input(), &context);
-            if self.bounds_steps() {
+            if vm::semantics::bounds_steps(self.semantics) {
                 ran.end.truncate_message();
             }
             ran
@@ -271,11 +270,6 @@ impl Records {
                 ),
             ))
         })
-    }
-
-    /// Returns whether steps are truncated to fit the store, regardless of a script's error or initial state.
-    pub(in crate::shard) fn bounds_steps(&self) -> bool {
-        vm::semantics::bounds_steps(self.semantics)
     }
 
     /// Derives a turn's seed from the entry's entropy and the step. The engine mixes in the run id.

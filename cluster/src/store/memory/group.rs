@@ -8,14 +8,12 @@ use bytes::Bytes;
 
 use crate::store::{Layer, StoreError};
 
-/// A committed unit.
 #[derive(Debug)]
 pub(super) struct Committed {
     pub(super) index: u64,
     pub(super) changes: Layer,
 }
 
-/// One group of one node.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     /// Incremented by a crash or a removal, which fences older handles.

@@ -34,15 +34,15 @@ impl DamagedGroups {
     pub(super) fn read_error(
         &self,
         group: GroupId,
-        what: &'static str,
+        action: &'static str,
         error: &fjall::Error,
     ) -> StoreError {
         match is_damage(error) {
             true => self.record(
                 group,
-                format!("could not {what}: {}", describe(error)).into(),
+                format!("could not {action}: {}", describe(error)).into(),
             ),
-            false => io_error(what, error),
+            false => io_error(action, error),
         }
     }
 
@@ -56,12 +56,12 @@ impl DamagedGroups {
 }
 
 /// Converts an error that occurred while opening the database.
-pub(super) fn open_error(what: &'static str, error: &fjall::Error) -> StoreError {
+pub(super) fn open_error(action: &'static str, error: &fjall::Error) -> StoreError {
     match is_damage(error) {
         true => StoreError::Unreadable {
-            reason: format!("could not {what}: {}", describe(error)).into(),
+            reason: format!("could not {action}: {}", describe(error)).into(),
         },
-        false => io_error(what, error),
+        false => io_error(action, error),
     }
 }
 

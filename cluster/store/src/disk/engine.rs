@@ -24,7 +24,6 @@ pub(super) struct Engine {
     pub(super) database: Database,
     /// One record per group.
     pub(super) records: Keyspace,
-    /// The open groups.
     pub(super) groups: Mutex<BTreeMap<GroupId, Arc<Group>>>,
     pub(super) signal: Mutex<WriterSignal>,
     /// Bytes of all groups that are committed but not durable.
@@ -161,14 +160,14 @@ impl Engine {
     }
 
     /// Rejects all further writes after a fjall error. Returns the error for the caller.
-    pub(super) fn poison(&self, what: &str, error: &fjall::Error) -> StoreError {
+    pub(super) fn poison(&self, operation: &str, error: &fjall::Error) -> StoreError {
         let is_first = self.failure.get().is_none();
         let damage = match error {
             fjall::Error::Poisoned if is_first => self.mark_damage(),
             _ => None,
         };
         let reason = damage.unwrap_or_else(|| describe(error));
-        self.fail(format!("could not {what}: {reason}"))
+        self.fail(format!("could not {operation}: {reason}"))
     }
 
     /// Looks for a damaged table and writes the marker file. fjall does not report why its merge thread failed, and a

@@ -21,7 +21,6 @@ pub(super) struct Group {
     pub(super) writing: Mutex<()>,
     committed: AtomicU64,
     flushed: AtomicU64,
-    /// The generation of the next new keyspace.
     next_generation: AtomicU64,
     /// Bytes of all groups of the node that are committed but not durable.
     total: Arc<AtomicU64>,
@@ -55,7 +54,6 @@ pub(super) struct Overlay {
 
 /// The units of a group that wait for the writer.
 pub(super) struct PendingUnits {
-    /// Bytes of its units.
     pub(super) bytes: u64,
     pub(super) since: Instant,
     pub(super) flush_requested: bool,

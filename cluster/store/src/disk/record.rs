@@ -89,7 +89,6 @@ pub(super) fn record_key(group: GroupId) -> [u8; 4] {
     group.0.to_be_bytes()
 }
 
-/// Returns the group whose record has this key.
 pub(super) fn record_group(key: &[u8]) -> Option<GroupId> {
     Some(GroupId(u32::from_be_bytes(key.try_into().ok()?)))
 }

@@ -25,10 +25,13 @@ fn tables(stores: &DiskStores) -> usize {
     base.table_count()
 }
 
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+fn wait_until(description: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while !holds() {
-        assert!(Instant::now() < deadline, "timed out waiting until {what}");
+        assert!(
+            Instant::now() < deadline,
+            "timed out waiting until {description}"
+        );
         std::thread::sleep(Duration::from_millis(1));
     }
 }

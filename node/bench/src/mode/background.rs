@@ -29,7 +29,6 @@ const CLIENTS: u32 = 64;
 const LARGE_CLIENTS: usize = 2;
 /// The size of a large value, slightly below the message limit.
 const LARGE_BYTES: usize = (8 << 20) - (1 << 10);
-/// The timeout of a backup.
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(600);
 const BLOB: Script = ("blob.js", include_str!("../workers/blob.js"));
 

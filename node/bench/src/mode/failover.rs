@@ -218,10 +218,10 @@ fn figures(
             "ms",
             &until_return,
         )?);
-        let what = format!("{manner}, longest wait after the return");
-        figures.push(Figure::of(what, nodes, "ms", &after_return)?);
-        let what = format!("{manner}, fewest answers in half a second after the return");
-        figures.push(Figure::of(what, nodes, "a second", &dips)?);
+        let caption = format!("{manner}, longest wait after the return");
+        figures.push(Figure::of(caption, nodes, "ms", &after_return)?);
+        let caption = format!("{manner}, fewest answers in half a second after the return");
+        figures.push(Figure::of(caption, nodes, "a second", &dips)?);
     }
     figures.push(Figure::of(
         format!("{manner}, until the node is back"),

@@ -14,7 +14,6 @@ const BUS_OUTAGE: Duration = Duration::from_secs(1);
 const LEADS_WITHIN: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Injection {
     Kill,

@@ -21,7 +21,6 @@ const RATE: u64 = 1_000;
 const CLIENTS: u32 = 64;
 /// The number of adds after the migration, which only the new program counts.
 const AFTER: u64 = 1_000;
-/// The timeout of the migration.
 pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// The result of migrating all instances.

@@ -152,9 +152,6 @@ impl Client {
     }
 
     /// Sends a `POST` request with a JSON body and parses the JSON response.
-    ///
-    /// # Errors
-    /// See [`Client::get`].
     pub async fn post_json<T: serde::de::DeserializeOwned>(
         &mut self,
         path: &str,

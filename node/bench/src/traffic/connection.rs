@@ -32,18 +32,14 @@ pub(crate) enum ConnectionError {
     Deadline(Duration),
 }
 
-/// An HTTP response.
 #[derive(Clone, Debug)]
 pub(crate) struct Response {
-    /// The HTTP status.
     pub status: StatusCode,
     /// The `Retry-EngineState` header, in seconds.
     pub retry_after_s: Option<u64>,
-    /// The body.
     pub body: Bytes,
 }
 
-/// A connection to one node.
 pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
     host: String,

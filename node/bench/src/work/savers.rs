@@ -24,7 +24,6 @@ pub(crate) struct Savers {
     acknowledged_since: AtomicU64,
 }
 
-/// The states of all instances.
 struct InstanceStates {
     totals: Vec<u64>,
     workers: u64,
@@ -133,7 +132,6 @@ fn path(worker: u64) -> String {
     format!("/v1/workers/Saver/instances/{worker}")
 }
 
-/// Reads the states of all instances.
 async fn read(servers: &Servers, workers: usize) -> anyhow::Result<InstanceStates> {
     let mut observed = InstanceStates::none(workers);
     let mut request = QueryRequest {

@@ -9,7 +9,6 @@ use futures::{StreamExt, TryStreamExt, stream};
 use crate::servers::Servers;
 use crate::traffic::Client;
 
-/// The number of concurrent readers.
 const READERS: usize = 16;
 /// The maximum number of counters to verify. Above it, they are sampled evenly.
 const READ_MAX: usize = 100_000;

@@ -17,9 +17,6 @@ pub fn read(path: &Path) -> io::Result<String> {
 }
 
 /// Reads a PEM file and removes byte-order marks. Comments between its sections may be in any encoding.
-///
-/// # Errors
-/// If the file cannot be read.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let bytes = std::fs::read(path)?;
     // A bundle that was joined from several files has a mark before each section, which would hide that section.

@@ -33,9 +33,6 @@ pub enum DeadLetterAction {
 impl Administration {
     /// Returns the next dead letters of a namespace, ordered by shard and number. Each shard is read from number
     /// `from`.
-    ///
-    /// # Errors
-    /// If a shard cannot be read.
     pub async fn dead_letters(
         &self,
         namespace: &Namespace,

@@ -44,9 +44,6 @@ pub struct ScheduledRuns {
 
 impl Administration {
     /// Returns the schedules of a namespace, ordered by worker name.
-    ///
-    /// # Errors
-    /// If a shard cannot be read.
     pub async fn schedules(
         &self,
         namespace: &Namespace,

@@ -31,7 +31,7 @@ pub struct MigrationOptions {
     /// The overridden safety checks.
     pub accepted: AcceptedRisks,
     /// Explicit mappings from old waits and states to new ones.
-    pub placed: Vec<ManualPair>,
+    pub pairs: Vec<ManualPair>,
     /// Whether to restart instances that cannot be migrated.
     pub restart: bool,
 }
@@ -121,7 +121,6 @@ impl Deployment {
         Ok(migrations)
     }
 
-    /// Migrates the workers of one program.
     pub(super) async fn migrate_workers(
         &self,
         names: &[Address],
@@ -165,7 +164,7 @@ impl Deployment {
         if olds.is_empty() {
             return Ok(None);
         }
-        check_placed(&olds, name.name(), &options.placed)?;
+        check_pairs(&olds, name.name(), &options.pairs)?;
         let semantics = self.gateway.system().semantics;
         let paths = olds.into_iter().map(|(program, old)| {
             let plan = plan(&old, new, name.name(), options)?.for_semantics(semantics);
@@ -319,16 +318,16 @@ fn is_earlier(old: &Program, new: &Program) -> bool {
 }
 
 /// Rejects a mapping whose old side exists in none of the old programs.
-fn check_placed(
+fn check_pairs(
     olds: &[(ProgramId, Arc<Program>)],
     worker: &str,
-    placed: &[ManualPair],
+    pairs: &[ManualPair],
 ) -> Result<(), GatewayError> {
     // A mapping for one worker is also passed for the script's other workers.
     let has =
         |old: &Program, pair: &ManualPair| old.workers().any(|any| pair.is_in(old, &any.name));
     let is_unknown = |pair: &&ManualPair| !olds.iter().any(|(_, old)| has(old, pair));
-    match placed.iter().find(is_unknown) {
+    match pairs.iter().find(is_unknown) {
         None => Ok(()),
         Some(pair) => Err(GatewayError::BadRequest(format!(
             "mapping `{pair}` matches no wait or state in the programs of running {worker} instances; use \
@@ -343,7 +342,7 @@ fn plan(
     name: &str,
     options: &MigrationOptions,
 ) -> Result<Plan, GatewayError> {
-    let plan = Plan::with_pairs(old, new, name, options.accepted, &options.placed);
+    let plan = Plan::with_pairs(old, new, name, options.accepted, &options.pairs);
     plan.map_err(|error: PlanError| GatewayError::BadRequest(error.to_string()))
 }
 

@@ -116,36 +116,36 @@ mod tests {
 
     #[tokio::test]
     async fn a_timed_out_request_gets_a_retry_delay() {
-        let places = admission(1, 9, Duration::from_millis(1));
-        let first = places.acquire().await.unwrap();
-        let refused = places.acquire().await.err().unwrap();
+        let limiter = admission(1, 9, Duration::from_millis(1));
+        let first = limiter.acquire().await.unwrap();
+        let refused = limiter.acquire().await.err().unwrap();
         assert_eq!(refused.code(), cluster::codes::BUSY);
         assert_eq!(refused.problem().status, 429);
         assert_eq!(refused.retry_after_ms(), Some(1_000));
-        assert_eq!(places.waiting.load(Ordering::Relaxed), 0);
+        assert_eq!(limiter.waiting.load(Ordering::Relaxed), 0);
         drop(first);
-        assert!(places.acquire().await.is_ok());
+        assert!(limiter.acquire().await.is_ok());
     }
 
     #[tokio::test]
     async fn a_queued_request_gets_the_next_permit() {
-        let places = Arc::new(admission(1, 9, Duration::from_secs(60)));
-        let first = places.acquire().await.unwrap();
-        let others = Arc::clone(&places);
+        let limiter = Arc::new(admission(1, 9, Duration::from_secs(60)));
+        let first = limiter.acquire().await.unwrap();
+        let others = Arc::clone(&limiter);
         let second = tokio::spawn(async move { others.acquire().await.is_ok() });
-        while places.waiting.load(Ordering::Relaxed) == 0 {
+        while limiter.waiting.load(Ordering::Relaxed) == 0 {
             tokio::task::yield_now().await;
         }
         drop(first);
         assert!(second.await.unwrap());
-        assert_eq!(places.waiting.load(Ordering::Relaxed), 0);
+        assert_eq!(limiter.waiting.load(Ordering::Relaxed), 0);
     }
 
     #[tokio::test]
     async fn the_queue_is_bounded() {
-        let places = admission(0, 2, Duration::from_secs(3_600));
-        places.waiting.store(2, Ordering::Relaxed);
-        assert!(places.acquire().await.is_err());
-        assert_eq!(places.counts(), (0, 2));
+        let limiter = admission(0, 2, Duration::from_secs(3_600));
+        limiter.waiting.store(2, Ordering::Relaxed);
+        assert!(limiter.acquire().await.is_err());
+        assert_eq!(limiter.counts(), (0, 2));
     }
 }

@@ -18,9 +18,6 @@ const ARRIVAL_MAX: Duration = Duration::from_secs(3);
 
 impl Gateway {
     /// Reads an instance, waiting if the message that creates it is still in transit.
-    ///
-    /// # Errors
-    /// If a shard cannot be read.
     pub async fn instance(
         &self,
         address: &Address,

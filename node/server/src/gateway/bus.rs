@@ -24,9 +24,6 @@ const STATUS: &str = "Troupe-Status";
 const QUEUE_GROUP: &str = "doors";
 
 /// Serves requests from the bus until the node stops.
-///
-/// # Errors
-/// If the bus rejects the subscription.
 pub async fn serve_bus(gateway: &Arc<Gateway>) -> Result<JoinHandle<()>, BusError> {
     let gateway = Arc::clone(gateway);
     let pattern = gateway.groups.subjects().all_workers();

@@ -13,7 +13,6 @@ use vm::StepKey;
 use super::queries::CallbackToken;
 use super::{Consistency, Gateway, GatewayError};
 
-/// A parsed callback address.
 struct CallbackAddress {
     shard: ShardId,
     step: StepKey,

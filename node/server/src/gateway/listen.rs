@@ -25,7 +25,6 @@ const POLL_MAX: Duration = Duration::from_millis(100);
 /// The reason why a listener woke up.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Wakeup {
-    /// An event arrived.
     Event(ShardEvent),
     /// The caller should poll the state.
     Poll,

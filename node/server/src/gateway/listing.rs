@@ -28,9 +28,6 @@ pub struct InstanceFilter {
 
 impl Gateway {
     /// Returns a page of a shard's instances that match `filter`.
-    ///
-    /// # Errors
-    /// If the shard cannot be read.
     pub async fn page_of(
         &self,
         shard: ShardId,

@@ -21,9 +21,6 @@ impl Gateway {
     }
 
     /// Returns the existing instance whose key is a Unicode variant of the typed one, or else `typed`.
-    ///
-    /// # Errors
-    /// If a shard cannot be read.
     pub async fn resolve_key(&self, typed: Address) -> Result<Address, GatewayError> {
         let others = spellings(typed.key().unwrap_or_default());
         if others.is_empty() || self.is_known(&typed, Consistency::Local).await? {

@@ -47,16 +47,12 @@ impl<T> ProgramCache<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the program if it is cached.
     pub(super) fn known(&self, id: ProgramId) -> Option<Arc<T>> {
         self.state().used(id)
     }
 
     /// Returns the program, calling `decode` on a cache miss. `decode` returns the program and its encoded size, or
     /// `None` if it does not exist.
-    ///
-    /// # Errors
-    /// The error of `decode`.
     pub(super) fn get<E>(
         &self,
         id: ProgramId,

@@ -46,9 +46,6 @@ impl Replied {
 
 impl Gateway {
     /// Waits for the reply to a message that was just accepted. Returns `None` on timeout.
-    ///
-    /// # Errors
-    /// If the shard cannot be read.
     pub async fn wait_for_reply(
         &self,
         admitted: &mut Admitted,
@@ -59,9 +56,6 @@ impl Gateway {
     }
 
     /// Like [`Gateway::wait_for_reply`], for a message that was sent to `at` earlier.
-    ///
-    /// # Errors
-    /// If the shard cannot be read.
     pub async fn reply_to(
         &self,
         id: MessageId,

@@ -14,9 +14,6 @@ use super::{Gateway, GatewayError};
 
 impl Gateway {
     /// Returns the services that the workers of a namespace use.
-    ///
-    /// # Errors
-    /// If a program cannot be read.
     pub async fn services(&self, namespace: &Namespace) -> Result<Vec<ServiceView>, GatewayError> {
         let workers = self.names(namespace);
         let mut used = BTreeSet::new();

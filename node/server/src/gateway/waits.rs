@@ -39,9 +39,6 @@ struct Follow {
 impl Gateway {
     /// Waits for the requested event. Returns `None` on timeout, or if only the commit was requested and the message
     /// was not rejected.
-    ///
-    /// # Errors
-    /// If the shard cannot be read.
     pub async fn wait(
         &self,
         wait: Wait,
@@ -101,9 +98,6 @@ impl Gateway {
     }
 
     /// Like [`Gateway::wait`], for a message that was accepted earlier.
-    ///
-    /// # Errors
-    /// If the shard cannot be read.
     pub async fn wait_for(
         &self,
         wait: Wait,
@@ -157,9 +151,6 @@ impl Gateway {
 
     /// Converts a message's fate to an outcome, adding the cause of a dead letter. Returns `None` while the message is
     /// pending.
-    ///
-    /// # Errors
-    /// If the shard cannot be read.
     pub(crate) async fn outcome_of(
         &self,
         fate: &MessageFate,

@@ -11,13 +11,12 @@ use serde::Deserialize;
 use transport::{Namespace, ShardId};
 
 use super::Context;
-use super::request::{Body, Parameters, PathParameters, WaitName, delivery};
+use super::request::{
+    Body, PAGE_MAX, Parameters, PathParameters, WaitName, delivery, page_default,
+};
 use crate::administration::{DeadLetterAction, DeadLetterId};
 use crate::gateway::queries::DeadLetters;
 use crate::gateway::{Consistency, GatewayError, outcomes};
-
-/// The maximum page size.
-const PAGE_MAX: usize = 1000;
 
 /// `?from=&after=&limit=` and the fields of a filter.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -39,10 +38,6 @@ pub(super) struct ListParameters {
     since_ms: Option<u64>,
     /// Lists only dead letters before this time, in milliseconds since 1970.
     before_ms: Option<u64>,
-}
-
-fn page_default() -> usize {
-    100
 }
 
 /// `GET /v1/dead-letters`

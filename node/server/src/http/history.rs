@@ -16,12 +16,9 @@ use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
-use super::request::{Parameters, PathParameters};
+use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
 use super::{Context, sse, views};
 use crate::gateway::{Consistency, GatewayError, queries};
-
-/// The maximum page size.
-const PAGE_MAX: usize = 1000;
 
 /// `?limit=&cursor=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -33,10 +30,6 @@ pub(super) struct PageParameters {
     /// The first step to return: `next` of the previous page.
     #[serde(default)]
     cursor: u64,
-}
-
-fn page_default() -> usize {
-    100
 }
 
 /// Returns a page of history, oldest first, or a stream if the client accepts one.

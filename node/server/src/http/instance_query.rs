@@ -27,7 +27,6 @@ pub(super) struct QueryParameters {
     consistency: ConsistencyName,
 }
 
-/// Runs the query and returns its value.
 pub(super) async fn run(
     State(context): State<Context>,
     path: PathParameters,

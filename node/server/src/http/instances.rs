@@ -202,7 +202,6 @@ pub(super) struct KillParameters {
     undo: bool,
 }
 
-/// Returns the address of the instance that a path names.
 pub(super) async fn instance_address(
     context: &Context,
     path: &PathParameters,
@@ -212,7 +211,6 @@ pub(super) async fn instance_address(
     gateway.resolve_key(typed).await
 }
 
-/// Returns the name of a shard's leader, if it has one.
 pub(super) fn leader_name(context: &Context, shard: ShardId) -> Option<String> {
     let gateway = context.gateway().ok()?;
     let leader = NodeId(gateway.groups().leader_of(shard)?);

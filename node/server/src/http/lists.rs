@@ -8,13 +8,10 @@ use cluster::record::DisplayStatus;
 use serde::Deserialize;
 use transport::{Address, Namespace, ShardId};
 
-use super::request::{Parameters, PathParameters};
+use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
 use super::{Context, views};
 use crate::gateway::queries::Instances;
 use crate::gateway::{GatewayError, InstanceFilter};
-
-/// The maximum page size.
-const PAGE_MAX: usize = 1000;
 
 /// The status of an instance that ended by cancellation.
 const CANCELLED: &str = "cancelled";
@@ -33,10 +30,6 @@ pub(super) struct ListParameters {
     limit: usize,
     /// `next` of the previous page.
     cursor: Option<String>,
-}
-
-fn page_default() -> usize {
-    100
 }
 
 /// `GET /v1/instances`
@@ -145,7 +138,6 @@ fn labels(text: &str) -> Result<Vec<Label>, GatewayError> {
     Ok(labels)
 }
 
-/// Parses a status filter.
 fn status_filter(status: &str) -> Result<DisplayStatus, GatewayError> {
     if status == CANCELLED {
         return Ok(DisplayStatus::Killed);

@@ -148,9 +148,6 @@ impl Context {
 
 impl Server {
     /// Serves the API on a bound listener.
-    ///
-    /// # Errors
-    /// If the listener's address cannot be read.
     pub fn start(listener: TcpListener, context: Context) -> std::io::Result<Server> {
         let encryption = context.encryption.clone();
         Server::serve(listener, routes::router(context), encryption)

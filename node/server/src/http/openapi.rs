@@ -8,7 +8,6 @@ use serde_json::{Map, Value, json};
 use crate::access::Permission;
 use describe::{Description, Detail};
 
-/// The description of one route.
 pub(super) struct Operation {
     /// The HTTP method in lower case.
     pub(super) method: &'static str,

@@ -15,13 +15,10 @@ use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
-use super::request::{Parameters, PathParameters};
+use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
 use super::{Context, sse, views};
 use crate::gateway::queries::Output;
 use crate::gateway::{Consistency, GatewayError};
-
-/// The maximum page size.
-const PAGE_MAX: usize = 1000;
 
 /// `?limit=&after=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -32,10 +29,6 @@ pub(super) struct OutboxParameters {
     limit: usize,
     /// The `id` of the last message already received.
     after: Option<String>,
-}
-
-fn page_default() -> usize {
-    100
 }
 
 /// Returns a page of the outbox, or a stream if the client accepts one.

@@ -6,7 +6,6 @@ use axum::response::{IntoResponse, Response};
 
 use crate::gateway::GatewayError;
 
-/// The media type of a problem.
 const CONTENT_TYPE: &str = "application/problem+json";
 
 impl IntoResponse for GatewayError {

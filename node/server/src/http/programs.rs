@@ -87,10 +87,10 @@ async fn dry_run(
 }
 
 fn migration_options(request: &MigrateRequest) -> Result<MigrationOptions, GatewayError> {
-    let placed = request.place.iter().map(|pair| pair.parse());
+    let pairs = request.place.iter().map(|pair| pair.parse());
     Ok(MigrationOptions {
         accepted: views::accepted(&request.accept),
-        placed: placed
+        pairs: pairs
             .collect::<Result<_, _>>()
             .map_err(GatewayError::BadRequest)?,
         restart: request.restart,

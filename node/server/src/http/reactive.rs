@@ -171,7 +171,6 @@ impl Function {
     }
 }
 
-/// Renews the read periodically.
 async fn renew_periodically(function: Function) {
     loop {
         tokio::time::sleep(RENEW_EVERY).await;

@@ -13,13 +13,10 @@ use transport::{Address, IdError, Namespace};
 
 use super::authorization::Caller;
 use super::instances::instance_address;
-use super::request::{Body, Parameters, PathParameters};
+use super::request::{Body, PAGE_MAX, Parameters, PathParameters, page_default};
 use super::{Context, programs, views};
 use crate::gateway::{GatewayError, StateExpression, outcomes};
 use crate::inspection::{CutSelection, HistoryPoint, RecordingOptions, StepRange};
-
-/// The maximum page size.
-const PAGE_MAX: usize = 1000;
 
 /// `?at=&from=&to=&show=&limit=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -36,10 +33,6 @@ pub(super) struct PastParameters {
     /// The maximum number of items on the page (default 100).
     #[serde(default = "page_default")]
     limit: usize,
-}
-
-fn page_default() -> usize {
-    100
 }
 
 /// `GET …/states`

@@ -25,6 +25,8 @@ use transport::TraceContext;
 use super::Context;
 use crate::gateway::{Delivery, GatewayError, Wait};
 
+/// The maximum number of items in a page.
+pub(super) const PAGE_MAX: usize = 1000;
 /// The maximum body size, enough for a start with the largest configuration and message.
 const BODY_BYTES_MAX: usize = 18 * 1024 * 1024;
 /// The size above which a body needs a permit.
@@ -38,12 +40,15 @@ const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of an oversized body is drained before responding. A client that is still writing would miss the response.
 const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The path parameters by name.
+/// Returns the size of a page if the request has no `limit`.
+pub(super) fn page_default() -> usize {
+    100
+}
+
 #[derive(Clone)]
 pub(super) struct PathParameters(BTreeMap<String, String>);
 
 impl PathParameters {
-    /// Returns a parameter of the route.
     pub(super) fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", String::as_str)
     }
@@ -104,7 +109,7 @@ impl FromRequest<Context> for Body {
     type Rejection = GatewayError;
 
     async fn from_request(request: Request, context: &Context) -> Result<Body, GatewayError> {
-        let says_form = declares_form(request.headers());
+        let is_declared_form = declares_form(request.headers());
         let content_type = request.headers().get("content-type");
         let content_type = content_type.and_then(|value| value.to_str().ok());
         let charset = content_type.and_then(charset::of).map(str::to_owned);
@@ -127,7 +132,7 @@ impl FromRequest<Context> for Body {
             return Err(GatewayError::TooLarge { max });
         }
         Ok(Body {
-            is_form: says_form && is_form(&kept),
+            is_form: is_declared_form && is_form(&kept),
             charset,
             bytes: kept.freeze(),
             _permit: permit,
@@ -178,7 +183,6 @@ async fn acquire_permit(context: &Context) -> Result<OwnedSemaphorePermit, Gatew
 }
 
 impl Body {
-    /// Returns whether the body is empty.
     pub(super) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
@@ -219,7 +223,6 @@ impl Body {
         form::parse(&self.bytes, self.charset.as_deref()).map_err(GatewayError::BadBody)
     }
 
-    /// Deserializes the body as JSON.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, GatewayError> {
         let refused = |error: &dyn std::fmt::Display| GatewayError::BadBody(error.to_string());
         let text = vm::data::decode_text(&self.bytes).map_err(|error| refused(&error))?;

@@ -37,9 +37,6 @@ pub struct Server {
 
 impl Server {
     /// Serves a router on a bound listener.
-    ///
-    /// # Errors
-    /// If the listener's address cannot be read.
     pub(super) fn serve(
         listener: TcpListener,
         router: Router,
@@ -106,7 +103,6 @@ async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Rec
     while connections.join_next().await.is_some() {}
 }
 
-/// Waits for the stop signal.
 async fn stop_signal(stopped: &mut watch::Receiver<bool>) {
     // An error means that the server was dropped, which stops it as well.
     let _ = stopped.wait_for(|stopped| *stopped).await;
@@ -142,7 +138,6 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
     }
 }
 
-/// Serves the requests of a connection.
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     router: Router,

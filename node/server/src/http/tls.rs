@@ -153,7 +153,6 @@ impl Encryption {
         accepted.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Returns the TLS acceptor, if TLS is enabled.
     pub(super) fn acceptor(&self) -> Option<TlsAcceptor> {
         self.accepted().map(|accepted| accepted.acceptor)
     }

@@ -90,13 +90,14 @@ pub(super) fn line(at: &SourceLine) -> LineView {
 
 /// Converts the result of a reactive function.
 pub fn reactive(source: &transport::Address, shown: &Data) -> ReactiveView {
-    let said = |name| defined_property(shown, name).map(|data| JsonText::of(data.to_json()));
+    let property_json =
+        |name| defined_property(shown, name).map(|data| JsonText::of(data.to_json()));
     let sources = shown.property("sources").and_then(Data::as_array);
     ReactiveView {
         name: source.name().to_owned(),
         key: key(source),
-        value: said("value"),
-        error: said("error"),
+        value: property_json("value"),
+        error: property_json("error"),
         sources: sources.into_iter().flatten().map(source_view).collect(),
     }
 }

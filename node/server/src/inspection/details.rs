@@ -41,9 +41,6 @@ impl Inspection {
     ///
     /// Most details are empty if the program cannot be read: the worker's home shard may have lost its quorum while the
     /// instance keeps running.
-    ///
-    /// # Errors
-    /// If the instance's shard cannot be read.
     pub async fn instance_details(
         &self,
         view: &InstanceView,

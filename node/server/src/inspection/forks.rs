@@ -314,11 +314,11 @@ impl Inspection {
         cut: &mut Cut,
     ) -> Result<(), GatewayError> {
         let text = plain(address);
-        if forking.loaded.iter().any(|stood| stood.instance == text) {
+        if forking.loaded.iter().any(|entry| entry.instance == text) {
             return Ok(());
         }
         match self.reconstruct(address, None, cut).await? {
-            Some(stood) => forking.loaded.push(stood),
+            Some(entry) => forking.loaded.push(entry),
             None if has_generated_key(address) => drop(forking.external.insert(text)),
             None => drop(forking.fresh.insert(text)),
         }

@@ -250,11 +250,11 @@ impl Inspection {
     ) -> Result<Option<GatheredStep>, GatewayError> {
         let of = &replayed.part.of;
         let gone = || {
-            let what = format!(
+            let problem = format!(
                 "the state of {of} before step {} is not retained; use --from to record from a later step",
                 replayed.part.first
             );
-            RecordingError::LateStart(what)
+            RecordingError::LateStart(problem)
         };
         let (step, record, snapshot) = replayed.before.as_ref().ok_or_else(gone)?;
         let id = replayed.program.ok_or_else(gone)?;
@@ -282,12 +282,12 @@ impl Inspection {
         let starts: Vec<u64> = starts.map(|(number, _)| *number).collect();
         let before = starts.iter().rev().find(|number| **number <= first);
         let Some(start) = before.or(starts.first()).copied() else {
-            let what = format!(
+            let problem = format!(
                 "{} is mid-run at step {first} and the start of the run is no longer retained; use --from to \
                  choose a step after which it waits at the same point as after its start",
                 replayed.part.of
             );
-            return Err(RecordingError::LateStart(what).into());
+            return Err(RecordingError::LateStart(problem).into());
         };
         replayed.steps.retain(|(number, _)| *number >= start);
         Ok(replayed)
@@ -468,8 +468,8 @@ fn children(recording: &Recording, gathered: &Gathered) -> Vec<Address> {
         .collect()
 }
 
-fn too_long(what: &str) -> GatewayError {
+fn too_long(problem: &str) -> GatewayError {
     GatewayError::BadRequest(format!(
-        "{what} exceed the limit of a recording; narrow the range with --from and --until"
+        "{problem} exceed the limit of a recording; narrow the range with --from and --until"
     ))
 }

@@ -31,9 +31,6 @@ pub struct Story {
 
 impl Inspection {
     /// Returns the most advanced record of a message. A shard that only routed it has a record too.
-    ///
-    /// # Errors
-    /// If a shard cannot be read.
     pub async fn message(&self, id: MessageId) -> Result<Option<MessageInfo>, GatewayError> {
         let known = self.message_everywhere(id).await?;
         Ok(known.into_iter().max_by_key(MessageInfo::rank))
@@ -56,9 +53,6 @@ impl Inspection {
 
     /// Returns the story of a message; `None` if no shard has it. If truncation would omit the message, returns its
     /// ancestors and the later messages instead.
-    ///
-    /// # Errors
-    /// If a shard cannot be read.
     pub async fn story(&self, id: MessageId) -> Result<Option<Story>, GatewayError> {
         let known = self.message_everywhere(id).await?;
         let Some(first) = known.first() else {

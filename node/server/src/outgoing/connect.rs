@@ -20,7 +20,6 @@ use url::Url;
 use crate::access::AddressScope;
 use crate::telemetry::{child_of, operation, traced};
 
-/// An open connection.
 pub(super) enum Connection {
     /// Without TLS.
     Plain(TokioIo<TcpStream>),

@@ -102,11 +102,9 @@ impl EgressPolicy {
     }
 }
 
-/// A resolved secret.
 pub(super) struct Secret {
     /// The raw value, for redacting the response.
     pub(super) text: String,
-    /// The header's value.
     pub(super) value: HeaderValue,
 }
 

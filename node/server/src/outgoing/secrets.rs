@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use cluster_raft::ports::http::HttpResponse;
 
-/// The replacement for a secret.
 const REDACTED: &str = "[secret]";
 
 /// Replaces every occurrence of `secrets` in a response.

@@ -22,7 +22,6 @@ use cluster_raft::ports::http::SecretHeader;
 use super::*;
 use crate::access::{Access, AllowList};
 
-/// Echoes the request.
 async fn echo(method: Method, uri: Uri, headers: HeaderMap, body: String) -> impl IntoResponse {
     let of = |name: &str| headers.get(name).map(|value| value.to_str().unwrap());
     let agent = of("user-agent").unwrap_or("-");
@@ -224,13 +223,13 @@ async fn invalid_requests_are_rejected() {
         let error = client.send(unusable).await.unwrap_err();
         assert_eq!(error.code(), "E-service-request");
     }
-    let nobody = TcpListener::bind("127.0.0.1:0")
+    let closed_port = TcpListener::bind("127.0.0.1:0")
         .await
         .unwrap()
         .local_addr()
         .unwrap();
     let error = client
-        .send(request(format!("http://{nobody}/")))
+        .send(request(format!("http://{closed_port}/")))
         .await
         .unwrap_err();
     assert_eq!(error.code(), "E-http-connection");

@@ -25,7 +25,6 @@ struct Counters {
     rejected: AtomicU64,
 }
 
-/// The status of one subscription.
 pub(super) struct SubscriptionStatus {
     worker: Address,
     source: String,
@@ -69,7 +68,6 @@ impl Subscriptions {
         status
     }
 
-    /// Unregisters a worker's subscription.
     pub(super) fn unregister(&self, worker: &Address) {
         lock(&self.served).remove(worker);
     }

@@ -17,7 +17,6 @@ pub(super) struct Endpoint {
     pub(super) url: Url,
     /// Whether the protocol is HTTP instead of gRPC.
     pub(super) is_http: bool,
-    /// The timeout of one export.
     pub(super) timeout: Duration,
 }
 

@@ -17,7 +17,6 @@ const QUEUE_SPANS_MAX: usize = 32_768;
 pub(super) enum Item {
     /// A message span. The export task converts it, which keeps that cost off the message path.
     Message(Box<Span>),
-    /// An operation span.
     Operation(Box<SpanData>),
     /// A request to export everything queued before it.
     Flush(oneshot::Sender<()>),

@@ -9,7 +9,6 @@ use opentelemetry::{InstrumentationScope, KeyValue, Value};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 use transport::{Attribute, HopKind, Span, TraceContext};
 
-/// Converts a finished message span.
 pub(super) fn span_data(span: Span, scope: &InstrumentationScope) -> SpanData {
     let attributes = span.attributes.into_iter().map(|(name, value)| {
         let value = match value {

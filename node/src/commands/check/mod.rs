@@ -96,7 +96,6 @@ fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<
     (found, programs)
 }
 
-/// Prints the diagnostics of a failed compilation.
 pub(super) fn print(rejected: &Rejected) {
     for diagnostic in rejected.rendered(output::colours()) {
         eprintln!("{diagnostic}\n");

@@ -4,7 +4,7 @@ use api::{BacklogPage, BacklogView, Problem};
 
 use super::{Check, cluster};
 
-const WHAT: &str = "backlog";
+const CHECK: &str = "backlog";
 /// The number of queued jobs or mailbox messages that counts as a backlog.
 const MANY: u64 = 1_000;
 /// The queue age that counts as a backlog.
@@ -21,7 +21,7 @@ pub(super) fn at(url: &str) -> Vec<Check> {
     match page {
         Ok(page) => checks(&page.backlogs),
         Err(error) if error.is::<Problem>() => vec![Check::doubtful(
-            WHAT,
+            CHECK,
             format!(
                 "not checked: {}",
                 error.to_string().lines().next().unwrap_or_default()
@@ -35,7 +35,7 @@ pub(super) fn at(url: &str) -> Vec<Check> {
 fn checks(backlogs: &[BacklogView]) -> Vec<Check> {
     let checks: Vec<Check> = backlogs.iter().filter_map(check).take(NAMED_MAX).collect();
     match checks.is_empty() {
-        true => vec![Check::good(WHAT, "no worker has a backlog")],
+        true => vec![Check::good(CHECK, "no worker has a backlog")],
         false => checks,
     }
 }
@@ -103,7 +103,7 @@ fn check(view: &BacklogView) -> Option<Check> {
     } else {
         return None;
     };
-    Some(Check::doubtful(WHAT, found, hint))
+    Some(Check::doubtful(CHECK, found, hint))
 }
 
 #[cfg(test)]

@@ -45,11 +45,11 @@ pub(super) fn all(config: &Config) -> Vec<Check> {
 
 /// Checks the cluster of the node at `url`.
 pub(super) fn at(url: &str) -> Vec<Check> {
-    const WHAT: &str = "node";
+    const CHECK: &str = "node";
     match view(url) {
         Ok(view) => {
             let serves = obstacle(&view)
-                .unwrap_or_else(|| Check::good(WHAT, format!("serving cluster {}", view.name)));
+                .unwrap_or_else(|| Check::good(CHECK, format!("serving cluster {}", view.name)));
             let mut secrets = secrets(url);
             // Skip problems that the node has already reported.
             let own = view.nodes.iter().filter(|node| node.id == view.answered_by);
@@ -59,7 +59,7 @@ pub(super) fn at(url: &str) -> Vec<Check> {
             checks.chain(secrets).collect()
         }
         Err(error) => vec![Check::bad(
-            WHAT,
+            CHECK,
             format!("{error:#}"),
             "pass the URL of a running node with --url, or run `troupe doctor` without --url on the node's machine",
         )],
@@ -195,11 +195,11 @@ fn working_replicas(view: &ClusterView, shard: &ShardView) -> usize {
 
 /// Returns the problem, if any, that prevents the contacted node from serving. It affects all other checks.
 fn obstacle(view: &ClusterView) -> Option<Check> {
-    const WHAT: &str = "node";
+    const CHECK: &str = "node";
     let waits = view.waits.as_deref();
     if view.removed {
         let hint = "stop it, then move its data directory away or pass another --data; it will join as a new node";
-        return Some(Check::bad(WHAT, waits.unwrap_or_default(), hint));
+        return Some(Check::bad(CHECK, waits.unwrap_or_default(), hint));
     }
     if view.off_bus {
         return Some(Check::bad(
@@ -209,7 +209,7 @@ fn obstacle(view: &ClusterView) -> Option<Check> {
         ));
     }
     let hint = "start the missing nodes; if they are permanently lost, see `troupe cluster recover --help`";
-    waits.map(|waits| Check::bad(WHAT, format!("not ready: {waits}"), hint))
+    waits.map(|waits| Check::bad(CHECK, format!("not ready: {waits}"), hint))
 }
 
 /// Returns `hint`, unless the bus is down: healthy nodes also appear silent then.
@@ -229,14 +229,14 @@ fn reachable(http: &str) -> String {
 }
 
 fn serves(config: &Config, view: &ClusterView) -> Check {
-    const WHAT: &str = "node";
+    const CHECK: &str = "node";
     if let Some(obstacle) = obstacle(view) {
         return obstacle;
     }
     match view.name == config.cluster {
-        true => Check::good(WHAT, format!("serving cluster {}", view.name)),
+        true => Check::good(CHECK, format!("serving cluster {}", view.name)),
         false => Check::bad(
-            WHAT,
+            CHECK,
             format!(
                 "a node of the cluster `{}` is listening on {}",
                 view.name, config.http
@@ -250,7 +250,7 @@ fn serves(config: &Config, view: &ClusterView) -> Check {
 }
 
 fn nodes(view: &ClusterView) -> Check {
-    const WHAT: &str = "members";
+    const CHECK: &str = "members";
     let silent: Vec<&str> = view
         .nodes
         .iter()
@@ -259,9 +259,9 @@ fn nodes(view: &ClusterView) -> Check {
         .collect();
     let all = view.nodes.len();
     match silent.is_empty() {
-        true => Check::good(WHAT, format!("all {all} are reachable")),
+        true => Check::good(CHECK, format!("all {all} are reachable")),
         false => Check::bad(
-            WHAT,
+            CHECK,
             format!(
                 "{} of {all} are silent: {}",
                 silent.len(),
@@ -276,7 +276,7 @@ fn nodes(view: &ClusterView) -> Check {
 }
 
 fn clocks(view: &ClusterView) -> Check {
-    const WHAT: &str = "clocks";
+    const CHECK: &str = "clocks";
     let wrong: Vec<&str> = view
         .nodes
         .iter()
@@ -286,9 +286,9 @@ fn clocks(view: &ClusterView) -> Check {
     let furthest = view.nodes.iter().filter_map(|node| node.clock_ahead_ms);
     let furthest = furthest.map(i64::abs).max().unwrap_or(0);
     match wrong.is_empty() {
-        true => Check::good(WHAT, format!("within {furthest} ms of each other")),
+        true => Check::good(CHECK, format!("within {furthest} ms of each other")),
         false => Check::bad(
-            WHAT,
+            CHECK,
             format!("out of sync on {}", wrong.join(", ")),
             "synchronize them with NTP; these nodes cannot lead shards until then",
         ),
@@ -296,7 +296,7 @@ fn clocks(view: &ClusterView) -> Check {
 }
 
 fn shards(view: &ClusterView) -> Check {
-    const WHAT: &str = "shards";
+    const CHECK: &str = "shards";
     let all = view.shards.len();
     let leaderless = view.shards.iter().filter(|shard| shard.leader.is_none());
     let leaderless = leaderless.count();
@@ -309,7 +309,7 @@ fn shards(view: &ClusterView) -> Check {
     let under_replicated = under_replicated.count();
     if leaderless + stopped > 0 {
         return Check::bad(
-            WHAT,
+            CHECK,
             format!("{leaderless} of {all} have no leader, {stopped} have stopped"),
             silence_hint(
                 view,
@@ -319,11 +319,11 @@ fn shards(view: &ClusterView) -> Check {
     }
     match under_replicated {
         0 => Check::good(
-            WHAT,
+            CHECK,
             format!("all {all} have a leader and {wanted} replicas"),
         ),
         _ => Check::doubtful(
-            WHAT,
+            CHECK,
             format!("{under_replicated} of {all} have fewer than {wanted} working replicas"),
             "the cluster adds replicas on nodes with free capacity; `troupe cluster status` shows the progress",
         ),

@@ -20,7 +20,6 @@ const FLUSHES: usize = 15;
 const FLUSH_SLOW: Duration = Duration::from_millis(10);
 /// The number of open files that a node may need for connections, log segments and tables.
 const OPEN_FILES: u64 = 4_096;
-/// The timeout for connecting to the bus.
 const BUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The start of 2024. An earlier time means that the clock was never set.
 const CLOCK_LEAST_S: u64 = 1_704_067_200;
@@ -50,31 +49,31 @@ fn existing(data: &Path) -> Option<&Path> {
 }
 
 fn directory(data: &Path) -> Check {
-    const WHAT: &str = "data folder";
+    const CHECK: &str = "data folder";
     let shown = data.display();
     if !data.exists() {
         return Check::good(
-            WHAT,
+            CHECK,
             format!("{shown} does not exist yet; the node will create it"),
         );
     }
     let lock = match File::open(data.join("lock")) {
         Ok(lock) => lock,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return Check::good(WHAT, format!("{shown} contains no node data yet"));
+            return Check::good(CHECK, format!("{shown} contains no node data yet"));
         }
         Err(error) => {
             let hint = "run this command as the node's user";
-            return Check::bad(WHAT, format!("{shown}: {error}"), hint);
+            return Check::bad(CHECK, format!("{shown}: {error}"), hint);
         }
     };
     match lock.try_lock() {
-        Ok(()) => Check::good(WHAT, format!("{shown} belongs to a stopped node")),
+        Ok(()) => Check::good(CHECK, format!("{shown} belongs to a stopped node")),
         Err(TryLockError::WouldBlock) => {
-            Check::good(WHAT, format!("{shown} is in use by a running node"))
+            Check::good(CHECK, format!("{shown} is in use by a running node"))
         }
         Err(TryLockError::Error(error)) => Check::bad(
-            WHAT,
+            CHECK,
             format!("{shown} cannot be locked: {error}"),
             "use a local file system; the lock prevents two nodes from sharing a directory",
         ),
@@ -82,38 +81,38 @@ fn directory(data: &Path) -> Check {
 }
 
 fn free_space(directory: &Path, reserve_mib: u64) -> Check {
-    const WHAT: &str = "free disk";
+    const CHECK: &str = "free disk";
     let free = FileDisk::open(directory).and_then(|disk| disk.free_bytes());
     let free_mib = match free {
         Ok(bytes) => bytes >> 20,
         Err(error) => {
-            return Check::bad(WHAT, error.to_string(), "check that the disk is mounted");
+            return Check::bad(CHECK, error.to_string(), "check that the disk is mounted");
         }
     };
     let found = format!("{free_mib} MiB free, {reserve_mib} MiB reserved");
     let hint = "free up space or move `data` to a larger disk; the node rejects new work below the reserve";
     match free_mib {
-        free if free < reserve_mib => Check::bad(WHAT, found, hint),
-        free if free < 4 * reserve_mib => Check::doubtful(WHAT, found, hint),
-        _ => Check::good(WHAT, found),
+        free if free < reserve_mib => Check::bad(CHECK, found, hint),
+        free if free < 4 * reserve_mib => Check::doubtful(CHECK, found, hint),
+        _ => Check::good(CHECK, found),
     }
 }
 
 /// Times commit-sized writes to a temporary file.
 fn flush(directory: &Path) -> Check {
-    const WHAT: &str = "disk flush";
+    const CHECK: &str = "disk flush";
     let hint = "every commit waits for a flush; use a local disk with a power-safe write cache, not a network \
                 file system";
     match median_flush(directory) {
         Ok(median) => {
             let found = format!("{:.2} ms (median of {FLUSHES})", median.as_secs_f64() * 1e3);
             match median > FLUSH_SLOW {
-                true => Check::doubtful(WHAT, found, hint),
-                false => Check::good(WHAT, found),
+                true => Check::doubtful(CHECK, found, hint),
+                false => Check::good(CHECK, found),
             }
         }
         Err(error) => Check::bad(
-            WHAT,
+            CHECK,
             format!("{} cannot be written: {error}", directory.display()),
             "run this command as the node's user, or choose another directory",
         ),
@@ -146,44 +145,47 @@ fn time_flushes(path: &Path) -> io::Result<Vec<Duration>> {
 }
 
 fn clock() -> Check {
-    const WHAT: &str = "clock";
+    const CHECK: &str = "clock";
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let seconds = now.map_or(0, |now| now.as_secs());
     match seconds < CLOCK_LEAST_S {
         true => Check::bad(
-            WHAT,
+            CHECK,
             format!("{seconds} seconds since 1970"),
             "set the clock and synchronize it with NTP; a node that is off by half a second cannot lead shards",
         ),
-        false => Check::good(WHAT, "set; the `clocks` check compares it with other nodes"),
+        false => Check::good(
+            CHECK,
+            "set; the `clocks` check compares it with other nodes",
+        ),
     }
 }
 
 fn open_files() -> Check {
-    const WHAT: &str = "open files";
+    const CHECK: &str = "open files";
     match getrlimit(Resource::Nofile).current {
         Some(limit) if limit < OPEN_FILES => Check::doubtful(
-            WHAT,
+            CHECK,
             format!("at most {limit}"),
             format!(
                 "raise the limit with `ulimit -n {OPEN_FILES}`; connections and data files both count towards it"
             ),
         ),
-        Some(limit) => Check::good(WHAT, format!("at most {limit}")),
-        None => Check::good(WHAT, "unlimited"),
+        Some(limit) => Check::good(CHECK, format!("at most {limit}")),
+        None => Check::good(CHECK, "unlimited"),
     }
 }
 
 fn address(http: &str) -> Check {
-    const WHAT: &str = "HTTP address";
+    const CHECK: &str = "HTTP address";
     match TcpListener::bind(http) {
-        Ok(_) => Check::good(WHAT, format!("{http} is free")),
+        Ok(_) => Check::good(CHECK, format!("{http} is free")),
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => Check::good(
-            WHAT,
+            CHECK,
             format!("{http} is in use, which is expected if the node is running"),
         ),
         Err(error) => Check::bad(
-            WHAT,
+            CHECK,
             format!("{http}: {error}"),
             "expected a local HOST:PORT, such as 127.0.0.1:7070",
         ),
@@ -191,10 +193,10 @@ fn address(http: &str) -> Check {
 }
 
 fn bus(config: &Config) -> Check {
-    const WHAT: &str = "bus";
+    const CHECK: &str = "bus";
     let bus = config.bus.as_str();
     if bus == EMBEDDED {
-        return Check::good(WHAT, "embedded (single node)");
+        return Check::good(CHECK, "embedded (single node)");
     }
     let endpoint = bus.split_once("://").map_or(bus, |(_, endpoint)| endpoint);
     let endpoint = endpoint
@@ -204,14 +206,14 @@ fn bus(config: &Config) -> Check {
         Ok(info) => match authenticate(config) {
             Ok(()) => check_max_payload(endpoint, &info),
             Err(error) => Check::bad(
-                WHAT,
+                CHECK,
                 format!("{endpoint}: {error:#}"),
                 "put a key that the server accepts in `bus.key` in the secrets directory; `troupe secrets nats` \
                  prints the server's configuration",
             ),
         },
         Err(error) => Check::bad(
-            WHAT,
+            CHECK,
             format!("{endpoint}: {error}"),
             "start `nats-server` at that address, or pass another with --bus nats://HOST:PORT",
         ),
@@ -253,7 +255,7 @@ fn greeting(endpoint: &str) -> io::Result<serde_json::Value> {
 }
 
 fn check_max_payload(endpoint: &str, info: &serde_json::Value) -> Check {
-    const WHAT: &str = "bus";
+    const CHECK: &str = "bus";
     let version = info["version"].as_str().unwrap_or("of unknown version");
     let limit = info["max_payload"].as_u64().unwrap_or(0);
     let found = format!(
@@ -262,11 +264,11 @@ fn check_max_payload(endpoint: &str, info: &serde_json::Value) -> Check {
     );
     match limit < BUS_BYTES_MIN as u64 {
         true => Check::bad(
-            WHAT,
+            CHECK,
             found,
             "set `max_payload: 1MB` in the server's configuration; log entries are not split across messages",
         ),
-        false => Check::good(WHAT, found),
+        false => Check::good(CHECK, found),
     }
 }
 
@@ -317,7 +319,7 @@ mod tests {
         assert_eq!(existing(&data), Some(directory.path()));
         assert_eq!(flush(directory.path()).what, "disk flush");
         assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
-        let room = free_space(directory.path(), 1 << 40);
-        assert_eq!(room.verdict, Verdict::Bad, "{room:?}");
+        let space = free_space(directory.path(), 1 << 40);
+        assert_eq!(space.verdict, Verdict::Bad, "{space:?}");
     }
 }

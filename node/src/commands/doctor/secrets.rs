@@ -22,16 +22,16 @@ pub(super) fn all(directory: &Path) -> Vec<Check> {
 }
 
 fn rules(directory: &Path) -> Check {
-    const WHAT: &str = "access";
+    const CHECK: &str = "access";
     let path = directory.join(FILE);
     let text = text_file::read(&path).map_err(anyhow::Error::from);
     match text.and_then(|text| Rules::read(&text)) {
         Ok(rules) => Check::good(
-            WHAT,
+            CHECK,
             format!("{} clients are configured", rules.clients.len()),
         ),
         Err(error) => Check::bad(
-            WHAT,
+            CHECK,
             format!("{}: {error:#}", path.display()),
             "fix the file; running nodes keep the previous rules, but no node can start with it",
         ),

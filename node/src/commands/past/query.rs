@@ -18,7 +18,6 @@ const PAGE: usize = 1000;
 /// The maximum length of a value, in characters.
 const SHOWN: usize = 120;
 
-/// The results of all pages.
 #[derive(Default, Serialize)]
 struct QueryResults {
     looked_at: u64,

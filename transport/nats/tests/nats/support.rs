@@ -23,7 +23,6 @@ impl OnNats {
         Some(Self { server })
     }
 
-    /// Returns a connected bus.
     pub(crate) async fn connect(&self) -> NatsBus {
         let bus = NatsBus::connect(&NatsOptions::new(self.server.url()))
             .await

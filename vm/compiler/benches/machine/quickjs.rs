@@ -6,7 +6,6 @@ use rquickjs::{Context, Ctx, Function, Runtime, Value};
 const LOOP: &str =
     "(f, argument) => times => { let last; while (times-- > 0) last = f(argument); return last }";
 
-/// A QuickJS context.
 pub(crate) struct QuickJs {
     context: Context,
 }

@@ -93,7 +93,6 @@ impl Runner {
         }
     }
 
-    /// Returns a started worker.
     pub(crate) fn worker(&self, key: &str) -> Worker {
         let address = vm::Address::keyed(self.script.name, key);
         let run = [1; 16];

@@ -15,7 +15,6 @@ pub struct Command {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Name {
-    /// A global command.
     Global(&'static str),
     /// A helper from the second parameter of `act`: `complete` or `fail`.
     Helper(&'static str),

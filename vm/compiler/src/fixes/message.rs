@@ -14,12 +14,12 @@ use oxc_ast::ast::{
     CallExpression, Expression,
 };
 use oxc_span::GetSpan;
+use oxc_syntax::keyword::is_reserved_keyword;
 use vm::source::Span;
 
 use super::Edits;
 use crate::syntax::parsed::{File, contains, point};
 
-/// One use of a shorthand.
 enum ShorthandUse {
     /// A handle name. `is_key` is set for a shorthand property: `{ orderHandle }`.
     Name { span: Span, is_key: bool },
@@ -27,7 +27,6 @@ enum ShorthandUse {
     Updater { span: Span, parameter: String },
 }
 
-/// Names the message of a wait and replaces the shorthands with that name.
 pub(super) fn name_message(file: &File<'_, '_>, wait: Span, uses: &[Span]) -> Option<Edits> {
     let mut spans = uses.to_vec();
     spans.sort_unstable();
@@ -180,7 +179,7 @@ fn name_for(file: &File<'_, '_>, uses: &[ShorthandUse], rest: Span) -> Option<St
     ];
     candidates
         .into_iter()
-        .find(|name| !is_reserved(name) && !would_shadow(file, name, rest))
+        .find(|name| !is_reserved_keyword(name) && !would_shadow(file, name, rest))
 }
 
 /// Returns whether a use of `name` inside `region` refers to something declared outside it.
@@ -199,8 +198,4 @@ fn would_shadow(file: &File<'_, '_>, name: &str, region: Span) -> bool {
             .and_then(|id| scoping.get_reference(id).symbol_id());
         symbol.is_none_or(|symbol| !contains(region, scoping.symbol_span(symbol).into()))
     })
-}
-
-fn is_reserved(name: &str) -> bool {
-    oxc_syntax::keyword::is_reserved_keyword(name)
 }

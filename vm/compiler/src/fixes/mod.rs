@@ -20,7 +20,6 @@ pub use apply::{AppliedFix, FixedFile, apply_fixes};
 /// Edits to one file: spans and their replacement text.
 type Edits = Vec<(Span, String)>;
 
-/// Attaches a fix to each diagnostic that has one.
 pub(crate) fn attach(diagnostics: &mut [Diagnostic], sources: &Sources) {
     for at in 0..sources.len() {
         let Some((source, base)) = sources.file(at) else {

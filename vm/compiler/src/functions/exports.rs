@@ -44,7 +44,6 @@ impl Binding {
     }
 }
 
-/// The exports of a file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Exports {
     pub(super) names: BTreeMap<String, Binding>,
@@ -55,7 +54,6 @@ pub(super) struct Exports {
 }
 
 impl<'a> Compiler<'a> {
-    /// Returns whether this is the entry file.
     pub(super) fn is_entry(&self) -> bool {
         self.file.index == 0
     }

@@ -54,11 +54,6 @@ pub trait Names {
     /// Returns a specific hint for an unknown name, such as `complete`. It replaces the spelling suggestion.
     fn hint(&self, name: &str) -> Option<String>;
 
-    /// Returns whether `name` is reserved for a feature that this version does not have.
-    fn is_reserved(&self, _: &str) -> bool {
-        false
-    }
-
     /// Returns all ambient names, for spelling suggestions.
     fn all(&self) -> &[&str] {
         &[]
@@ -271,15 +266,15 @@ impl<'a> Compiler<'a> {
         self.linker.instructions += 1;
         if self.linker.instructions == self.limits.program_instructions as usize + 1 {
             let message = BuildLimit::ProgramInstructions.message(self.limits);
-            let place = self.current().span;
-            self.report(Diagnostic::error(codes::LIMIT_PROGRAM, place, message));
+            let location = self.current().span;
+            self.report(Diagnostic::error(codes::LIMIT_PROGRAM, location, message));
         }
         let open = self.current();
         let instruction = open.fuse(instruction);
         let at = open.function.instructions.len();
         if open.function.spans.last().map(|(_, span)| *span) != Some(open.span) {
-            let place = open.span;
-            open.function.spans.push((at as u32, place));
+            let location = open.span;
+            open.function.spans.push((at as u32, location));
         }
         open.function.instructions.push(instruction);
         at

@@ -22,7 +22,6 @@ enum Location {
 }
 
 impl<'a> Compiler<'a> {
-    /// Returns the symbol that an identifier resolves to.
     pub(super) fn symbol_of(&self, identifier: &IdentifierReference<'_>) -> Option<SymbolId> {
         let reference = identifier.reference_id.get()?;
         let scoping = self.variables.semantic.scoping();
@@ -272,11 +271,6 @@ impl<'a> Compiler<'a> {
     }
 
     fn unknown_name(&mut self, name: &str, span: Span) {
-        if self.names.is_reserved(name) {
-            let message = format!("`{name}` is not available in this version of Troupe");
-            self.report(Diagnostic::error(codes::NOT_AVAILABLE, span, message));
-            return;
-        }
         let mut diagnostic = Diagnostic::error(
             codes::UNKNOWN_NAME,
             span,

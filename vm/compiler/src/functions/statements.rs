@@ -50,7 +50,6 @@ impl<'a> Compiler<'a> {
         self.labelled_statement(statement, Vec::new());
     }
 
-    /// Compiles a statement with its labels.
     fn labelled_statement(&mut self, statement: &Statement<'a>, labels: Vec<String>) {
         self.set_span(statement.span());
         match statement {

@@ -7,7 +7,6 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;
 
-/// An unsupported construct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Construct {
     Async,

@@ -53,7 +53,6 @@ impl<'a> Variables<'a> {
             .unwrap_or(scope)
     }
 
-    /// Returns whether a variable is redeclared.
     pub(super) fn is_redeclared(&self, symbol: SymbolId) -> bool {
         let scoping = self.semantic.scoping();
         !scoping.symbol_redeclarations(symbol).is_empty()

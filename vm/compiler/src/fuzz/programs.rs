@@ -7,11 +7,11 @@ use serde::de::DeserializeOwned;
 use vm::data::{Address, Data};
 use vm::limits::Limits;
 use vm::program::{Content, Program, ProgramError};
-use vm::turn::{Input, Outcome, TurnContext, turn};
+use vm::turn::{Input, Outcome, turn};
 use vm::worker::{CallId, Identity, Worker};
 
 use super::rounds;
-use crate::test_support::{Random, manual};
+use crate::test_support::{Random, manual, turn_context};
 
 /// Mutates one byte of the item's encoding and returns the result if it still decodes.
 fn damaged<T: Serialize + DeserializeOwned>(random: &mut Random, item: &T) -> Option<T> {
@@ -133,13 +133,7 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             outbox: None,
         };
         for step in 0..4 {
-            let context = TurnContext {
-                now_ms: step * 10,
-                seed: [3; 16],
-                limits: &limits,
-                input: Some([4; 16]),
-                semantics: vm::semantics::LATEST,
-            };
+            let context = turn_context(step * 10, &limits);
             let done = turn(program, &mut worker, input, &context);
             // The instructions that would exceed the limit are counted but not executed.
             let is_within = done.used.instructions <= limits.turn_instructions;

@@ -70,7 +70,6 @@ fn spins(body: &Command) -> bool {
     completes_without_waiting(body) && !inside.iter().any(changes)
 }
 
-/// Returns whether a command can complete without waiting.
 fn completes_without_waiting(command: &Command) -> bool {
     match &command.kind {
         CommandKind::Sequence { exit, body } => {

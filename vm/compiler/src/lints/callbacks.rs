@@ -35,11 +35,9 @@ pub(super) struct Callback {
     pub(super) returned: bool,
     /// Whether each argument is frozen.
     pub(super) frozen: Vec<bool>,
-    /// The span of the command.
     pub(super) command: Span,
 }
 
-/// Returns the functions of all commands.
 pub(super) fn functions(trees: &Trees<'_>) -> BTreeSet<Callback> {
     let mut found = BTreeSet::new();
     for command in trees.workers.iter().flat_map(|worker| all(worker.tree)) {

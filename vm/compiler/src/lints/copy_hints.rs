@@ -51,7 +51,6 @@ const METHODS: &[(&str, &str)] = &[
     ("clear", "new Map()"),
 ];
 
-/// Returns whether a method mutates its receiver.
 pub(super) fn is_mutating_method(method: &str) -> bool {
     METHODS.iter().any(|(name, _)| *name == method) || is_date_setter(method)
 }

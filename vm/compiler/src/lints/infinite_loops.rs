@@ -66,7 +66,6 @@ fn ancestors_in_function<'f>(
     })
 }
 
-/// Returns the loops that contain an exit.
 fn loops_with_exit(file: &File<'_, '_>) -> BTreeSet<NodeId> {
     let nodes = file.semantic.nodes();
     let is_loop = |id: &NodeId| nodes.kind(*id).is_iteration_statement();

@@ -56,7 +56,6 @@ pub(crate) struct Worker<'a> {
 }
 
 impl<'a> Trees<'a> {
-    /// Returns the source text of a function.
     fn text(&self, function: FunctionId) -> Option<&'a str> {
         let span = self.functions.get(function.0 as usize).copied().flatten()?;
         let text = self.sources.slice(span);

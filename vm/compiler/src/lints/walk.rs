@@ -2,7 +2,6 @@
 
 use crate::tree::{Command, CommandKind, Continuation, Operand, Timeout};
 
-/// Returns the direct children of a command.
 pub(super) fn children(command: &Command) -> Vec<&Command> {
     match &command.kind {
         CommandKind::Sequence { body, .. } => body.iter().collect(),
@@ -74,7 +73,6 @@ pub(crate) fn all(command: &Command) -> Vec<&Command> {
     found
 }
 
-/// Returns whether a command ends the run that executes it.
 pub(super) fn ends_run(command: &Command) -> bool {
     match &command.kind {
         CommandKind::Complete { .. } | CommandKind::Fail { .. } => true,

@@ -27,18 +27,12 @@ use assembler::Assembler;
 pub(crate) enum LowerError {
     /// A handle is used outside its block.
     #[error("the handle is used outside its block")]
-    HandleOutside {
-        /// The span of the command.
-        span: Span,
-        /// The handle.
-        handle: Handle,
-    },
+    HandleOutside { span: Span, handle: Handle },
     /// `done()`, `loop.break()` or `loop.continue()` outside its sequence or loop.
     #[error("the command refers to a sequence or loop that does not enclose it")]
     LabelOutside {
         /// The command.
         span: Span,
-        /// The label.
         label: Label,
     },
     /// `compensate` outside a saga.

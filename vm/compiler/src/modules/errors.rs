@@ -8,7 +8,6 @@ use super::path::{directory, join, relative};
 use super::{FileError, Files};
 use crate::syntax::ModuleRequest;
 
-/// The file extensions of scripts.
 pub(super) const EXTENSIONS: &[&str] = &[".js", ".ts", ".mjs", ".mts"];
 
 /// Returns the error for a bare specifier, such as a package name.
@@ -71,7 +70,6 @@ pub(super) fn unreadable(
     }
 }
 
-/// Returns the error for a file that is not a script.
 pub(super) fn not_a_script(request: &ModuleRequest) -> Diagnostic {
     let message = format!("`{}` is not a script", request.specifier);
     let hint = if request.specifier.ends_with(".json") {
@@ -82,7 +80,6 @@ pub(super) fn not_a_script(request: &ModuleRequest) -> Diagnostic {
     Diagnostic::error(codes::IMPORT, request.span, message).with_hint(hint)
 }
 
-/// Returns the error for an import cycle.
 pub(super) fn cycle(request: &ModuleRequest, paths: &[&str]) -> Diagnostic {
     let message = format!("import cycle: {}", paths.join(" → "));
     Diagnostic::error(codes::IMPORT_CYCLE, request.span, message).with_hint(

@@ -13,7 +13,6 @@ use vm::source::{Source, Sources, Span};
 use super::{FileError, Files, Rejected, errors, path};
 use crate::syntax::{ModuleRequest, requests};
 
-/// All files of a program.
 #[derive(Debug, Default)]
 pub(crate) struct Graph {
     /// The files, named by their paths from the root. The entry file is first.

@@ -19,7 +19,6 @@ use super::misuse::{self, noun};
 use super::tables::{Kind, OperandSpec};
 use crate::stage::Stage;
 
-/// The arguments of one call.
 pub(super) struct Arguments<'a, 's, 'm, 'p> {
     pub(super) stage: &'a Stage<'s, 'p>,
     pub(super) machine: &'m mut Machine<'p>,
@@ -40,10 +39,10 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             .cloned()
     }
 
-    /// Returns a required argument. `what` describes it for the error message.
-    pub(super) fn required(&self, index: usize, what: &str) -> Result<Value<'p>, Trap> {
+    /// Returns a required argument. `expected` describes it for the error message.
+    pub(super) fn required(&self, index: usize, expected: &str) -> Result<Value<'p>, Trap> {
         self.optional(index)
-            .ok_or_else(|| self.error(format!("`{}` requires {what}", self.name)))
+            .ok_or_else(|| self.error(format!("`{}` requires {expected}", self.name)))
     }
 
     /// Returns an error for this call, with an example call as the hint.
@@ -77,15 +76,15 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
     }
 
     /// Reads a run-time function, or a ref that resolves to one.
-    pub(super) fn function(&mut self, index: usize, what: &str) -> Result<OperandSpec, Trap> {
-        let value = self.required(index, what)?;
+    pub(super) fn function(&mut self, index: usize, expected: &str) -> Result<OperandSpec, Trap> {
+        let value = self.required(index, expected)?;
         match &value {
             Value::Host(host) if Kind::of(*host) == Some(Kind::Ref) => Ok(OperandSpec::Host(*host)),
             value if value.is_function() => Ok(OperandSpec::Function(
                 self.stage.tables.borrow_mut().function(*value, self.span),
             )),
             other => Err(self.error(format!(
-                "`{}` expects {what}, got {}",
+                "`{}` expects {expected}, got {}",
                 self.name,
                 self.describe(other)
             ))),

@@ -34,7 +34,6 @@ fn hint_of_limit(code: ErrorCode) -> Option<&'static str> {
     }
 }
 
-/// Converts a trap to a diagnostic.
 pub(super) fn diagnostic(machine: &mut Machine<'_>, trap: Trap) -> Diagnostic {
     let data = *trap.0;
     let frames = data

@@ -91,7 +91,6 @@ impl<'s, 'p> Stage<'s, 'p> {
         }
     }
 
-    /// Returns the source text of a span.
     fn text(&self, span: Span) -> &'s str {
         self.sources.slice(span)
     }

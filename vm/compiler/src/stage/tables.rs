@@ -16,7 +16,6 @@ use crate::tree::{FunctionId, Label, Prologue, RetryPolicy, UnmatchedPolicy};
 pub(super) enum Kind {
     /// A script API function, by its index in `names::AMBIENT`.
     Function = 0,
-    /// A command.
     Command = 1,
     /// A value that exists only in a running worker.
     Ref = 2,
@@ -322,7 +321,6 @@ pub(super) enum AddressSpec {
     Myself,
     Outbox,
     Child(Handle),
-    /// The sender of a message.
     Sender(HostRef),
     /// `worker("Name", ref)`
     Keyed {

@@ -43,7 +43,6 @@ pub(super) fn evaluate_module<'p>(
     }
 }
 
-/// Assigns a name to every worker.
 pub(super) fn name_workers<'p>(
     stage: &Stage<'_, 'p>,
     module: &Module,

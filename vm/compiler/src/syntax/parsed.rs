@@ -9,7 +9,6 @@ use vm::source::{Source, Span};
 
 use super::{parse_options, source_type};
 
-/// A parsed file.
 pub(crate) struct File<'f, 'a> {
     pub(crate) source: &'f Source,
     pub(crate) semantic: &'f Semantic<'a>,
@@ -51,7 +50,6 @@ impl<'a> File<'_, 'a> {
         self.semantic.nodes().ancestor_kinds(node)
     }
 
-    /// Returns the source text of a span.
     pub(crate) fn text(&self, span: Span) -> &str {
         self.source.slice(span)
     }

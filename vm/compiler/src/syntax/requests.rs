@@ -10,12 +10,10 @@ use vm::source::{Source, Span};
 
 use super::{nesting, parse_options, source_type};
 
-/// An import of another file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ModuleRequest {
     /// The specifier, such as `./formatting.js`.
     pub(crate) specifier: String,
-    /// The span of the specifier.
     pub(crate) span: Span,
 }
 

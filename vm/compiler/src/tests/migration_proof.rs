@@ -35,10 +35,10 @@ fn a_step_that_may_have_been_edited_and_moved_is_rejected() {
         let why = rejection(TestRun::start(&old), &new);
         assert!(matches!(why, Blocker::Ambiguous { .. }), "{after}: {why}");
         assert_eq!(why.accept_value(), Some("order"));
-        let placed =
+        let mapped =
             TestRun::start(&old).migrated_with_mappings(&new, AcceptedRisks::default(), &["2=2"]);
         assert!(
-            placed.is_ok(),
+            mapped.is_ok(),
             "the mapping declares that the first step was only edited"
         );
     }

@@ -131,13 +131,13 @@ fn a_state_is_not_matched_to_another_name() {
     let new = order("cents", &["cents", "total"]);
     let why = rejection(TestRun::start(&old), &new);
     assert!(matches!(why, Blocker::AmbiguousState(_)), "{why}");
-    let placed = TestRun::start(&old).migrated_with_mappings(
+    let mapped = TestRun::start(&old).migrated_with_mappings(
         &new,
         AcceptedRisks::default(),
         &["total=cents"],
     );
-    let placed = placed.unwrap();
-    assert_eq!(placed.send_messages(&[r#""go""#]).sent(), ["outbox 11"]);
+    let mapped = mapped.unwrap();
+    assert_eq!(mapped.send_messages(&[r#""go""#]).sent(), ["outbox 11"]);
     let (old, new) = (order("a", &["a", "b"]), order("b", &["b", "a"]));
     assert!(matches!(
         rejection(TestRun::start(&old), &new),

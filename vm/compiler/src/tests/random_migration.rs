@@ -12,7 +12,7 @@ use vm::turn::{Input, Outcome, TurnContext, turn};
 use vm::worker::{Identity, Worker};
 
 use super::resume::next_input;
-use crate::test_support::{Random, worker_script};
+use crate::test_support::{Random, turn_context, worker_script};
 
 fn program(script: String) -> Program {
     let source = Source::new("random.js", script);
@@ -64,13 +64,7 @@ fn random_workers_migrate_soundly_or_not_at_all() {
             outbox: None,
         };
         for step in 0..8 {
-            let context = TurnContext {
-                now_ms: step * 10,
-                seed: [3; 16],
-                limits: &limits,
-                input: Some([4; 16]),
-                semantics: vm::semantics::LATEST,
-            };
+            let context = turn_context(step * 10, &limits);
             let outcome = turn(&script, &mut worker, input, &context).outcome;
             if !matches!(outcome, Outcome::Waiting | Outcome::Trapped { .. }) || worker.step() == 0
             {
@@ -147,13 +141,7 @@ fn finish(program: &Program, worker: &mut Worker, performed: &mut Vec<String>, t
         .collect();
     for _ in 0..turns {
         for message in &messages {
-            let context = TurnContext {
-                now_ms: 0,
-                seed: [3; 16],
-                limits: &limits,
-                input: Some([4; 16]),
-                semantics: vm::semantics::LATEST,
-            };
+            let context = turn_context(0, &limits);
             let input = Input::Message {
                 body: Data::text(message.as_str()),
                 sender: None,
@@ -205,13 +193,7 @@ fn migration_never_repeats_or_skips_a_step() {
             run: [7; 16],
         };
         let mut worker = Worker::new(&before, "Random", identity).unwrap();
-        let context = TurnContext {
-            now_ms: 0,
-            seed: [3; 16],
-            limits: &limits,
-            input: Some([4; 16]),
-            semantics: vm::semantics::LATEST,
-        };
+        let context = turn_context(0, &limits);
         let start = Input::Start {
             config: Data::Null,
             outbox: None,

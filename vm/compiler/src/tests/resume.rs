@@ -9,12 +9,11 @@ use vm::data::{Address, Data};
 use vm::limits::{BuildLimits, Limits};
 use vm::program::Program;
 use vm::source::Source;
-use vm::turn::{Input, Outcome, TurnContext, turn, turn_in_pieces};
+use vm::turn::{Input, Outcome, turn, turn_in_pieces};
 use vm::worker::{CallId, Identity, Worker};
 
-use crate::test_support::{Random, manual, worker_script};
+use crate::test_support::{Random, manual, turn_context, worker_script};
 
-/// Returns a random update from a source.
 fn source_update(random: &mut Random, watch: CallId) -> Input {
     let known = [
         r#"{"value":3}"#,
@@ -95,13 +94,7 @@ fn compare(random: &mut Random, program: &Program, name: &str, messages: &[Data]
     let outbox = None;
     let mut input = Input::Start { config, outbox };
     for step in 0..12 {
-        let context = TurnContext {
-            now_ms: step * 10,
-            seed: [3; 16],
-            limits: &limits,
-            input: Some([4; 16]),
-            semantics: vm::semantics::LATEST,
-        };
+        let context = turn_context(step * 10, &limits);
         let expected = turn(program, &mut whole, input.clone(), &context);
         let actual = turn_in_pieces(program, &mut pieces, input, &context);
         let source = &program.source().text;

@@ -34,7 +34,6 @@ impl Edits {
             .push((Span::new(start, end), Edit::Text(text.into())));
     }
 
-    /// Returns the text with all edits applied.
     pub(super) fn apply(mut self, text: &str) -> String {
         // If two edits start at the same offset, the longer one wins.
         self.all

@@ -56,7 +56,6 @@ fn named_import(specifier: &ImportDeclarationSpecifier<'_>) -> Option<(String, v
     }
 }
 
-/// Returns whether a binding is used as a value.
 fn is_value(scoping: &Scoping, binding: &BindingIdentifier<'_>) -> bool {
     let symbol = binding.symbol_id.get();
     symbol.is_some_and(|symbol| {
@@ -137,7 +136,6 @@ fn listed(specifiers: &[ExportSpecifier<'_>], names: &mut Vec<String>) {
     names.extend(values.map(|specifier| specifier.exported.name().to_string()));
 }
 
-/// Returns whether a default export is a type.
 pub(super) fn is_default_type(declaration: &ExportDefaultDeclarationKind<'_>) -> bool {
     match declaration {
         ExportDefaultDeclarationKind::TSInterfaceDeclaration(_) => true,

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use crate::runner::{Verdict, run_test};
 use crate::suite;
 
-/// Returns the directory that contains the list.
 pub(crate) fn list_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/test262")
 }

@@ -10,7 +10,6 @@ use vm::{BuildLimits, Data, Limits, Source, codes};
 
 use crate::suite::{Expected, Test};
 
-/// The outcome of a test.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Verdict {
     /// The test behaves as the standard specifies.
@@ -63,7 +62,6 @@ fn limits() -> Limits {
     }
 }
 
-/// Runs a test and returns its outcome.
 pub(crate) fn run_test(test: &Test) -> Verdict {
     let source = Source::new("test.js", test.module.clone());
     let module = match compile_module(&source, &NoNames, &BuildLimits::default()) {

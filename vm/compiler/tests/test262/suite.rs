@@ -69,10 +69,8 @@ pub(crate) enum Expected {
     Throws(String),
 }
 
-/// One test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Test {
-    /// The expected outcome.
     pub(crate) expected: Expected,
     /// The test, adapted to a module that the compiler accepts.
     pub(crate) module: String,
@@ -125,7 +123,6 @@ pub(crate) fn upstream_name(name: String, text: &str) -> String {
     }
 }
 
-/// Returns the front matter of a test.
 fn front_matter(text: &str) -> Option<&str> {
     let start = text.find("/*---")? + 5;
     let length = text[start..].find("---*/")?;

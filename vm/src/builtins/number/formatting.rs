@@ -76,7 +76,6 @@ fn to_string<'p>(
     machine.new_text(in_radix(number, radix))
 }
 
-/// Returns the character for a digit.
 fn character(digit: f64) -> u8 {
     let digit = digit as u8;
     if digit < 10 {

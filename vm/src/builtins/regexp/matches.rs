@@ -83,7 +83,6 @@ pub(in crate::builtins) fn group_text<'p>(
     }
 }
 
-/// Builds the array for a match.
 pub(in crate::builtins) fn match_array<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,

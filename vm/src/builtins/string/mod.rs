@@ -134,7 +134,6 @@ fn to_string<'p>(
     }
 }
 
-/// Converts an argument to a string.
 pub(super) fn text_argument<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],

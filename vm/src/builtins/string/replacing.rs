@@ -24,7 +24,6 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The replacement for each match.
 enum Replacement<'p> {
     Text(Text),
     Function(Value<'p>),

@@ -56,7 +56,6 @@ impl Builder {
         self.slots + height as u16
     }
 
-    /// Returns the register of the next operand.
     pub(super) fn next_register(&self) -> Register {
         self.register(self.symbols.len())
     }
@@ -86,14 +85,12 @@ impl Builder {
         self.transfers.push(Transfer { step, end, site });
     }
 
-    /// Replaces the last step.
     pub(super) fn replace_last(&mut self, step: Step) {
         if let Some(last) = self.steps.last_mut() {
             *last = step;
         }
     }
 
-    /// Returns an emitted step and its origin.
     pub(super) fn step_at(&self, at: u32) -> Option<(Step, Origin)> {
         let at = at as usize;
         Some((*self.steps.get(at)?, *self.origins.get(at)?))

@@ -23,7 +23,6 @@ pub(crate) struct Steps {
     pub(crate) origins: Vec<Origin>,
     /// The control transfers of fused steps, sorted by step.
     pub(crate) transfers: Vec<Transfer>,
-    /// The number of registers.
     pub(crate) registers: u32,
     /// The number of registers that are slots.
     pub(crate) slots: u16,
@@ -33,7 +32,6 @@ pub(crate) struct Steps {
     pub(crate) has_rest: bool,
     /// The key chains of `GetPath` steps.
     pub(crate) paths: Vec<Box<[u32]>>,
-    /// The index of the function.
     pub(crate) index: FunctionIndex,
 }
 
@@ -57,7 +55,6 @@ pub(crate) struct Transfer {
     pub(crate) site: u32,
 }
 
-/// The target of a jump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) step: u32,
@@ -329,7 +326,6 @@ pub(crate) enum Operator {
     ShiftRightUnsigned,
 }
 
-/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Comparison {
     Less,

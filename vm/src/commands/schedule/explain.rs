@@ -94,7 +94,6 @@ impl Field {
         }
     }
 
-    /// Explains a descending range.
     fn descending_range(&self, part: &str) -> Option<String> {
         let (from, to) = part.split_once('-')?;
         let (from, to) = (self.value(from)?, self.value(to)?);

@@ -78,7 +78,6 @@ impl Checker<'_> {
         .and_then(|()| self.falls_through())
     }
 
-    /// Returns whether the instruction is the join of a block.
     fn joins(&self, block: BlockIndex) -> bool {
         match self.instruction() {
             Instruction::ParallelJoin { block: own }

@@ -90,7 +90,6 @@ pub fn parse_foreign_json(text: &str, limits: &Limits, addresses: bool) -> Resul
     reader.only_value()
 }
 
-/// Parses JSON with a builder.
 pub(crate) fn read_json<M: Build>(
     text: &str,
     limits: &Limits,

@@ -87,7 +87,6 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Freezes a value recursively.
     fn freeze_part(&mut self, value: &Value<'p>, freezing: &mut Freezing) -> Result<Data, Trap> {
         match value {
             Value::Number(number) if freezing.purpose == Purpose::Message => {
@@ -121,12 +120,12 @@ impl<'p> Machine<'p> {
             Value::Closure(_) => Err(self.no_function()),
             Value::Native(native) => {
                 let name = self.natives.get(*native).name;
-                let what = revised!(
+                let problem = revised!(
                     self.semantics,
                     freeze_built_in(name),
                     "the built-in `{name}` cannot be stored as a value; wrap it in a function: `value => {name}(value)`"
                 );
-                Err(self.cannot_freeze(&what))
+                Err(self.cannot_freeze(&problem))
             }
             Value::Host(host) => match self.host.keep(*host) {
                 Some(data) => Ok(data),

@@ -65,12 +65,12 @@ impl<'a> Matching<'a> {
 
     /// Returns whether the user has identified two steps, by `--place`, name or `key`.
     fn is_named_alike(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
-        let is_placed = old
+        let is_paired = old
             .index
             .zip(new.index)
             .is_some_and(|pair| self.comparison.manual_pairs.contains(&pair));
         let (old, new) = (old.command, new.command);
-        is_placed
+        is_paired
             || old.name.is_some() && old.name == new.name
             || old.key.is_some() && old.key == new.key
     }

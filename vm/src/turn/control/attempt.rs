@@ -19,7 +19,6 @@ use crate::worker::{PendingExit, Slot, Wait};
 /// The way in which an open block handles a failure.
 #[derive(Clone, Copy)]
 enum Handling {
-    /// Retry the attempt.
     Retry,
     /// Run this `otherwise` block.
     Otherwise(BlockIndex),
@@ -32,7 +31,6 @@ enum Handling {
 }
 
 impl Run<'_> {
-    /// Opens an attempt.
     pub(super) fn enter_attempt(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         let entered = self.enter(block, Some(Slot::Attempt { failures: 0 }))?;
         self.begin_retries(block);

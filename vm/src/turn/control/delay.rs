@@ -20,7 +20,6 @@ impl Run<'_> {
         Ok(self.wait(Wait::Time { timer }))
     }
 
-    /// Sets a timer and returns its number.
     pub(super) fn set_timer(&mut self, delay_ms: u64) -> u64 {
         let timer = self.next.timers;
         self.next.timers += 1;

@@ -18,7 +18,6 @@ use crate::worker::{CallRequest, Intent, Slot, Wait};
 /// An open block whose value still has to be computed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingBlock {
-    /// The index of its branch.
     pub(crate) branch: usize,
     /// The position of its value on the branch's stack.
     pub(crate) at: usize,

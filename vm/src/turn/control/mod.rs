@@ -57,7 +57,6 @@ pub(crate) enum End {
     Waiting,
     /// The run executed `complete` or reached the end of its commands.
     Completed(Data),
-    /// The run failed.
     Failed(ScriptError),
     /// The run executed `kill(self)`.
     KilledSelf,
@@ -69,7 +68,6 @@ pub(crate) enum End {
 pub(crate) enum Flow {
     /// The instruction pointer has been set.
     Next,
-    /// The branch waits.
     Wait,
     /// The run is over.
     Stop(End),
@@ -84,7 +82,6 @@ pub(crate) struct Run<'a> {
     pub(crate) now_ms: u64,
     /// The id of the input, or `None` under semantics without idempotency keys.
     pub(crate) input: Option<[u8; 16]>,
-    /// The semantics version.
     pub(crate) semantics: u32,
     /// The step ids of a migrated run.
     pub(crate) step_ids: &'a [(u32, u32)],

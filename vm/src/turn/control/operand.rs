@@ -199,7 +199,6 @@ impl<'a> Run<'a> {
         self.at_command(ScriptError::new(codes::CLOSED_BLOCK, message))
     }
 
-    /// Returns the current value of a handle.
     pub(super) fn value_of(&self, handle: Handle) -> Result<Data, ScriptError> {
         match self.slot(self.slot_of(handle)?)? {
             Some(Slot::State(value) | Slot::Message { body: value, .. }) => Ok(value.clone()),

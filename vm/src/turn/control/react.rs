@@ -232,7 +232,7 @@ impl<'a> Run<'a> {
             }
             is_read
         });
-        let said = match outcome {
+        let published = match outcome {
             Ok(value) => SourceValue::Value(value),
             Err(error) => SourceValue::Error(error_data(&error)),
         };
@@ -240,7 +240,10 @@ impl<'a> Run<'a> {
         let used = used
             .map(|dependency| (dependency.watch, dependency.version))
             .collect();
-        let before = state.result.replace(Computed { value: said, used });
+        let before = state.result.replace(Computed {
+            value: published,
+            used,
+        });
         let after = state.result.as_ref();
         if before.as_ref().map(|result| &result.value) != after.map(|result| &result.value) {
             self.effects.push(Effect::Send {

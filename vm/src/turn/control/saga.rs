@@ -12,7 +12,6 @@ use crate::turn::Note;
 use crate::worker::{Slot, StepKey, Undo, Unresolved, UnresolvedKind};
 
 impl Run<'_> {
-    /// Opens a saga.
     pub(super) fn enter_saga(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         self.enter(block, Some(Slot::Saga { failure: None }))
     }
@@ -36,8 +35,8 @@ impl Run<'_> {
         frames.reverse();
         let first = self.block(saga)?.base as usize + 1;
         let mut stack = Vec::new();
-        for place in first..definition.base as usize {
-            stack.extend(self.slot(place)?.map(Slot::for_undo));
+        for slot in first..definition.base as usize {
+            stack.extend(self.slot(slot)?.map(Slot::for_undo));
         }
         let mut recorded = Undo {
             saga,
@@ -100,7 +99,6 @@ impl Run<'_> {
             && undos.any(|known| (known.block, known.key) == (undo.block, undo.key))
     }
 
-    /// Returns whether a saga has recorded undos.
     pub(super) fn has_undos(&self, saga: BlockIndex) -> bool {
         let owner = self.owner_of(saga);
         owner.is_some_and(|(owner, _)| {

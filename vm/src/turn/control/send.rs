@@ -14,7 +14,6 @@ use crate::turn::Effect;
 use crate::worker::{Intent, Target, is_outbox_of};
 
 impl<'a> Run<'a> {
-    /// Sends a message.
     pub(super) fn send(
         &mut self,
         target: OperandIndex,
@@ -42,7 +41,6 @@ impl<'a> Run<'a> {
         self.advance()
     }
 
-    /// Converts a value to an address.
     pub(super) fn address(&self, value: &Value<'a>, command: &str) -> Result<Address, ScriptError> {
         if let Value::Frozen(Data::Address(address)) = value {
             return Ok(Address::clone(address));

@@ -138,8 +138,8 @@ impl Run<'_> {
         let message = message.as_ref().and_then(Data::as_text);
         let message = message.map_or_else(|| error.to_json(), ToString::to_string);
         let source = source.map_or_else(|| "the source".to_owned(), |of| format!("`{of}`"));
-        let what = format!("{source} has an error instead of a value: {message}");
-        let mut failure = self.at_command(ScriptError::new(codes::SOURCE_FAILED, what));
+        let problem = format!("{source} has an error instead of a value: {message}");
+        let mut failure = self.at_command(ScriptError::new(codes::SOURCE_FAILED, problem));
         failure.value = Some(error);
         self.raise(failure, true)
     }

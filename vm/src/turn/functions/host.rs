@@ -28,7 +28,6 @@ pub const RUN_STAGE_NAMES: [&str; 4] = ["worker", "stateOf", "effect", "clock"];
 /// The `get` function that is passed to a reactive function.
 pub(super) const GET: HostRef = HostRef::new(0, 4);
 
-/// The host for one turn.
 pub(crate) struct RunHost<'a> {
     now_ms: u64,
     seed: [u8; 32],
@@ -251,12 +250,12 @@ fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Valu
             Some(Ok(key)) => Some(key),
             Some(Err(error)) => return Err(machine.type_error(error.message)),
             None => {
-                let what = revised!(
+                let problem = revised!(
                     machine.semantics,
                     mutable_key(),
                     "a key must be a non-empty string or an integer"
                 );
-                return Err(machine.type_error(what));
+                return Err(machine.type_error(problem));
             }
         },
     };

@@ -64,7 +64,6 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Calls a function.
     pub(crate) fn call(
         &mut self,
         function: &Value<'a>,

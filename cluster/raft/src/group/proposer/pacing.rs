@@ -97,7 +97,6 @@ impl Pacer {
     }
 }
 
-/// The measurements of one group.
 #[derive(Default)]
 pub(super) struct Meter(Mutex<Measurements>);
 

@@ -2,7 +2,7 @@
 //!
 //! A request can wait here for a long time: for a connection slot, behind other requests, or for a listener. Meanwhile
 //! its call can end, also under another leader. So the check confirms leadership and reads the committed state. It
-//! does not rely on `Forget` actions, which a deposed leader never receives.
+//! does not rely on `AbandonRequest` actions, which a deposed leader never receives.
 
 use std::time::Duration;
 

@@ -91,7 +91,6 @@ async fn attempt(
     }
 }
 
-/// The result of waiting for a notification.
 enum WaitResult {
     Reported(Option<String>),
     NoSubscribers,

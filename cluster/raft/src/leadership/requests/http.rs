@@ -47,7 +47,6 @@ impl Attempts {
         }
     }
 
-    /// Aborts the attempts of a request.
     pub(super) fn abort(&mut self, request: MessageId) {
         self.started.remove(&request);
     }

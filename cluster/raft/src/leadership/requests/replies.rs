@@ -85,7 +85,6 @@ fn error(message: &BusMessage, now_ms: u64) -> Option<ServiceError> {
     })
 }
 
-/// Encodes a body as JSON for the bus.
 pub(crate) fn to_json(body: &Body) -> Result<Bytes, String> {
     match body.data() {
         Ok(data) => Ok(Bytes::from(data.to_json())),

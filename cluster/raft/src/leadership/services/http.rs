@@ -244,7 +244,6 @@ fn deadline(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Duration, Serv
     }
 }
 
-/// Returns the fields of the response message.
 fn response_fields(response: &HttpResponse) -> Vec<(&'static str, Data)> {
     let headers = response.headers.iter();
     let headers = headers.map(|(name, value)| (name.as_str().into(), Data::text(value.as_str())));

@@ -9,7 +9,6 @@ use crate::ports::http::SecretHeader;
 /// The plain headers, and the headers whose values are secrets of the node.
 type Headers = (Vec<(String, String)>, Vec<SecretHeader>);
 
-/// The fields of a request.
 pub(super) struct Fields<'d> {
     service: &'static str,
     body: &'d Data,
@@ -40,13 +39,11 @@ impl<'d> Fields<'d> {
         Ok(Self { service, body })
     }
 
-    /// Returns an optional field.
     pub(super) fn get(&self, name: &str) -> Option<&'d Data> {
         let value = self.body.property(name)?;
         (!value.is_nullish()).then_some(value)
     }
 
-    /// Returns an optional string field.
     pub(super) fn text(&self, name: &str) -> Result<Option<String>, ServiceFault> {
         match self.get(name) {
             None => Ok(None),
@@ -55,14 +52,12 @@ impl<'d> Fields<'d> {
         }
     }
 
-    /// Returns a required string field.
     pub(super) fn required(&self, name: &str) -> Result<String, ServiceFault> {
         let missing =
             || ServiceFault::request(format!("a message to {} requires `{name}`", self.service));
         self.text(name)?.ok_or_else(missing)
     }
 
-    /// Returns an optional number field.
     pub(super) fn number(&self, name: &str) -> Result<Option<f64>, ServiceFault> {
         match self.get(name) {
             None => Ok(None),
@@ -99,9 +94,9 @@ impl<'d> Fields<'d> {
     }
 
     /// Returns the error for a field of the wrong type.
-    pub(super) fn invalid(&self, name: &str, what: &str) -> ServiceFault {
+    pub(super) fn invalid(&self, name: &str, expected: &str) -> ServiceFault {
         ServiceFault::request(format!(
-            "`{name}` of a message to {} must be {what}",
+            "`{name}` of a message to {} must be {expected}",
             self.service
         ))
     }

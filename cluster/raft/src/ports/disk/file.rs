@@ -31,9 +31,6 @@ pub struct FileDisk {
 
 impl FileDisk {
     /// Opens a directory, creating it and its parents if necessary.
-    ///
-    /// # Errors
-    /// Any I/O error.
     pub fn open(directory_path: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(directory_path)?;
         let directory = File::open(directory_path)?;

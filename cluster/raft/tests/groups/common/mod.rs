@@ -279,14 +279,14 @@ pub async fn start_with(machines: &[Machine], config: impl Fn(u64) -> Config) ->
 }
 
 /// Polls until `condition` holds.
-pub async fn eventually<F, Fut>(what: &str, mut condition: F)
+pub async fn eventually<F, Fut>(description: &str, mut condition: F)
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = bool>,
 {
     let started_at = Instant::now();
     while !condition().await {
-        assert!(started_at.elapsed() < TIMEOUT, "never: {what}");
+        assert!(started_at.elapsed() < TIMEOUT, "never: {description}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

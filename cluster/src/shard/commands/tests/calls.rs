@@ -5,7 +5,6 @@ use super::waits::output;
 use super::*;
 use crate::engine::script::ScriptEngine;
 use crate::entries::command::{ChannelAcked, Deliver, EffectDone, EffectResult};
-use crate::entries::dispatch::Dispatch;
 use crate::record::{HistoryRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::replay::{Replay, ReplayResult};
 
@@ -73,12 +72,7 @@ impl Pair {
                 ..identity(2)
             };
             bench.shard = Shard::open_with(identity, store, Arc::new(ScriptEngine)).unwrap();
-            bench
-                .shard
-                .workers
-                .outbox
-                .records
-                .set_semantics(vm::semantics::LATEST);
+            bench.force_latest_semantics();
             bench.shard.set_cache_budget(hot);
             for (name, text) in sources {
                 deploy(&mut bench, name, text);
@@ -195,28 +189,9 @@ fn a_reply_to_a_run_that_is_over_starts_no_new_one() {
 #[test]
 fn the_answer_of_a_service_is_the_reply() {
     let mut bench = bench(&[("asker.js", SERVICE)]);
-    bench
-        .shard
-        .workers
-        .outbox
-        .records
-        .set_semantics(vm::semantics::LATEST);
-    let gateway = bench.gateway();
-    bench.one(Command::Start(StartRequest {
-        gateway,
-        to: address("Asker/a"),
-        config: None,
-        message: None,
-    }));
-    let call: Dispatch = bench
-        .last
-        .actions
-        .iter()
-        .find_map(|action| match action {
-            Action::Dispatch(call) => Some(call.clone()),
-            _ => None,
-        })
-        .unwrap();
+    bench.force_latest_semantics();
+    bench.start_with("Asker/a", None);
+    let call = bench.dispatched().remove(0);
     assert_eq!(call.body.data().unwrap().to_json(), r#"{"ask":1}"#);
     // Another message is not the reply.
     send_json(&mut bench, "Asker/a", r#"{ "ok": "not this" }"#);
@@ -245,18 +220,9 @@ export const Asker = act((self, { outbox }) => whileLoop(() => sequence([
 ])), { daemon: true });
 ";
     let mut bench = bench(&[("asker.js", FRAGILE)]);
-    bench
-        .shard
-        .workers
-        .outbox
-        .records
-        .set_semantics(vm::semantics::LATEST);
+    bench.force_latest_semantics();
     send_json(&mut bench, "Asker", r#"{ "go": true }"#);
-    let call = bench.last.actions.iter().find_map(|action| match action {
-        Action::Dispatch(call) => Some(call.clone()),
-        _ => None,
-    });
-    let call = call.unwrap();
+    let call = bench.dispatched().remove(0);
     bench.one(Command::EffectDone(EffectDone {
         service: call.service,
         message: call.stamp.id,
@@ -372,24 +338,9 @@ fn a_call_that_a_service_only_acknowledges_gets_null() {
     let log = "export const Asker = act((self, { complete }) =>
       call(Log, 'a record', r => complete(computeState([r], r => [r]))));";
     let mut bench = bench(&[("asker.js", log)]);
-    bench
-        .shard
-        .workers
-        .outbox
-        .records
-        .set_semantics(vm::semantics::LATEST);
-    let gateway = bench.gateway();
-    bench.one(Command::Start(StartRequest {
-        gateway,
-        to: address("Asker/a"),
-        config: None,
-        message: None,
-    }));
-    let performed = |action: &Action| match action {
-        Action::Dispatch(call) => Some(call.clone()),
-        _ => None,
-    };
-    let call: Dispatch = bench.last.actions.iter().find_map(performed).unwrap();
+    bench.force_latest_semantics();
+    bench.start_with("Asker/a", None);
+    let call = bench.dispatched().remove(0);
     bench.one(Command::EffectDone(EffectDone {
         service: call.service,
         message: call.stamp.id,

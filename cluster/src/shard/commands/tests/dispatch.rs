@@ -31,14 +31,6 @@ fn with_scripts(source: &str) -> Bench {
     bench
 }
 
-fn dispatched(bench: &Bench) -> Vec<Dispatch> {
-    let request = |action: &Action| match action {
-        Action::Dispatch(request) => Some(request.clone()),
-        _ => None,
-    };
-    bench.last.actions.iter().filter_map(request).collect()
-}
-
 fn report(bench: &mut Bench, request: &Dispatch, event: RequestEvent) -> bool {
     let request = request.stamp.id;
     bench.one(Command::ServiceReport(ServiceReport { request, event })) == Outcome::Wanted(true)
@@ -63,7 +55,7 @@ pub(super) fn result(bench: &Bench, of: &str) -> String {
 
 fn call(bench: &mut Bench, name: &str) -> Dispatch {
     send_json(bench, name, r#"{ "item": "lamp" }"#);
-    dispatched(bench).remove(0)
+    bench.dispatched().remove(0)
 }
 
 #[test]
@@ -72,9 +64,9 @@ fn all_attempts_of_a_call_are_one_request_with_one_key() {
     let mut attempts = vec![call(&mut bench, "Caller/a")];
     for _ in 0..2 {
         bench.advance(1000);
-        assert!(dispatched(&bench).is_empty(), "it backs off first");
+        assert!(bench.dispatched().is_empty(), "it backs off first");
         bench.advance(100);
-        attempts.extend(dispatched(&bench));
+        attempts.extend(bench.dispatched());
     }
     let numbers: Vec<u32> = attempts.iter().map(|request| request.attempt).collect();
     assert_eq!(numbers, [1, 2, 3]);
@@ -124,7 +116,7 @@ fn transient_errors_are_retried_and_others_end_the_call() {
         "the delay is `backoff`"
     );
     bench.advance(100);
-    let second = dispatched(&bench).remove(0);
+    let second = bench.dispatched().remove(0);
     assert_eq!((second.attempt, second.key), (2, first.key));
     report(&mut bench, &second, error(404));
     assert_eq!(result(&bench, "Caller/a"), "\"no price\"");
@@ -152,9 +144,9 @@ fn a_service_can_specify_the_retry_delay() {
         }),
     );
     bench.advance(1999);
-    assert!(dispatched(&bench).is_empty());
+    assert!(bench.dispatched().is_empty());
     bench.advance(1);
-    assert_eq!(dispatched(&bench).len(), 1);
+    assert_eq!(bench.dispatched().len(), 1);
 }
 
 #[test]
@@ -175,7 +167,7 @@ fn work_in_progress_is_not_retried_before_its_deadline() {
             .all(|action| { !matches!(action, Action::Dispatch(_)) })
     );
     bench.advance(60_000);
-    let again = dispatched(&bench).remove(0);
+    let again = bench.dispatched().remove(0);
     assert_eq!((again.attempt, again.stamp.id), (2, first.stamp.id));
     report(
         &mut bench,
@@ -222,7 +214,7 @@ export const Order = act((self, { complete }) => attempt(
     let first = call(&mut bench, "Order/a");
     bench.advance(1000);
     bench.advance(10);
-    let second = dispatched(&bench).remove(0);
+    let second = bench.dispatched().remove(0);
     assert_ne!(first.stamp.id, second.stamp.id);
     assert_eq!((first.key, first.token), (second.key, second.token));
     let found = query::request_of_step(bench.shard.store(), first.key).unwrap();
@@ -272,7 +264,7 @@ fn history_records_failed_attempts() {
     for _ in 0..8 {
         report(&mut bench, &request, error(503));
         bench.advance(60_000);
-        request = dispatched(&bench).remove(0);
+        request = bench.dispatched().remove(0);
     }
     report(&mut bench, &request, answer("125"));
     assert_eq!(result(&bench, "Patient/a"), "125");
@@ -309,7 +301,7 @@ fn messages_of_an_instance_stay_in_order_and_block_no_other() {
             );
             if n > 1 {
                 assert!(
-                    dispatched(&bench).is_empty(),
+                    bench.dispatched().is_empty(),
                     "{n} waits for the one before"
                 );
             }
@@ -325,16 +317,16 @@ fn messages_of_an_instance_stay_in_order_and_block_no_other() {
     let first: Vec<Dispatch> = owed.iter().filter_map(first).collect();
     assert_eq!(first.len(), 2, "one of each sender");
     report(&mut bench, &first[0], error(503));
-    assert!(dispatched(&bench).is_empty());
+    assert!(bench.dispatched().is_empty());
     bench.advance(200);
-    let again = dispatched(&bench).remove(0);
+    let again = bench.dispatched().remove(0);
     assert_eq!(again.stamp.id, first[0].stamp.id);
     let mut bodies = Vec::new();
     let mut next = Some(again);
     while let Some(request) = next {
         bodies.push(request.body.data().unwrap().to_json());
         report(&mut bench, &request, RequestEvent::Answer(None));
-        next = dispatched(&bench).pop();
+        next = bench.dispatched().pop();
     }
     assert_eq!(bodies, ["1", "2", "3"]);
 }
@@ -343,14 +335,14 @@ fn messages_of_an_instance_stay_in_order_and_block_no_other() {
 fn a_retried_dead_letter_keeps_its_step_key() {
     let mut bench = with_scripts(SENDER);
     send_json(&mut bench, "Sender", r#"{ "from": "a", "n": 1 }"#);
-    let first = dispatched(&bench).remove(0);
+    let first = bench.dispatched().remove(0);
     report(&mut bench, &first, error(422));
     assert_eq!(bench.dead(), [codes::SERVICE_ERROR]);
     let letters = query::dead_letters(bench.shard.store(), 0, 1).unwrap();
     let (gateway, number) = (bench.gateway(), letters[0].0);
     let request = crate::entries::command::DeadLetterRequest { gateway, number };
     bench.one(Command::RetryDeadLetter(request));
-    let again = &dispatched(&bench)[0];
+    let again = &bench.dispatched()[0];
     assert_eq!((again.key, first.may_repeat), (first.key, false));
     assert!(again.may_repeat, "the service may have acted before");
 }
@@ -363,10 +355,10 @@ export const Again = act((self, { fail }) => waitFor(m => m.n, m =>
 ";
     let mut bench = with_scripts(AGAIN);
     send_json(&mut bench, "Again/a", r#"{ "n": 1 }"#);
-    let first = dispatched(&bench).remove(0);
+    let first = bench.dispatched().remove(0);
     report(&mut bench, &first, RequestEvent::Answer(None));
     bench.advance(10);
-    let again = dispatched(&bench).remove(0);
+    let again = bench.dispatched().remove(0);
     assert_eq!(again.key, first.key);
     assert_ne!(again.stamp.id, first.stamp.id);
     assert_eq!((first.may_repeat, again.may_repeat), (false, true));
@@ -438,7 +430,7 @@ fn concurrency_adapts_to_the_responses_of_a_service() {
 fn an_unanswered_request_blocks_no_other_sender() {
     let mut bench = with_scripts(SENDER);
     send_json(&mut bench, "Sender", r#"{ "from": "a", "n": 1 }"#);
-    let mut request = dispatched(&bench).remove(0);
+    let mut request = bench.dispatched().remove(0);
     let no_response = |request: &Dispatch| RequestEvent::NoResponse {
         attempt: request.attempt,
         reason: "timed out".to_owned(),
@@ -447,17 +439,17 @@ fn an_unanswered_request_blocks_no_other_sender() {
     for attempt in 2..=8 {
         let event = no_response(&request);
         report(&mut bench, &request, event);
-        request = dispatched(&bench).remove(0);
+        request = bench.dispatched().remove(0);
         assert_eq!(request.attempt, attempt);
     }
     send_json(&mut bench, "Sender", r#"{ "from": "b", "n": 2 }"#);
-    assert!(dispatched(&bench).is_empty(), "the window is full");
+    assert!(bench.dispatched().is_empty(), "the window is full");
     let event = no_response(&request);
     report(&mut bench, &request, event);
-    let other = dispatched(&bench).remove(0);
+    let other = bench.dispatched().remove(0);
     assert_eq!(other.body.data().unwrap().to_json(), "2");
     report(&mut bench, &other, RequestEvent::Answer(None));
-    assert_eq!(dispatched(&bench)[0].stamp.id, request.stamp.id);
+    assert_eq!(bench.dispatched()[0].stamp.id, request.stamp.id);
 }
 
 #[test]
@@ -471,7 +463,7 @@ fn queued_messages_survive_the_upgrade_to_version_2() {
         );
     }
     bench.one(Command::SetSemantics(2));
-    let first = dispatched(&bench);
+    let first = bench.dispatched();
     assert_eq!(first.len(), 1);
     // A result from a version 1 leader still counts.
     bench.one(Command::EffectDone(EffectDone {
@@ -480,7 +472,7 @@ fn queued_messages_survive_the_upgrade_to_version_2() {
         attempt: 0,
         result: EffectResult::Acknowledged,
     }));
-    let second = dispatched(&bench).remove(0);
+    let second = bench.dispatched().remove(0);
     assert_eq!(second.body.data().unwrap().to_json(), "2");
     assert_eq!(
         second.key.0, second.stamp.id.0,
@@ -513,9 +505,9 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.id, m =>
 ";
     let mut bench = with_scripts(ORDER);
     send_json(&mut bench, "Order/a", r#"{ "id": 7 }"#);
-    let paid = dispatched(&bench).remove(0);
+    let paid = bench.dispatched().remove(0);
     report(&mut bench, &paid, RequestEvent::Answer(None));
-    let stock = dispatched(&bench).remove(0);
+    let stock = bench.dispatched().remove(0);
     // The call would retry a transient error until its timeout, but this error is permanent.
     report(&mut bench, &stock, error(404));
     assert_eq!(result(&bench, "Order/a"), "404", "no further attempt");
@@ -538,18 +530,18 @@ export const Caller = act((self, { complete }) => waitFor(m => m.item, m =>
     let first = call(&mut bench, "Caller/a");
     // The script's `unless` overrides the service's classification of an error as permanent.
     for status in [503, 404] {
-        let latest = dispatched(&bench).pop().unwrap();
+        let latest = bench.dispatched().pop().unwrap();
         assert!(report(&mut bench, &latest, error(status)));
-        assert!(dispatched(&bench).is_empty(), "it backs off first");
+        assert!(bench.dispatched().is_empty(), "it backs off first");
         bench.advance(100);
-        let again = dispatched(&bench).remove(0);
+        let again = bench.dispatched().remove(0);
         assert_eq!(again.key, first.key, "it is the same step");
         assert!(again.may_repeat);
     }
-    let third = dispatched(&bench).remove(0);
+    let third = bench.dispatched().remove(0);
     bench.advance(1000);
     bench.advance(100);
-    let fourth = dispatched(&bench).remove(0);
+    let fourth = bench.dispatched().remove(0);
     assert_eq!(fourth.stamp.id, third.stamp.id, "the request is still open");
     report(&mut bench, &fourth, error(400));
     assert_eq!(result(&bench, "Caller/a"), "400");
@@ -565,9 +557,9 @@ export const Caller = act((self, { complete }) => waitFor(m => m.item, m =>
     let patient = call(&mut bench, "Caller/c");
     report(&mut bench, &patient, busy(900));
     bench.advance(899);
-    assert!(dispatched(&bench).is_empty(), "later than its backoff");
+    assert!(bench.dispatched().is_empty(), "later than its backoff");
     bench.advance(1);
-    let again = dispatched(&bench).remove(0);
+    let again = bench.dispatched().remove(0);
     report(&mut bench, &again, busy(100_000_000_000));
     assert_eq!(result(&bench, "Caller/c"), "503");
 

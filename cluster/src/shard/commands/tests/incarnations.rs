@@ -16,7 +16,6 @@ struct World {
     random: u64,
 }
 
-/// Returns the key of a counter in a shard.
 fn key_in(shard: u32) -> String {
     let mut keys = (0..).map(|at: u32| at.to_string());
     let is_there = |key: &String| {

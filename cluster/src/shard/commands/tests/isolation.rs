@@ -121,13 +121,7 @@ fn try_send(bench: &mut Bench, to: &str, json: &str) -> Outcome {
 }
 
 fn try_start(bench: &mut Bench, to: &str) -> Outcome {
-    let (gateway, to) = (bench.gateway(), address(to));
-    bench.one(Command::Start(StartRequest {
-        gateway,
-        to,
-        config: None,
-        message: None,
-    }))
+    bench.start_with(to, None)
 }
 
 /// Builds another shard's first delivery, for `Log/a`.

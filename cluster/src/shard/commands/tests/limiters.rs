@@ -258,13 +258,7 @@ fn an_unused_limiter_leaves_no_records() {
     bench.one(Command::SetSemantics(vm::semantics::LATEST));
     let all = ["Job/1", "Job/2", "Job/3"];
     for job in all {
-        let gateway = bench.gateway();
-        receipt(bench.one(Command::Start(StartRequest {
-            gateway,
-            to: address(job),
-            config: Some(body("1")),
-            message: None,
-        })));
+        receipt(bench.start_with(job, Some(body("1"))));
     }
     assert_eq!(started(&bench, &all), all[..2]);
     bench.advance(100);

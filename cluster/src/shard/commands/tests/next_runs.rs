@@ -398,14 +398,8 @@ export const Large = act(() => withState(() => [], all => whileLoop(() => waitFo
         bench.one(Command::SetSemantics(vm::semantics::LATEST)),
         Outcome::Done
     );
-    let (gateway, to) = (bench.gateway(), address("Large/a"));
     let config = vm::Data::array(vec![vm::Data::Number(0.1); 900_000]).unwrap();
-    receipt(bench.one(Command::Start(StartRequest {
-        gateway,
-        to,
-        config: Some(Body::from_data(config)),
-        message: None,
-    })));
+    receipt(bench.start_with("Large/a", Some(Body::from_data(config))));
     send_json(&mut bench, "Large/a", r#"{ "n": 1040000 }"#);
     receipt(restart(&mut bench, "Large/a"));
     send_json(&mut bench, "Large/a", r#"{ "n": 2 }"#);

@@ -236,15 +236,7 @@ fn an_instance_that_is_removed_is_undefined_to_its_readers() {
              export const Looks = act(self => waitForValue(Has('ann'), v => false));",
         ),
     ]);
-    let gateway = bench.gateway();
-    let to = address("Looks/a");
-    let (config, message) = (None, None);
-    bench.one(Command::Start(StartRequest {
-        gateway,
-        to,
-        config,
-        message,
-    }));
+    bench.start_with("Looks/a", None);
     send_json(&mut bench, "Account", &add("ann", 5));
     bench.kill("Account/ann");
     assert_eq!(values(&bench, r#"Has/["ann"]"#), ["false", "true"]);
@@ -308,18 +300,9 @@ export const Hen = reactive((get, n) => get(Egg(n)) + 1);
 fn an_effect_is_a_call_to_a_service() {
     let text = "export const Rate = reactive((get, pair) => get(effect(Rates, { pair })).cents);";
     let mut bench = bench(&[("rate.js", text)]);
-    bench
-        .shard
-        .workers
-        .outbox
-        .records
-        .set_semantics(vm::semantics::LATEST);
+    bench.force_latest_semantics();
     read(&mut bench, "Rate", r#"["EURUSD"]"#);
-    let request = bench.last.actions.iter().find_map(|action| match action {
-        Action::Dispatch(call) => Some(call.clone()),
-        _ => None,
-    });
-    let request = request.unwrap();
+    let request = bench.dispatched().remove(0);
     assert_eq!(request.service, address("Rates"));
     assert_eq!(
         request.body.data().unwrap().to_json(),
@@ -362,15 +345,7 @@ fn a_deploy_moves_subscribed_functions_to_the_new_program() {
     deploy(&mut bench, "one.js", &total(1));
     deploy(&mut bench, "uses.js", uses);
     send_json(&mut bench, "Account", &add("ann", 4));
-    let gateway = bench.gateway();
-    let to = address("Uses/a");
-    let (config, message) = (None, None);
-    bench.one(Command::Start(StartRequest {
-        gateway,
-        to,
-        config,
-        message,
-    }));
+    bench.start_with("Uses/a", None);
     assert_eq!(values(&bench, "Total/[]"), ["4"]);
     deploy(&mut bench, "three.js", &total(3));
     assert_eq!(values(&bench, "Total/[]"), ["4", "12"]);
@@ -400,15 +375,7 @@ fn confusing_workers_and_reactive_functions_is_rejected() {
     assert_eq!(rejection(rejected).code, codes::REACTIVE);
     let rejected = read(&mut bench, "Nothing", "[]");
     assert_eq!(rejection(rejected).code, codes::UNKNOWN_WORKER);
-    let gateway = bench.gateway();
-    let to = address("Exposure");
-    let (config, message) = (None, None);
-    let rejected = bench.one(Command::Start(StartRequest {
-        gateway,
-        to,
-        config,
-        message,
-    }));
+    let rejected = bench.start_with("Exposure", None);
     assert_eq!(rejection(rejected).code, codes::REACTIVE);
     for to in ["Exposure", r#"Exposure/["ann"]"#] {
         let gateway = bench.gateway();

@@ -150,13 +150,7 @@ fn a_token_goes_around_a_ring() {
 #[test]
 fn a_parent_receives_the_exit_of_its_child_and_completes() {
     let mut bench = bench(&[("parent.js", PARENT)]);
-    let gateway = bench.gateway();
-    let started = receipt(bench.one(Command::Start(StartRequest {
-        gateway,
-        to: address("Parent/p"),
-        config: None,
-        message: None,
-    })));
+    let started = receipt(bench.start_with("Parent/p", None));
     assert!(matches!(started.progress, Progress::Applied { .. }));
     let page = query::output(bench.shard.store(), &address("Parent/p"), 0, 10);
     let emitted = &page.unwrap().unwrap().items[0].record.body;

@@ -36,7 +36,6 @@ fn shop() -> Bench {
     bench
 }
 
-/// Returns the result of the last call.
 fn last_result(bench: &Bench) -> String {
     output(bench, "Buy/a").pop().unwrap_or_default()
 }

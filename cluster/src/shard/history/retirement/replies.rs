@@ -18,7 +18,7 @@ impl Outbox {
         &mut self,
         record: &InstanceRecord,
     ) -> Result<bool, ShardError> {
-        if !self.records.retires_everything() {
+        if !vm::semantics::prunes_replies(self.records.semantics) {
             return Ok(false);
         }
         let program = self.installed(record.program)?.ok();
@@ -49,11 +49,6 @@ impl Outbox {
 }
 
 impl Records {
-    /// Before version 4, replies and the output of earlier runs outlived the retention.
-    pub(super) fn retires_everything(&self) -> bool {
-        vm::semantics::prunes_replies(self.semantics)
-    }
-
     /// Removes up to `most` indexed replies sent by `until_ms`, and returns their number.
     pub(super) fn remove_replies(
         &mut self,

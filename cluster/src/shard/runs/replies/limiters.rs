@@ -151,7 +151,7 @@ impl Workers {
             limiter
                 .holders
                 .push((records.shard_of(&waiting.from), waiting.call.run));
-            if records.tracks_holders() {
+            if vm::semantics::tracks_slot_holders(records.semantics) {
                 let holder = keys::encode_record(&waiting.from);
                 records
                     .store
@@ -163,7 +163,7 @@ impl Workers {
                 self.count_from(at, limiter, now_ms, every_ms);
             }
             limiter.started += 1;
-            if self.outbox.records.slides_windows() {
+            if vm::semantics::slides_rate_windows(self.outbox.records.semantics) {
                 limiter.recent.add(now_ms, every_ms);
             }
         }
@@ -344,7 +344,7 @@ impl Records {
             return Ok(Limiter::default());
         };
         let (_, mut limiter): ((Address, u64), Limiter) = decode(&key, &bytes)?;
-        if self.slides_windows() && limiter.started > 0 {
+        if vm::semantics::slides_rate_windows(self.semantics) && limiter.started > 0 {
             let key = keys::limiter_starts(address, *group);
             let recent = self.store.get(&key)?.map(|bytes| decode(&key, &bytes));
             let mut recent: RecentStarts = recent.transpose()?.unwrap_or_default();
@@ -355,18 +355,8 @@ impl Records {
         Ok(limiter)
     }
 
-    /// Returns whether rate limits use a sliding window. A fixed one admits twice the rate around its end.
-    fn slides_windows(&self) -> bool {
-        vm::semantics::slides_rate_windows(self.semantics)
-    }
-
-    /// Returns whether the addresses of slot holders are stored, for deadlock detection.
-    fn tracks_holders(&self) -> bool {
-        vm::semantics::tracks_slot_holders(self.semantics)
-    }
-
     fn remove_holder(&mut self, run: &[u8; 16]) {
-        if self.tracks_holders() {
+        if vm::semantics::tracks_slot_holders(self.semantics) {
             self.store.delete(&keys::slot_holder(run));
         }
     }

@@ -78,7 +78,6 @@ impl Records {
         }
     }
 
-    /// Fails the call of a message that became a dead letter.
     pub(in crate::shard) fn fail_dead_letter_call(&mut self, letter: &Message, cause: &Failure) {
         if let (Intent::Ask(call), Some(from)) = (letter.intent, &letter.from)
             && call.handles_errors()

@@ -174,7 +174,6 @@ impl Workers {
         Ok(())
     }
 
-    /// Abandons a request that has expired.
     pub(super) fn abandon_request(
         &mut self,
         request: &RequestRecord,
@@ -288,7 +287,6 @@ fn describe(error: &ServiceError) -> String {
     }
 }
 
-/// Returns whether a call has its own timeout.
 fn has_own_timeout(message: &Message) -> bool {
     matches!(message.intent, Intent::Request(_, terms) if terms.until_ms.is_some())
 }

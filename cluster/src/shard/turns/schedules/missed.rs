@@ -43,7 +43,7 @@ impl Records {
         {
             self.actions.push(Action::Missed { first, last, count });
         }
-        if !self.accounts_for_missed_times() {
+        if !vm::semantics::records_missed_times(self.semantics) {
             return Ok(());
         }
         let mut missed = MissedTimes::of(&*self.store, name)?;
@@ -85,11 +85,6 @@ impl Records {
             self.store_missed(name, &missed);
         }
         Ok(())
-    }
-
-    /// Returns whether every scheduled time either starts a run or is recorded as missed.
-    pub(super) fn accounts_for_missed_times(&self) -> bool {
-        vm::semantics::records_missed_times(self.semantics)
     }
 
     fn store_missed(&mut self, name: &Address, missed: &[MissedTimes]) {

@@ -17,7 +17,6 @@ use serde_json::Value;
 /// The required audience.
 const AUDIENCE: &str = "troupe";
 
-/// The claims of a token.
 pub(super) type Claims = BTreeMap<String, Value>;
 
 /// A trusted token issuer.

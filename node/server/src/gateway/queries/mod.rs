@@ -41,9 +41,6 @@ pub trait ShardQuery: Serialize + DeserializeOwned + Send + Sync {
     const IS_LONG: bool = false;
 
     /// Executes the query.
-    ///
-    /// # Errors
-    /// If the store fails or a record is corrupt.
     fn execute(
         &self,
         gateway: &Gateway,

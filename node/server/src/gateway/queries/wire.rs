@@ -132,7 +132,6 @@ pub(in crate::gateway) fn failed(why: &str) -> Bytes {
 /// A query from another node, with its shard and consistency level.
 pub(in crate::gateway) type IncomingQuery = (ShardId, Box<dyn AnyQuery>, Consistency);
 
-/// Decodes a query by its tag.
 pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, String> {
     let number = codec::decode_first::<(ShardId, u32)>(call, READ_BYTES_MAX);
     let ((_, number), _) = number.map_err(|error| error.to_string())?;

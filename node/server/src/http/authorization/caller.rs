@@ -70,7 +70,6 @@ impl FromRequestParts<Context> for Caller {
 }
 
 impl Caller {
-    /// Returns whether the caller may read the worker of an address.
     pub(in crate::http) fn may_read(&self, owner: &Address) -> bool {
         self.may(Permission::Read, owner)
     }

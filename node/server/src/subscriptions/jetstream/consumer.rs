@@ -37,7 +37,6 @@ pub(super) struct Consumer<'d> {
     pub(super) name: String,
 }
 
-/// The status of a consumer.
 #[derive(Debug, Deserialize)]
 pub(super) struct ConsumerInfo {
     /// The creation time, which distinguishes consumers with the same name.
@@ -119,7 +118,6 @@ impl Consumer<'_> {
     }
 }
 
-/// The status of a stream.
 #[derive(Debug, Deserialize)]
 pub(super) struct StreamInfo {
     /// The creation time, which distinguishes streams with the same name.
@@ -152,7 +150,6 @@ pub(super) async fn stream_info(
     }
 }
 
-/// Calls the JetStream API.
 pub(super) async fn call_api<T: DeserializeOwned>(
     gateway: &Gateway,
     call: &str,
@@ -179,10 +176,10 @@ fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, StreamError> {
         StreamError::Refused(format!("JetStream returned invalid JSON: {error}"))
     })?;
     if let Some(error) = response.get("error") {
-        let said = error["description"].as_str().unwrap_or("unknown error");
+        let description = error["description"].as_str().unwrap_or("unknown error");
         return Err(match error["code"].as_u64() {
-            Some(404) => StreamError::Gone(said.to_owned()),
-            _ => StreamError::Refused(format!("JetStream error: {said}")),
+            Some(404) => StreamError::Gone(description.to_owned()),
+            _ => StreamError::Refused(format!("JetStream error: {description}")),
         });
     }
     serde_json::from_value(response)
@@ -200,7 +197,7 @@ mod tests {
         let gone = br#"{"error":{"code":404,"err_code":10014,"description":"consumer not found"}}"#;
         assert!(matches!(
             read::<ConsumerInfo>(gone),
-            Err(StreamError::Gone(said)) if said == "consumer not found"
+            Err(StreamError::Gone(description)) if description == "consumer not found"
         ));
         for other in [
             br#"{"error":{"code":503,"description":"temporarily unavailable"}}"#.as_slice(),

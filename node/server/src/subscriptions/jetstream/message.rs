@@ -21,7 +21,6 @@ pub(super) enum DedupKey {
     Time,
 }
 
-/// The position of a message in its stream.
 #[derive(Debug, PartialEq, Eq)]
 struct StreamPosition<'s> {
     sequence: u64,
@@ -50,16 +49,16 @@ pub(super) async fn process(
     (stream, dedup_key): (&str, DedupKey),
     message: &BusMessage,
 ) -> Result<(), GatewayError> {
-    let Some(place) = message.reply.as_ref().and_then(position) else {
+    let Some(origin) = message.reply.as_ref().and_then(position) else {
         tracing::warn!(worker = %name, stream, "ignoring a message that did not come from the stream");
         return Ok(());
     };
-    let send = |dedup_key| deliver(gateway, name, message, Some(place.key(stream, dedup_key)));
+    let send = |dedup_key| deliver(gateway, name, message, Some(origin.key(stream, dedup_key)));
     let mut sent = send(dedup_key).await;
     if dedup_key == DedupKey::Number && sent.as_ref().is_err_and(is_key_reused) {
         sent = send(DedupKey::Time).await;
     }
-    let sequence = place.sequence;
+    let sequence = origin.sequence;
     let (ack, outcome) = match sent {
         Ok(()) => ("+ACK".to_owned(), Ok(())),
         Err(error) => {
@@ -136,7 +135,7 @@ mod tests {
     fn the_position_is_parsed_from_the_reply_subject() {
         let key = |text: &str, dedup_key| {
             let reply = Subject::new(text).unwrap();
-            position(&reply).map(|place| place.key("ORDERS", dedup_key))
+            position(&reply).map(|origin| origin.key("ORDERS", dedup_key))
         };
         for text in [
             "$JS.ACK.ORDERS.c.1.42.7.1700000000.0",

@@ -92,7 +92,6 @@ struct Listener<'d> {
     backoff: Duration,
 }
 
-/// The progress through a stream.
 struct StreamProgress {
     /// The stream's creation time.
     created: String,
@@ -217,8 +216,8 @@ async fn watch(
                 }
             }
             Ok(_) => return StreamError::Gone("the consumer was recreated".to_owned()),
-            Err(StreamError::Gone(said)) => {
-                return StreamError::Gone(format!("{said}; recreating it"));
+            Err(StreamError::Gone(description)) => {
+                return StreamError::Gone(format!("{description}; recreating it"));
             }
             Err(error) => status.set_failing(&error.to_string()),
         }

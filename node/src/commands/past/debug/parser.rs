@@ -2,7 +2,6 @@
 
 use anyhow::bail;
 
-/// A debugger command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DebugCommand {
     /// Moves to the next step, or to the next script command inside a turn.

@@ -12,7 +12,6 @@ use crate::commands::past::when::parse_when;
 /// The number of recent steps to search for a failure when a session starts.
 const RECENT_STEPS: u64 = 1000;
 
-/// A debugger session.
 pub(super) struct Session {
     client: Client,
     stop: StepView,

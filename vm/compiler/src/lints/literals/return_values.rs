@@ -60,7 +60,6 @@ fn invalid_result_span(file: &File<'_, '_>, literal: Literal<'_, '_>) -> Option<
     first.or_else(|| (!throws(whole)).then_some(whole))
 }
 
-/// Returns whether an expression is certainly not a function.
 fn is_not_function(value: &Expression<'_>) -> bool {
     match value.without_parentheses() {
         Expression::BinaryExpression(_)

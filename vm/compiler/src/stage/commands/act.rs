@@ -169,8 +169,8 @@ fn queries<'p>(
     let expected = "an object of functions that read the state";
     for (name, function) in arguments.named("query", value, expected)? {
         if !function.is_function() {
-            let what = "a function that reads the state";
-            arguments.recover(Err(arguments.bad_option(&name, what, &function)))?;
+            let description = "a function that reads the state";
+            arguments.recover(Err(arguments.bad_option(&name, description, &function)))?;
             continue;
         }
         let mut tables = arguments.stage.tables.borrow_mut();

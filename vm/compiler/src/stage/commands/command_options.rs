@@ -21,7 +21,6 @@ const ATTEMPTS_MAX: f64 = 1_000_000.0;
 /// Default timeout of a call with `otherwise` or `retry`: one day, which is also how long a service request is retried.
 const DEFAULT_CALL_TIMEOUT_MS: f64 = 86_400_000.0;
 
-/// The parsed options of a command.
 #[derive(Default)]
 pub(super) struct CommandOptions<'p> {
     pub(super) timeout: Option<TimeoutSpec<'p>>,

@@ -16,7 +16,6 @@ const STATUS: &str = "E-http-status";
 
 /// The statuses that count as replies.
 pub(super) enum AcceptedStatuses {
-    /// Any status.
     Any,
     /// A 2xx status or one of these.
     Success(Vec<u16>),

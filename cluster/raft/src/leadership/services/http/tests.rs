@@ -167,18 +167,18 @@ fn a_body_is_a_value_a_text_or_base64() {
 
 #[test]
 fn the_webhook_url_is_inserted_at_the_given_path() {
-    let placed = |message: &str, call: Option<vm::CallId>| {
+    let located = |message: &str, call: Option<vm::CallId>| {
         let message = Data::from_json(message, &vm::Limits::default()).unwrap();
         let call = Dispatch { call, ..dispatch() };
-        let placed = webhook::with_callback_url(
+        let located = webhook::with_callback_url(
             ("https://a.example", transport::ShardId(3)),
             &call,
             &message,
         );
-        placed.map(|placed| placed.map(|placed| placed.to_json()))
+        located.map(|located| located.map(|located| located.to_json()))
     };
     let call = Some(vm::CallId::of_client([1; 16]));
-    assert_eq!(placed(r#"{"url":"u"}"#, None).unwrap(), None);
+    assert_eq!(located(r#"{"url":"u"}"#, None).unwrap(), None);
     let address = format!(
         "https://a.example/v1/answers/3.{}.{}",
         "07".repeat(16),
@@ -194,13 +194,13 @@ fn the_webhook_url_is_inserted_at_the_given_path() {
             format!(r#"{{"body":{{"a":{{"b":1,"c":"{address}"}}}}}}"#),
         ),
     ] {
-        assert_eq!(placed(message, call).unwrap(), Some(expected));
+        assert_eq!(located(message, call).unwrap(), Some(expected));
     }
     for refused in [r#"{"webhook":1}"#, r#"{"webhook":"a","body":"text"}"#] {
-        assert!(placed(refused, call).is_err(), "{refused}");
+        assert!(located(refused, call).is_err(), "{refused}");
     }
     assert!(
-        placed(r#"{"webhook":"a"}"#, None).is_err(),
+        located(r#"{"webhook":"a"}"#, None).is_err(),
         "a webhook requires a call"
     );
 }

@@ -53,11 +53,11 @@ fn a_retry_skips_the_backoff_and_keeps_the_key() {
     assert_eq!((status.attempts, error.status), (1, Some(503)));
 
     receipt(order(&mut bench, &request, CallAction::Retry));
-    let again = dispatched(&bench).remove(0);
+    let again = bench.dispatched().remove(0);
     assert_eq!((again.attempt, again.key), (2, request.key));
     assert_eq!(last_line(&bench).unwrap(), "retried by an operator");
     bench.advance(200);
-    assert_eq!(dispatched(&bench), [], "the backoff's timer is gone");
+    assert_eq!(bench.dispatched(), [], "the backoff's timer is gone");
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_failure_is_a_final_error_of_the_call() {
     let line = last_line(&bench).unwrap();
     assert_eq!(line, "failed by an operator: sold out");
     bench.advance(60_000);
-    assert_eq!(dispatched(&bench), []);
+    assert_eq!(bench.dispatched(), []);
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn mailing(service: &str, body: &str, options: &str) -> Bench {
     ));
     bench.one(Command::SetSemantics(vm::semantics::LATEST));
     send_json(&mut bench, "Mail/a", r#"{ "go": 1 }"#);
-    assert_eq!(dispatched(&bench).len(), 16);
+    assert_eq!(bench.dispatched().len(), 16);
     // Each command runs one job, so the withdrawals are spread over many entries.
     bench.one(Command::Configure(Box::new(ShardLimits {
         command_instructions: 1,
@@ -33,7 +33,7 @@ fn has_request_to_send(bench: &Bench) -> bool {
 
 /// Drains the run queue, restarting after each entry, and checks that no request is sent or remains.
 fn assert_all_withdrawn(bench: &mut Bench, case: &str) {
-    assert_eq!(dispatched(bench), [], "{case}");
+    assert_eq!(bench.dispatched(), [], "{case}");
     while bench.last.actions.contains(&Action::Continue) {
         bench.reopen(Arc::new(ScriptEngine));
         assert!(
@@ -41,7 +41,7 @@ fn assert_all_withdrawn(bench: &mut Bench, case: &str) {
             "a new leader sends a request: {case}"
         );
         bench.one(Command::Continue);
-        assert_eq!(dispatched(bench), [], "{case}");
+        assert_eq!(bench.dispatched(), [], "{case}");
     }
     let store = bench.shard.store();
     assert_eq!(query::requests_waiting(store).unwrap(), [], "{case}");
@@ -100,13 +100,13 @@ fn the_sends_of_a_run_that_has_ended_are_still_delivered() {
     );
     bench.one(Command::SetSemantics(vm::semantics::LATEST));
     send_json(&mut bench, "Mail/a", r#"{ "go": 1 }"#);
-    let mut open = dispatched(&bench);
+    let mut open = bench.dispatched();
     bench.kill("Mail/a");
     let mut delivered = 0;
     while let Some(request) = open.pop() {
         assert!(report(&mut bench, &request, RequestEvent::Answer(None)));
         delivered += 1;
-        open.extend(dispatched(&bench));
+        open.extend(bench.dispatched());
     }
     assert_eq!(delivered, 20);
 }
@@ -119,7 +119,7 @@ fn a_slow_host_delays_no_request_to_another() {
     let mut get = |key: u32, url: &str| {
         let request = format!(r#"{{ "url": "{url}" }}"#);
         send_json(&mut bench, &format!("Get/{key}"), &request);
-        dispatched(&bench)
+        bench.dispatched()
     };
     let slow: Vec<Dispatch> = (0..20).flat_map(|key| get(key, "http://slow/a")).collect();
     assert_eq!(slow.len(), 16);
@@ -131,5 +131,5 @@ fn a_slow_host_delays_no_request_to_another() {
     let is_request = |action: &&Action| matches!(action, Action::Dispatch(_));
     assert_eq!(owed.iter().filter(is_request).count(), 17);
     report(&mut bench, &slow[0], answer("1"));
-    assert_eq!(dispatched(&bench).len(), 1);
+    assert_eq!(bench.dispatched().len(), 1);
 }
