@@ -390,17 +390,26 @@ impl Remarks {
 }
 
 impl TurnResult {
-    /// Returns the result of a turn that failed before it had any effect.
-    pub(crate) fn trapped(failure: Failure) -> TurnResult {
+    /// Returns the result of a turn that has no effects and leaves the run waiting.
+    #[must_use]
+    pub fn waiting() -> TurnResult {
         TurnResult {
-            end: End::Trapped(failure.into()),
+            end: End::Waiting,
             effects: Vec::new(),
             dropped: false,
             late: false,
             offers_again: false,
             console: Vec::new(),
-            instructions: 0,
             remarks: Remarks::default(),
+            instructions: 0,
+        }
+    }
+
+    /// Returns the result of a turn that failed before it had any effect.
+    pub(crate) fn trapped(failure: Failure) -> TurnResult {
+        TurnResult {
+            end: End::Trapped(failure.into()),
+            ..TurnResult::waiting()
         }
     }
 }

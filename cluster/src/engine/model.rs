@@ -6,9 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
-use super::{
-    Context, Effect, End, Engine, Input, Program, Remarks, Run, Target, TurnResult, WorkerFacts,
-};
+use super::{Context, Effect, End, Engine, Input, Program, Run, Target, TurnResult, WorkerFacts};
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord};
 
@@ -352,14 +350,8 @@ impl ModelRun {
 impl Run for ModelRun {
     fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
         let mut ran = TurnResult {
-            end: End::Waiting,
-            effects: Vec::new(),
-            dropped: false,
-            late: false,
-            offers_again: false,
-            console: Vec::new(),
-            remarks: Remarks::default(),
             instructions: 1,
+            ..TurnResult::waiting()
         };
         let mut next = self.clone();
         match next.process(input, context, &mut ran) {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::arguments::{Output, TestArguments};
-use crate::output;
+use crate::output::{self, count};
 use crate::testing::{self, FileOutcome, Settings, report};
 
 /// The exit code for invalid usage, a compile error, or no tests.
@@ -93,13 +93,5 @@ fn progress(files: usize) -> ProgressBar {
     match style {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,
-    }
-}
-
-fn count(number: usize, noun: &str) -> String {
-    if number == 1 {
-        format!("1 {noun}")
-    } else {
-        format!("{number} {noun}s")
     }
 }

@@ -95,6 +95,11 @@ pub fn error(error: &anyhow::Error) {
     }
 }
 
+/// Formats a number with its noun: "1 test" or "2 tests".
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

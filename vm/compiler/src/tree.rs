@@ -36,17 +36,11 @@ pub(crate) enum CommandKind {
         body: Vec<Command>,
     },
     /// Exits the labelled sequence or loop.
-    Break {
-        label: Label,
-    },
+    Break { label: Label },
     /// Starts the next iteration of the labelled loop.
-    Continue {
-        label: Label,
-    },
-    Send {
-        target: Operand,
-        message: Operand,
-    },
+    Continue { label: Label },
+    /// Sends a message.
+    Send { target: Operand, message: Operand },
     /// Consumes messages until one matches.
     WaitFor(WaitFor),
     /// Sends a message and waits for the reply.
@@ -54,14 +48,9 @@ pub(crate) enum CommandKind {
     /// Waits until the value of a source matches.
     WaitForValue(WaitForValue),
     /// Recomputes a function whenever its sources change. This is the whole body of a reactive function.
-    React {
-        function: FunctionId,
-    },
+    React { function: FunctionId },
     /// Replies to the sender of a message.
-    Reply {
-        handle: Handle,
-        message: Operand,
-    },
+    Reply { handle: Handle, message: Operand },
     /// Consumes one message and runs one of two branches.
     When(When),
     /// Branches on whether a value is truthy.
@@ -85,21 +74,13 @@ pub(crate) enum CommandKind {
         message: Option<Handle>,
     },
     /// Replaces the message in `handle` with the one in `by`, for debouncing.
-    Replace {
-        handle: Handle,
-        by: Handle,
-    },
-    While {
-        label: Label,
-        body: Box<Command>,
-    },
+    Replace { handle: Handle, by: Handle },
+    /// Repeats the body.
+    While { label: Label, body: Box<Command> },
     /// Runs the body, and retries it or runs `otherwise` if it fails.
     Attempt(Attempt),
     /// Runs branches concurrently until all have finished, or until the first has if `race` is set.
-    Parallel {
-        race: bool,
-        branches: Vec<Command>,
-    },
+    Parallel { race: bool, branches: Vec<Command> },
     /// Runs the body for each item of an array, bound to `handle`.
     ForEach {
         items: Operand,
@@ -109,15 +90,9 @@ pub(crate) enum CommandKind {
     /// Runs a command for each item of an array, with concurrency or results.
     ConcurrentEach(ConcurrentEach),
     /// Finishes the labelled item with a result.
-    ItemDone {
-        label: Label,
-        result: Operand,
-    },
+    ItemDone { label: Label, result: Operand },
     /// Runs the body and, if it fails, the recorded undos.
-    Saga {
-        handle: Handle,
-        body: Box<Command>,
-    },
+    Saga { handle: Handle, body: Box<Command> },
     /// Runs the body and then records its undo.
     Compensate {
         body: Box<Command>,
@@ -126,26 +101,18 @@ pub(crate) enum CommandKind {
     /// Starts a child, then runs the continuation with its address.
     Spawn(Spawn),
     /// Terminates a worker.
-    Kill {
-        target: Operand,
-    },
+    Kill { target: Operand },
     /// Terminates a worker after its open sagas have been undone.
     Cancel {
         target: Operand,
         within: Option<Operand>,
     },
     /// Waits for a duration.
-    Delay {
-        milliseconds: Operand,
-    },
+    Delay { milliseconds: Operand },
     /// Ends this run with a result.
-    Complete {
-        result: Operand,
-    },
+    Complete { result: Operand },
     /// Ends this run with an error.
-    Fail {
-        error: Operand,
-    },
+    Fail { error: Operand },
 }
 
 /// A command and the handle of the value that it receives.
@@ -172,6 +139,7 @@ pub(crate) enum UnmatchedPolicy {
     /// Not specified; the messages are dropped.
     #[default]
     Unspecified,
+    /// Drops the messages.
     Drop,
     /// Leaves the messages in the mailbox for a later wait.
     Keep,
@@ -204,6 +172,7 @@ pub(crate) struct Prologue {
     pub(crate) limit: Option<(Handle, Data)>,
 }
 
+/// The retry policy of a command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RetryPolicy {
     pub(crate) retry: Retry,
@@ -297,13 +266,12 @@ pub(crate) enum Operand {
     Outbox,
     /// The limiter that admits the worker's runs.
     Limiter,
+    /// A spawned child.
     Child(Handle),
+    /// The sender of a message.
     Sender(Handle),
     /// The address of an instance whose key is evaluated when the command runs.
-    Keyed {
-        name: String,
-        key: Box<Operand>,
-    },
+    Keyed { name: String, key: Box<Operand> },
     /// The value of a state or a message.
     Handle(Handle),
     /// The config that the run was started with.
@@ -330,10 +298,7 @@ pub(crate) enum Operand {
         key: Box<Operand>,
     },
     /// A message with the `as` option of its command.
-    Named {
-        message: Box<Operand>,
-        name: String,
-    },
+    Named { message: Box<Operand>, name: String },
 }
 
 /// The version of a state, used when migrating instances from another script.

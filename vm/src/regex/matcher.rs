@@ -21,7 +21,9 @@ const SKIPPED_PER_STEP: usize = 8;
 /// The remaining resources of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Budget {
+    /// Matcher steps.
     pub(crate) steps: u64,
+    /// Bytes of memory.
     pub(crate) bytes: u64,
 }
 
@@ -39,20 +41,11 @@ pub(crate) type Captures = SmallVec<[Option<(usize, usize)>; 4]>;
 #[derive(Clone, Copy, Debug)]
 enum Entry {
     /// An alternative to try.
-    Branch {
-        op: u32,
-        at: u32,
-    },
-    Restore {
-        register: u32,
-        old: u32,
-    },
+    Branch { op: u32, at: u32 },
+    /// A register value to restore.
+    Restore { register: u32, old: u32 },
     /// A greedy run that can give up characters, down to position `floor`.
-    Shorten {
-        op: u32,
-        floor: u32,
-        at: u32,
-    },
+    Shorten { op: u32, floor: u32, at: u32 },
 }
 
 /// The largest stack or register capacity that is kept for another turn.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, machines, start_all, write};
 use bytes::Bytes;
 use cluster::system::Semantics;
 use cluster::{SystemCommand, SystemOutcome};
@@ -14,12 +14,6 @@ use transport::{Bus, ClusterName, Headers, NodeId, Subjects};
 use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 3;
-
-fn machines(network: &MemoryNetwork, count: u64) -> Vec<Machine> {
-    (1..=count)
-        .map(|label| Machine::new(network, label))
-        .collect()
-}
 
 async fn fatal_error(node: &Groups) -> String {
     timeout(TIMEOUT, node.failed()).await.unwrap()

@@ -1,7 +1,7 @@
 //! Tests that values larger than a bus message are replicated, retained, and sent to a replica that was down.
 
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_with, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, machines, start_with, write};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Outcome, query};
@@ -12,11 +12,6 @@ use transport::{Address, ShardId};
 use transport_memory::MemoryNetwork;
 
 const SHARD: ShardId = ShardId(0);
-
-fn machines(network: &MemoryNetwork) -> Vec<Machine> {
-    let labels = 1..=3;
-    labels.map(|label| Machine::new(network, label)).collect()
-}
 
 /// Purges the log early, so that a returning node needs a snapshot.
 fn short_log(label: u64) -> Config {
@@ -67,7 +62,7 @@ fn files(machine: &Machine) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_message_is_on_a_quorum_before_its_entry_and_outlives_its_leader() {
     let network = MemoryNetwork::default();
-    let mut machines = machines(&network);
+    let mut machines = machines(&network, 3);
     let mut nodes = start_with(&machines, usual).await;
     deploy(&nodes[0], 1).await;
     let logged = nodes[0].log_statistics().bytes;
@@ -98,7 +93,7 @@ async fn a_large_message_is_on_a_quorum_before_its_entry_and_outlives_its_leader
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payload_is_sent_with_its_entry_and_fetched_if_lost() {
     let network = MemoryNetwork::default();
-    let mut machines = machines(&network);
+    let mut machines = machines(&network, 3);
     // Without flushes, entries are applied again after a crash.
     machines.iter_mut().for_each(Machine::never_flush);
     let mut nodes = start_with(&machines, usual).await;
@@ -138,7 +133,7 @@ async fn a_payload_is_sent_with_its_entry_and_fetched_if_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_messages_pass_between_shards() {
     let network = MemoryNetwork::default();
-    let machines = machines(&network);
+    let machines = machines(&network, 3);
     let nodes = start_with(&machines, |label| config(label, Discovery::Expect(3), 4)).await;
     deploy(&nodes[0], 4).await;
     let shard_of = |key: u64| cluster::shard_of(&address("Counter", key), 4);
@@ -192,7 +187,7 @@ async fn a_new_leader_sends_all_pending_parcels() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unreferenced_payloads_are_removed() {
     let network = MemoryNetwork::default();
-    let machines = machines(&network);
+    let machines = machines(&network, 3);
     let settings = |label: u64| {
         let mut config = short_log(label);
         config.payload_limits.grace_ms = 300;
@@ -244,7 +239,7 @@ async fn nothing_is_logged_if_the_payload_disk_is_full() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_with_values_larger_than_a_message_arrives() {
     let network = MemoryNetwork::default();
-    let machines = machines(&network);
+    let machines = machines(&network, 3);
     let mut nodes = start_with(&machines, short_log).await;
     deploy(&nodes[0], 1).await;
     let late = nodes.iter().position(|node| !node.leads(SHARD)).unwrap();

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all, start_with, write};
+use crate::common::{
+    Machine, TIMEOUT, agree, config, eventually, machines, start_all, start_with, write,
+};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::disk::{Disk, Fill};
 use cluster_raft::{Groups, StartError};
@@ -10,12 +12,6 @@ use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 4;
-
-fn machines(network: &MemoryNetwork, count: u64) -> Vec<Machine> {
-    (1..=count)
-        .map(|label| Machine::new(network, label))
-        .collect()
-}
 
 fn leader<'a>(nodes: &[&'a Groups], shard: ShardId) -> Option<&'a Groups> {
     nodes.iter().find(|node| node.leads(shard)).copied()

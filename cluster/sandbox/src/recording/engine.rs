@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, End, Engine, Input, Program, Remarks, Run, Target, Thrown, TurnResult,
-    WorkerFacts, script,
+    Context, Effect, End, Engine, Input, Program, Run, Target, Thrown, TurnResult, WorkerFacts,
+    script,
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord};
@@ -225,14 +225,14 @@ impl Run for RecordedRun {
         if let Some(effects) = self.pending_effects.take() {
             return TurnResult {
                 effects,
-                ..waiting()
+                ..TurnResult::waiting()
             };
         }
         let Some(inner) = &mut self.inner else {
-            return waiting();
+            return TurnResult::waiting();
         };
         if !self.runs.is_genuine(self.run, &input) {
-            return waiting();
+            return TurnResult::waiting();
         }
         let seed_and_id = self.runs.seeds.get(&(self.run, self.turns)).copied();
         let (seed, id) =
@@ -339,19 +339,5 @@ impl Run for RecordedRun {
 
     fn as_any(&self) -> &dyn Any {
         self
-    }
-}
-
-/// Returns the result of a turn without effects.
-fn waiting() -> TurnResult {
-    TurnResult {
-        end: End::Waiting,
-        effects: Vec::new(),
-        dropped: false,
-        late: false,
-        offers_again: false,
-        console: Vec::new(),
-        remarks: Remarks::default(),
-        instructions: 0,
     }
 }

@@ -9,8 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, End, Engine, Input, Program, Remarks, Run, Target, Thrown, TurnResult,
-    WorkerFacts, script,
+    Context, Effect, Engine, Input, Program, Run, Target, Thrown, TurnResult, WorkerFacts, script,
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord};
@@ -138,7 +137,7 @@ enum Kind {
 impl TestedRun {
     /// Turns the run into a stand-in. A reactive function releases the subscriptions whose numbers are in `reads`.
     fn become_stand_in(&mut self, address: &Address, reads: &Data) -> TurnResult {
-        let mut ran = waiting();
+        let mut ran = TurnResult::waiting();
         if let Kind::Script(_) = self.kind {
             let reads = reads.as_array().unwrap_or_default().iter();
             let numbers = reads.filter_map(|read| match read {
@@ -154,7 +153,7 @@ impl TestedRun {
     /// Handles a message for a worker that does not run in the test: forwards calls to the test and replies to the
     /// caller.
     fn forward(&self, address: &Address, input: Input<'_>) -> TurnResult {
-        let mut ran = waiting();
+        let mut ran = TurnResult::waiting();
         let (to, body, intent) = match input {
             Input::Message {
                 body,
@@ -283,19 +282,5 @@ impl Run for TestedRun {
 
     fn as_any(&self) -> &dyn Any {
         self
-    }
-}
-
-/// Returns the result of a turn without effects.
-fn waiting() -> TurnResult {
-    TurnResult {
-        end: End::Waiting,
-        effects: Vec::new(),
-        dropped: false,
-        late: false,
-        offers_again: false,
-        console: Vec::new(),
-        remarks: Remarks::default(),
-        instructions: 0,
     }
 }

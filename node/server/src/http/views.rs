@@ -90,14 +90,13 @@ pub(super) fn line(at: &SourceLine) -> LineView {
 
 /// Converts the result of a reactive function.
 pub fn reactive(source: &transport::Address, shown: &Data) -> ReactiveView {
-    let property_json =
-        |name| defined_property(shown, name).map(|data| JsonText::of(data.to_json()));
+    let json_of = |name| defined_property(shown, name).map(|data| JsonText::of(data.to_json()));
     let sources = shown.property("sources").and_then(Data::as_array);
     ReactiveView {
         name: source.name().to_owned(),
         key: key(source),
-        value: property_json("value"),
-        error: property_json("error"),
+        value: json_of("value"),
+        error: json_of("error"),
         sources: sources.into_iter().flatten().map(source_view).collect(),
     }
 }

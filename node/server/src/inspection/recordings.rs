@@ -468,8 +468,8 @@ fn children(recording: &Recording, gathered: &Gathered) -> Vec<Address> {
         .collect()
 }
 
-fn too_long(problem: &str) -> GatewayError {
+fn too_long(subject: &str) -> GatewayError {
     GatewayError::BadRequest(format!(
-        "{problem} exceed the limit of a recording; narrow the range with --from and --until"
+        "{subject} exceed the limit of a recording; narrow the range with --from and --until"
     ))
 }

@@ -12,7 +12,7 @@ use server::schedules;
 use vm::{BuildLimits, Program};
 
 use crate::arguments::{CheckArguments, Emit, Output};
-use crate::output;
+use crate::output::{self, count};
 use crate::sources::ScriptRoot;
 use report::DiagnosticReport;
 
@@ -99,13 +99,5 @@ fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<
 pub(super) fn print(rejected: &Rejected) {
     for diagnostic in rejected.rendered(output::colours()) {
         eprintln!("{diagnostic}\n");
-    }
-}
-
-fn count(number: usize, noun: &str) -> String {
-    if number == 1 {
-        format!("1 {noun}")
-    } else {
-        format!("{number} {noun}s")
     }
 }

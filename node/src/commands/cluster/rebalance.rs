@@ -53,9 +53,7 @@ fn await_done(client: &Client, rebalance: &mut RebalanceView) -> anyhow::Result<
 /// Counts the shards that the rebalance has yet to move.
 fn remaining(view: &ClusterView) -> u64 {
     let asked = view.shards.iter().filter_map(|shard| shard.asked.as_ref());
-    asked
-        .filter(|placement| placement.by == "rebalance")
-        .count() as u64
+    asked.filter(|one| one.by == "rebalance").count() as u64
 }
 
 fn show(rebalance: &RebalanceView) {

@@ -1,6 +1,6 @@
 //! Builds reactive functions and the sources that a worker can wait for.
 
-use super::expression::{Expr, Node};
+use super::expression::{Expr, Node, global};
 use super::names::is_worker_name;
 use super::operand::{Kind, Operand};
 
@@ -83,10 +83,6 @@ fn get(source: &str, arguments: Vec<Expr>) -> Expr {
 
 fn call(function: Expr, arguments: Vec<Expr>) -> Expr {
     Expr::of(Node::Call(function, arguments))
-}
-
-fn global(name: &str) -> Expr {
-    Expr::of(Node::Global(name.to_owned()))
 }
 
 /// Returns the address of a worker, service or reactive function.

@@ -278,6 +278,12 @@ pub async fn start_with(machines: &[Machine], config: impl Fn(u64) -> Config) ->
     nodes
 }
 
+/// Creates machines with the labels 1 to `count`.
+pub fn machines(network: &MemoryNetwork, count: u64) -> Vec<Machine> {
+    let machine = |label| Machine::new(network, label);
+    (1..=count).map(machine).collect()
+}
+
 /// Polls until `condition` holds.
 pub async fn eventually<F, Fut>(description: &str, mut condition: F)
 where

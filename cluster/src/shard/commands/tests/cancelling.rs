@@ -1,7 +1,7 @@
 //! Tests that a cancelled run undoes its sagas and does not continue.
 
-use super::next_runs::{emitted, replays, use_version_2};
-use super::scripts::{bench as old_bench, send_json};
+use super::next_runs::{emitted, replays, version_2_bench as bench};
+use super::scripts::send_json;
 use super::*;
 use crate::entries::outcome::Outcome;
 
@@ -13,12 +13,6 @@ export const Trip = act((self, { outbox }) => waitFor(m => m.go, () => saga(() =
   send(outbox, 'paid'),
 ]))), { key: m => 'a', restart: { attempts: 5 } });
 ";
-
-fn bench(script: &str) -> Bench {
-    let mut bench = old_bench(&[("test.js", script)]);
-    use_version_2(&mut bench);
-    bench
-}
 
 fn cancel(bench: &mut Bench, target: &str) -> Outcome {
     let (gateway, target) = (bench.gateway(), address(target));

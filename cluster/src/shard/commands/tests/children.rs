@@ -1,8 +1,8 @@
 //! Tests of children whose result is the reply to a call: across shards, and when the parent stops waiting.
 
 use super::calls::Pair;
-use super::next_runs::{emitted, replays, use_version_2};
-use super::scripts::{bench as old_bench, send_json};
+use super::next_runs::{emitted, replays, version_2_bench as bench};
+use super::scripts::send_json;
 use super::*;
 
 const ORDER: &str = "
@@ -45,12 +45,6 @@ const Part = act((self, { config, complete }) => complete(readState(config, n =>
 export const Holder = act(() => waitFor(m => m.n, m => forEach([1, 2, 3, 4, 5], () =>
   spawn(Part, readState(m, m => m.n), { result: () => waitFor(m => m.end) }), { concurrency: 5 })));
 ";
-
-fn bench(script: &str) -> Bench {
-    let mut bench = old_bench(&[("test.js", script)]);
-    use_version_2(&mut bench);
-    bench
-}
 
 #[test]
 fn results_come_from_other_shards_once_and_in_the_order_of_the_items() {

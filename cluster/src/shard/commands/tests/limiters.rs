@@ -3,8 +3,8 @@
 mod deadlocks;
 
 use super::calls::Pair;
-use super::next_runs::{emitted, replays, use_version_2};
-use super::scripts::{bench as old_bench, body, deploy, send_json};
+use super::next_runs::{emitted, replays, version_2_bench as bench};
+use super::scripts::{body, deploy, send_json};
 use super::*;
 use crate::entries::command::{ChannelAcked, Handshake};
 use crate::keys;
@@ -16,12 +16,6 @@ export const Job = act((self, { outbox, fail }) => waitFor(m => true, m => seque
 ])), { limit: { runs: 2, per: 'group' } });
 export const All = act((self, { outbox }) => sequence(() => [send(outbox, 'begins'), waitFor(m => m.end)]), { limit: { runs: 2 } });
 ";
-
-fn bench(script: &str) -> Bench {
-    let mut bench = old_bench(&[("test.js", script)]);
-    use_version_2(&mut bench);
-    bench
-}
 
 /// Returns those of the instances that the limiter has admitted.
 fn started<'a>(bench: &Bench, all: &[&'a str]) -> Vec<&'a str> {

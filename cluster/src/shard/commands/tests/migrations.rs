@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::next_runs::{emitted, replays, use_version_2};
-use super::scripts::{bench as old_bench, deploy, send_json, states};
+use super::next_runs::{emitted, replays, version_2_bench as bench};
+use super::scripts::{deploy, send_json, states};
 use super::*;
 use crate::engine::script;
 use crate::entries::command::Migrate;
@@ -58,12 +58,6 @@ fn migrate(bench: &mut Bench, name: &str, script: &str) -> u64 {
             return all;
         }
     }
-}
-
-fn bench(script: &str) -> Bench {
-    let mut bench = old_bench(&[("test.js", script)]);
-    use_version_2(&mut bench);
-    bench
 }
 
 #[test]

@@ -35,6 +35,10 @@ fn bench(sources: &[(&str, &str)]) -> Bench {
     bench
 }
 
+pub(super) fn version_2_bench(script: &str) -> Bench {
+    bench(&[("test.js", script)])
+}
+
 pub(super) fn use_version_2(bench: &mut Bench) {
     assert_eq!(bench.one(Command::SetSemantics(2)), Outcome::Done);
 }

@@ -4,10 +4,10 @@
 
 use vm::data::value::{HostRef, Value};
 use vm::error::Trap;
-use vm::source::Span;
 
 use super::super::arguments::Arguments;
 use super::super::tables::{Action, Kind, OperandSpec, RefSpec};
+use crate::syntax::parsed::contains;
 use crate::tree::FunctionId;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
@@ -134,10 +134,6 @@ fn is_two_step_literal<'p>(arguments: &Arguments<'_, '_, '_, 'p>, updater: &Valu
         .code
         .function(arguments.machine.heap.closure(*id).function());
     function.returns_function && contains(arguments.span, function.span)
-}
-
-fn contains(outer: Span, inner: Span) -> bool {
-    outer.start <= inner.start && inner.end <= outer.end
 }
 
 pub(super) fn read_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {

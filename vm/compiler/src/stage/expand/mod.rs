@@ -136,7 +136,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         span: Span,
     ) -> Expanded<Continuation> {
         let handle = self.stage.tables.borrow_mut().new_handle();
-        let value = self.stage.tables.borrow_mut().reference(refer(handle));
+        let value = handle_value(self.stage, refer(handle));
         let command =
             self.scoped(|expander| expander.command_of_factory(factory, &[value], span))?;
         Ok(Continuation {
@@ -367,4 +367,9 @@ fn value_text<'p>(value: &Value<'p>) -> String {
             None => "another value".to_owned(),
         },
     }
+}
+
+/// A ref to a handle.
+fn handle_value<'p>(stage: &Stage<'_, 'p>, spec: RefSpec) -> Value<'p> {
+    stage.tables.borrow_mut().reference(spec)
 }
