@@ -25,10 +25,6 @@ use crate::record::{Failure, KeptState, LabelsRecord, TurnInput};
 /// A loader of programs.
 pub trait Engine: Send + Sync {
     /// Decodes and verifies a program.
-    ///
-    /// # Errors
-    ///
-    /// Describes why the bytes are invalid.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String>;
 }
 
@@ -79,17 +75,9 @@ pub trait Program: Send + Sync {
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>>;
 
     /// Restores a run from a [`Run::snapshot`].
-    ///
-    /// # Errors
-    ///
-    /// Describes why the snapshot is invalid.
     fn resume(&self, snapshot: &[u8]) -> Result<Box<dyn Run>, String>;
 
     /// Prepares a migration of runs from another program to this one.
-    ///
-    /// # Errors
-    ///
-    /// Describes why the plan is invalid.
     fn migration(&self, _plan: &[u8]) -> Result<Box<dyn Migration>, String> {
         Err("this engine does not support migration".to_owned())
     }
@@ -99,10 +87,6 @@ pub trait Program: Send + Sync {
 pub trait Migration: Send {
     /// Migrates a run. If the run left the target program with its last step, `unconverted` is its snapshot from before
     /// that step.
-    ///
-    /// # Errors
-    ///
-    /// Describes why the run cannot be migrated.
     fn migrate(
         &self,
         run: &dyn Run,
@@ -406,17 +390,26 @@ impl Remarks {
 }
 
 impl TurnResult {
-    /// Returns the result of a turn that failed before it had any effect.
-    pub(crate) fn trapped(failure: Failure) -> TurnResult {
+    /// Returns the result of a turn that has no effects and leaves the run waiting.
+    #[must_use]
+    pub fn waiting() -> TurnResult {
         TurnResult {
-            end: End::Trapped(failure.into()),
+            end: End::Waiting,
             effects: Vec::new(),
             dropped: false,
             late: false,
             offers_again: false,
             console: Vec::new(),
-            instructions: 0,
             remarks: Remarks::default(),
+            instructions: 0,
+        }
+    }
+
+    /// Returns the result of a turn that failed before it had any effect.
+    pub(crate) fn trapped(failure: Failure) -> TurnResult {
+        TurnResult {
+            end: End::Trapped(failure.into()),
+            ..TurnResult::waiting()
         }
     }
 }

@@ -17,9 +17,6 @@ pub fn colours() -> bool {
 }
 
 /// Prints a value as indented JSON.
-///
-/// # Errors
-/// Fails if the value cannot be serialized.
 pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
     line(&indent::indented(&serde_json::to_string(value)?));
     Ok(())
@@ -96,6 +93,11 @@ pub fn error(error: &anyhow::Error) {
     for cause in error.chain().skip(1) {
         eprintln!("  caused by: {cause}");
     }
+}
+
+/// Formats a number with its noun: "1 test" or "2 tests".
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all, start_with, write};
+use crate::common::{
+    Machine, TIMEOUT, agree, config, eventually, machines, start_all, start_with, write,
+};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::disk::{Disk, Fill};
 use cluster_raft::{Groups, StartError};
@@ -10,12 +12,6 @@ use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 4;
-
-fn machines(network: &MemoryNetwork, count: u64) -> Vec<Machine> {
-    (1..=count)
-        .map(|label| Machine::new(network, label))
-        .collect()
-}
 
 fn leader<'a>(nodes: &[&'a Groups], shard: ShardId) -> Option<&'a Groups> {
     nodes.iter().find(|node| node.leads(shard)).copied()
@@ -179,14 +175,7 @@ async fn a_replica_that_missed_purged_entries_gets_a_snapshot() {
         config.timing.keep_entries = 4;
         config
     };
-    let starts = machines
-        .iter()
-        .map(|machine| machine.start(small(machine.label.0)));
-    let started = futures::future::join_all(starts).await;
-    let mut nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
-    for node in &nodes {
-        assert!(node.wait_ready(TIMEOUT).await);
-    }
+    let mut nodes = start_with(&machines, small).await;
     let late = nodes
         .iter()
         .position(|node| !node.leads(ShardId(0)))

@@ -35,6 +35,10 @@ fn bench(sources: &[(&str, &str)]) -> Bench {
     bench
 }
 
+pub(super) fn version_2_bench(script: &str) -> Bench {
+    bench(&[("test.js", script)])
+}
+
 pub(super) fn use_version_2(bench: &mut Bench) {
     assert_eq!(bench.one(Command::SetSemantics(2)), Outcome::Done);
 }
@@ -398,14 +402,8 @@ export const Large = act(() => withState(() => [], all => whileLoop(() => waitFo
         bench.one(Command::SetSemantics(vm::semantics::LATEST)),
         Outcome::Done
     );
-    let (gateway, to) = (bench.gateway(), address("Large/a"));
     let config = vm::Data::array(vec![vm::Data::Number(0.1); 900_000]).unwrap();
-    receipt(bench.one(Command::Start(StartRequest {
-        gateway,
-        to,
-        config: Some(Body::from_data(config)),
-        message: None,
-    })));
+    receipt(bench.start_with("Large/a", Some(Body::from_data(config))));
     send_json(&mut bench, "Large/a", r#"{ "n": 1040000 }"#);
     receipt(restart(&mut bench, "Large/a"));
     send_json(&mut bench, "Large/a", r#"{ "n": 2 }"#);
