@@ -5,7 +5,7 @@
 use std::fs::File;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -84,25 +84,8 @@ impl Node {
             None => Arc::new(NoSpans),
         };
         let (leaving, left) = watch::channel(false);
-        let served = Arc::new(OnceLock::new());
-        let counts = sink.as_ref().map(|sink| sink.counts());
-        let startup = Startup::default();
-        let context = Context {
-            cluster: config.cluster.clone(),
-            startup: startup.clone(),
-            components: Arc::clone(&served),
-            subscriptions: Arc::default(),
-            leaving: left,
-            spans: counts,
-            request_latencies: RequestLatencies::default(),
-            large_bodies: Context::large_bodies(),
-            hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
-            access: access(config, http)?,
-            encryption: match &config.secrets {
-                Some(directory) => Some(Encryption::open(directory)?),
-                None => None,
-            },
-        };
+        let context = http_context(config, http, left, sink.as_deref())?;
+        let (served, startup) = (Arc::clone(&context.components), context.startup.clone());
         let allowed = AllowList::new(&config.http_allow)?;
         let egress = Arc::new(EgressPolicy::new(allowed, context.access.clone()));
         let problems = context.problem_source(&config.data.join("state"));
@@ -216,6 +199,31 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     }
     tracing::warn!(%http, "this node is unsecured: every client that can reach it has full access");
     Ok(None)
+}
+
+fn http_context(
+    config: &Config,
+    http: SocketAddr,
+    leaving: watch::Receiver<bool>,
+    sink: Option<&OtlpSink>,
+) -> anyhow::Result<Context> {
+    Ok(Context {
+        cluster: config.cluster.clone(),
+        startup: Startup::default(),
+        components: Arc::default(),
+        subscriptions: Arc::default(),
+        leaving,
+        spans: sink.map(OtlpSink::counts),
+        request_latencies: RequestLatencies::default(),
+        large_bodies: Context::large_bodies(),
+        hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
+        access: access(config, http)?,
+        encryption: config
+            .secrets
+            .as_deref()
+            .map(Encryption::open)
+            .transpose()?,
+    })
 }
 
 fn ports(

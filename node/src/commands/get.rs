@@ -21,22 +21,7 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     }
     output::line(&format!("instance  {}/{}", view.name, view.key));
     output::line(&format!("status    {}", view.status));
-    if let Some(deadlock) = &view.deadlock {
-        output::line(&format!("deadlock  {deadlock}"));
-    }
-    if let Some(at) = &view.waits_at {
-        output::line(&format!("waits at  {}:{}  {}", at.file, at.line, at.text));
-    }
-    if view.waits_for == ["limit"] {
-        output::line(
-            "waits for a free slot: the worker's `limit` option allows no more runs right now",
-        );
-    } else if !view.waits_for.is_empty() {
-        output::line(&format!("waits for {}", view.waits_for.join(", ")));
-    }
-    if let Some(until_ms) = view.waits_until_ms {
-        output::line(&format!("until     {}", timestamps::iso(until_ms)));
-    }
+    print_wait(&view);
     super::calls::listing::print(&view.calls);
     if view.undoes {
         output::line("undoing   the completed steps of a saga");
@@ -77,6 +62,25 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line(&format!("error     {}", failure(error)));
     }
     Ok(())
+}
+
+fn print_wait(view: &InstanceView) {
+    if let Some(deadlock) = &view.deadlock {
+        output::line(&format!("deadlock  {deadlock}"));
+    }
+    if let Some(at) = &view.waits_at {
+        output::line(&format!("waits at  {}:{}  {}", at.file, at.line, at.text));
+    }
+    if view.waits_for == ["limit"] {
+        output::line(
+            "waits for a free slot: the worker's `limit` option allows no more runs right now",
+        );
+    } else if !view.waits_for.is_empty() {
+        output::line(&format!("waits for {}", view.waits_for.join(", ")));
+    }
+    if let Some(until_ms) = view.waits_until_ms {
+        output::line(&format!("until     {}", timestamps::iso(until_ms)));
+    }
 }
 
 /// Prints a warning for each side effect that the run left unresolved.

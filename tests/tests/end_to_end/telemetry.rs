@@ -84,6 +84,17 @@ fn the_nodes_own_work_is_traced() {
         Some(&*bytes)
     );
 
+    assert_snapshots_are_traced(&jaeger, &mut cluster, leader);
+
+    let target = json!({ "to": cluster.nodes[(leader + 2) % 3].name });
+    http.post("/v1/cluster/shards/0/transfer", &target)
+        .expect(200);
+    let moved = operation(&jaeger, "shard.move").1;
+    assert_eq!(moved.tag("troupe.shard"), Some("0"));
+}
+
+fn assert_snapshots_are_traced(jaeger: &Jaeger, cluster: &mut Cluster, leader: usize) {
+    let http = cluster.nodes[leader].http();
     // More than 64 MiB of payloads make the leader purge its log, so the stopped follower needs a snapshot.
     let follower = (leader + 1) % 3;
     cluster.nodes[follower].kill();
@@ -96,20 +107,14 @@ fn the_nodes_own_work_is_traced() {
         (sample(&http.get("/metrics").text, "troupe_payloads_removed_total")? > 0.0).then_some(())
     });
     assert_eq!(
-        operation(&jaeger, "snapshot.build").1.tag("troupe.shard"),
+        operation(jaeger, "snapshot.build").1.tag("troupe.shard"),
         Some("0")
     );
     cluster.nodes[follower].start();
-    let sent = operation(&jaeger, "snapshot.send").1;
-    let installed = operation(&jaeger, "snapshot.install").1;
+    let sent = operation(jaeger, "snapshot.send").1;
+    let installed = operation(jaeger, "snapshot.install").1;
     assert_ne!(sent.instance, installed.instance);
     assert_eq!(sent.tag("troupe.to"), installed.tag("troupe.to"));
-
-    let target = json!({ "to": cluster.nodes[(leader + 2) % 3].name });
-    http.post("/v1/cluster/shards/0/transfer", &target)
-        .expect(200);
-    let moved = operation(&jaeger, "shard.move").1;
-    assert_eq!(moved.tag("troupe.shard"), Some("0"));
 }
 
 /// Returns the value of one time series in the Prometheus text format.

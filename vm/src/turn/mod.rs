@@ -346,12 +346,8 @@ pub(crate) fn turn_by(
             None => run_all(&mut run),
         });
         let end = end.and_then(|end| run.conclude(end));
-        (
-            end,
-            run.last_state.take(),
-            run.finish(),
-            run.needs_saga_tracking,
-        )
+        let last_state = run.last_state.take();
+        (end, last_state, run.finish(), run.needs_saga_tracking)
     };
     program.pool.give_back(memory);
     let end = match end {

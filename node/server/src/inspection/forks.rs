@@ -91,37 +91,32 @@ impl Inspection {
         let shard = self.gateway.shard_of(address)?;
         let step = self.step_at(address, when).await?;
         let steps = self.history(shard, address, step, 1).await?;
-        let taken = StepTime {
+        let query = StepTime {
             address: address.clone(),
             step,
         };
         let at = self
             .gateway
-            .query_shard(shard, taken, Consistency::Linearisable)
-            .await?;
-        let (Some((_, record)), Some(at)) = (steps.first(), at) else {
+            .query_shard(shard, query, Consistency::Linearisable);
+        let (Some((_, record)), Some(at)) = (steps.first(), at.await?) else {
             let detail = format!("step {step} of {address} is not retained");
             return Err(GatewayError::NotFound(detail));
         };
         let at_ms = record.time_ms;
         let for_ms = changes.for_ms.min(FOR_MS_MAX);
+        let shortened = (changes.for_ms > for_ms).then(|| "the fork stops after 30 days".into());
         let mut cut = Cut {
             at_ms,
             until_ms: at_ms.saturating_add(for_ms),
-            warnings: BTreeSet::new(),
+            warnings: BTreeSet::from_iter(shortened),
             at,
             processed: BTreeMap::from([(record.stamp.id, true)]),
         };
-        if changes.for_ms > for_ms {
-            cut.warnings
-                .insert("the fork stops after 30 days".to_owned());
-        }
         let own = self.reconstruct(address, Some(step), &mut cut).await?;
-        let own = own.filter(|own| own.worker.is_some()).ok_or_else(|| {
-            GatewayError::NotFound(format!(
-                "cannot fork {address} at step {step}: its run has ended"
-            ))
-        })?;
+        let Some(own) = own.filter(|own| own.worker.is_some()) else {
+            let detail = format!("cannot fork {address} at step {step}: its run has ended");
+            return Err(GatewayError::NotFound(detail));
+        };
         let mut changed = own.clone();
         change(&mut changed, &changes)?;
         let mut forking = ForkSetup {
