@@ -24,13 +24,13 @@ pub type BusFuture<'a, T> = BoxFuture<'a, Result<T, BusError>>;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BusError {
     /// The subject has no subscriber. The request was not processed.
-    #[error("nobody listens to {subject}")]
+    #[error("no subscriber on {subject}")]
     NoResponders {
         /// The subject of the request.
         subject: Subject,
     },
     /// No reply arrived in time. The request may or may not have been processed.
-    #[error("no answer from {subject} within {} ms", deadline.as_millis())]
+    #[error("no reply from {subject} within {} ms", deadline.as_millis())]
     Deadline {
         /// The subject of the request.
         subject: Subject,
@@ -41,7 +41,7 @@ pub enum BusError {
     #[error("there is no connection to the bus")]
     Disconnected,
     /// The message exceeds the size limit. Nothing was sent.
-    #[error("the message has {bytes} bytes, the bus takes at most {max}")]
+    #[error("the message has {bytes} bytes, but the bus accepts at most {max}")]
     TooLarge {
         /// Size of payload and headers in bytes.
         bytes: usize,
@@ -49,7 +49,7 @@ pub enum BusError {
         max: usize,
     },
     /// The message to reply to has no reply subject.
-    #[error("the message on {subject} asks for no answer")]
+    #[error("the message on {subject} has no reply subject")]
     NoReply {
         /// The subject of that message.
         subject: Subject,

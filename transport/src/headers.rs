@@ -34,7 +34,7 @@ pub enum HeaderError {
     #[error("a message has at most {HEADERS_MAX} headers")]
     TooMany,
     /// A name is empty, too long, or contains a colon or anything but visible ASCII.
-    #[error("{name:?} is no name of a header")]
+    #[error("{name:?} is not a valid header name")]
     Name {
         /// The name, as given.
         name: String,

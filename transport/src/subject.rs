@@ -30,7 +30,7 @@ pub enum SubjectError {
     },
     /// A wildcard is misplaced.
     #[error(
-        "{text:?}: a '*' stands alone in its token, a '>' alone in the last, and neither in a subject to publish to"
+        "{text:?}: misplaced wildcard; '*' must be a whole token, '>' the whole last token, and messages cannot be published to either"
     )]
     Wildcard {
         /// The invalid string.

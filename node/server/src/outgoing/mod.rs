@@ -204,7 +204,7 @@ async fn read(
 
 fn header_name(name: &str) -> Result<HeaderName, HttpError> {
     HeaderName::from_bytes(name.as_bytes())
-        .map_err(|_| HttpError::Request(format!("`{name}` is no name of a header")))
+        .map_err(|_| HttpError::Request(format!("`{name}` is not a valid header name")))
 }
 
 /// Validates and converts the method and headers.
@@ -213,12 +213,12 @@ fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)
     let method = method
         .ok()
         .filter(|method| *method != Method::CONNECT)
-        .ok_or_else(|| HttpError::Request(format!("`{}` is no method", request.method)))?;
+        .ok_or_else(|| HttpError::Request(format!("`{}` is not an HTTP method", request.method)))?;
     let mut headers = Vec::with_capacity(request.headers.len());
     for (name, value) in &request.headers {
         let named = header_name(name)?;
         let value = HeaderValue::from_str(value).map_err(|_| {
-            HttpError::Request(format!("the value of the header `{name}` cannot be one"))
+            HttpError::Request(format!("invalid value for the header `{name}`"))
         })?;
         headers.push((named, value));
     }

@@ -69,14 +69,14 @@ impl EgressPolicy {
         let policy = rules.policy(namespace.as_str()).ok_or_else(unknown)?;
         let hosts = policy.secrets.get(&header.secret).ok_or_else(unknown)?;
         if hosts.allows(url).is_none() {
-            return Err(refused("it belongs to other hosts"));
+            return Err(refused("it is restricted to other hosts"));
         }
         if url.scheme() != "https" && !is_this_machine(url) {
             return Err(refused("the connection is not encrypted"));
         }
         let text = access.secret(&header.secret).ok_or_else(unknown)?;
         let value = HeaderValue::from_str(&format!("{}{text}", header.prefix));
-        let mut value = value.map_err(|_| refused("it cannot stand in a header"))?;
+        let mut value = value.map_err(|_| refused("its value is not valid in a header"))?;
         value.set_sensitive(true);
         Ok(Secret { text, value })
     }

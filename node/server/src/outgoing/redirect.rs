@@ -67,7 +67,7 @@ impl Hop {
 /// Parses and validates a request URL.
 pub(super) fn parse(text: &str) -> Result<Url, HttpError> {
     let url = Url::parse(text)
-        .map_err(|error| HttpError::Request(format!("`{text}` is no absolute URL: {error}")))?;
+        .map_err(|error| HttpError::Request(format!("`{text}` is not an absolute URL: {error}")))?;
     usable(url).map_err(HttpError::Request)
 }
 
@@ -92,7 +92,7 @@ pub(super) fn next(from: &Url, response: &Response<Incoming>) -> Result<Option<U
     let Some(location) = response.headers().get("location") else {
         return Ok(None);
     };
-    let bad = |why: String| HttpError::Redirect(format!("{from} redirects to nowhere: {why}"));
+    let bad = |why: String| HttpError::Redirect(format!("{from} returned an invalid redirect: {why}"));
     let text = location.to_str().map_err(|error| bad(error.to_string()))?;
     let url = from.join(text).map_err(|error| bad(error.to_string()))?;
     usable(url).map(Some).map_err(bad)
