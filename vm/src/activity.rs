@@ -8,7 +8,7 @@ use crate::worker::{Branch, Wait, Worker};
 /// A summary of the waits of all branches of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Activity {
-    /// Whether it has work in progress that ends without a message: a wait for a slot of its `limit`, a child, a call
+    /// Whether the run has work in progress that ends without a new message: a wait for a `limit` slot, a child, a call
     /// with a timeout, a delay, a debounce, a retry backoff, or the undos of a saga.
     pub is_working: bool,
     /// The timers of delays between the iterations of a `whileLoop`, as in a heartbeat. Such a loop may never end.

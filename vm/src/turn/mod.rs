@@ -1,7 +1,8 @@
-//! Runs one turn: a run processes one input until it waits again.
+//! Runs one turn, in which a run processes one input until it waits again.
 //!
-//! A turn is deterministic and atomic. If it traps, the run is unchanged and no effects are returned. The host stores
-//! the run, performs the effects, and handles delivery, restarts and dead letters.
+//! A turn is deterministic and atomic. After an uncaught script error (a trap), the run is unchanged and has no
+//! effects. The host (the caller of this crate) stores the run, performs the effects, and handles restarts and dead
+//! letters.
 
 pub(crate) mod control;
 pub(crate) mod functions;
@@ -33,20 +34,20 @@ pub enum Input {
     Start {
         /// The value of `config`.
         config: Data,
-        /// The destination of its output. Without one, the run is a root and the host publishes its output.
+        /// The recipient of the run's output. With `None`, the run has no parent and the host publishes its output.
         outbox: Option<Address>,
     },
-    /// The first input of a run that follows a failed one. Each `withState` that it enters before its first wait gets
-    /// the inherited value instead of its initial one.
+    /// The first input of a run that replaces a failed run. Each `withState` block entered before the first wait starts
+    /// with its value from the failed run instead of its initial value.
     Restart {
         /// The value of `config`.
         config: Data,
-        /// The destination of its output.
+        /// The recipient of the run's output, as in `Start`.
         outbox: Option<Address>,
         /// The states of the previous run, from [`Worker::kept_states`].
         states: Vec<KeptState>,
     },
-    /// A message from its mailbox.
+    /// A message from the instance's mailbox.
     Message {
         /// The message.
         body: Data,
@@ -75,7 +76,7 @@ pub enum Input {
         watch: CallId,
         /// The encoded update.
         body: Data,
-        /// The step of the source that produced it.
+        /// The source's step number when it produced the update.
         version: u64,
         /// The source.
         source: Option<Address>,
@@ -102,7 +103,7 @@ pub struct TurnContext<'a> {
     pub seed: [u8; 16],
     /// The resource limits.
     pub limits: &'a Limits,
-    /// The id of the input, from which idempotency keys derive. It is `None` under semantics without keys.
+    /// The id of the input, from which idempotency keys derive. `None` under semantics version 1, which has no keys.
     pub input: Option<[u8; 16]>,
     /// The [semantics version](crate::semantics) in effect.
     pub semantics: u32,
@@ -111,7 +112,7 @@ pub struct TurnContext<'a> {
 /// The result of a turn.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Turn {
-    /// How it ended.
+    /// How the turn ended.
     pub outcome: Outcome,
     /// The effects for the host to perform, in execution order. Empty after a trap.
     pub effects: Vec<Effect>,
@@ -123,12 +124,12 @@ pub struct Turn {
     pub retries_deferred: bool,
     /// The last value of the outermost state, if the worker has labels and the turn left that state's block.
     pub last_state: Option<Data>,
-    /// Whether the run now stores saga records that semantics before version 4 would not, even if the effects are the
-    /// same. History records this, so that a replay applies the rules that were in effect.
+    /// Whether the run now stores saga records that exist only from semantics version 4. The effects alone may not
+    /// reveal this, so history records it, and a replay of the turn can apply the same rules.
     pub needs_saga_tracking: bool,
 }
 
-/// The notes of a turn. There is rarely more than one.
+/// The additional history entries of a turn. There is rarely more than one.
 pub type Notes = SmallVec<[Note; 1]>;
 
 /// How a turn ended.
@@ -184,17 +185,17 @@ pub enum Effect {
     },
     /// Start a child.
     Spawn {
-        /// Its address, derived within the turn.
+        /// The child's address, which is already known during the turn.
         child: Address,
         /// The name of its worker in the same program.
         worker: String,
         /// Its `config`.
         config: Data,
-        /// Its outbox: the parent, or the address that was given as `config`.
+        /// The recipient of the child's output: the parent, or the address that was passed in place of `config`.
         outbox: Option<Address>,
-        /// Whether the parent is notified when it ends.
+        /// Whether the parent is notified when the child ends.
         watch: bool,
-        /// The parent's call to which the child's result is the reply.
+        /// The parent's call that receives the child's result, if the parent awaits the result.
         call: Option<CallId>,
     },
     /// Kill an instance.
@@ -227,7 +228,7 @@ pub enum Effect {
         watch: u64,
         /// The source.
         to: Address,
-        /// The part to read; see [`Part::requested`].
+        /// Selects the result or named state to subscribe to; see [`Part::requested`].
         request: Data,
     },
     /// Cancel a subscription.
@@ -245,7 +246,7 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// Returns the call of the child that this effect abandons, if any.
+    /// If this effect cancels a child, returns the call that awaited the child's result.
     fn abandoned_child(&self) -> Option<CallId> {
         match self {
             Effect::Send {
@@ -267,7 +268,7 @@ impl Effect {
         )
     }
 
-    /// Returns whether it starts or releases a timer or subscription, or withdraws a call.
+    /// Returns whether the effect starts or cancels a timer or subscription, or withdraws a call.
     fn affects_waits(&self) -> bool {
         matches!(
             self,
@@ -364,7 +365,7 @@ pub(crate) fn turn_by(
         return without_effects(Outcome::Deferred, used);
     }
     if let End::Failed(error) = &end {
-        // Before version 3, a cancelled run did not withdraw its calls.
+        // Before semantics version 3, a cancelled run did not withdraw its pending calls.
         let is_over = crate::semantics::undoes_abandoned_branches(context.semantics)
             && error.code == CANCELLED;
         let restarts = definition.options.restart.policy == RestartPolicy::OnFailure && !is_over;
@@ -420,7 +421,6 @@ fn keep_waits(effects: &mut Vec<Effect>, (worker, after): (&Worker, &[Branch]), 
     }
 }
 
-/// Returns a turn that changed nothing.
 fn without_effects(outcome: Outcome, used: Used) -> Turn {
     Turn {
         outcome,

@@ -13,9 +13,9 @@ const COMMANDS_MAX: usize = 1000;
 /// A command that a turn executed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
-    /// Its source offset, for [`crate::Sources::locate`].
+    /// The command's source offset, for [`crate::Sources::locate`].
     pub offset: u32,
-    /// The values of the open `withState` blocks after it, outermost first.
+    /// The values of the open `withState` blocks after the command ran, outermost first.
     pub states: Vec<Data>,
 }
 

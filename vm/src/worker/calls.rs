@@ -28,8 +28,8 @@ impl CallId {
     /// Set once the callee has replied. It occurs only in the callee's state.
     const ANSWERED: u64 = 1 << 60;
 
-    /// Adds flags to a call number. They travel with the request and the reply, so the callee deduplicates only calls
-    /// that can be retried, and other calls cost nothing extra.
+    /// Adds flags to a call number. The flags travel with the request, so the callee needs to deduplicate only the
+    /// calls that can be retried.
     pub(crate) const fn with_flags(number: u64, is_retried: bool, handles_errors: bool) -> u64 {
         match (is_retried, handles_errors) {
             (true, _) => number | CallId::RETRIED | CallId::HANDLES_ERRORS,
@@ -49,13 +49,12 @@ impl CallId {
         self.has(CallId::RETRIED)
     }
 
-    /// Returns whether the caller is to be notified of a missing reply, even if one could still come later.
+    /// Returns whether the caller handles errors, and so is notified of a missing reply even if one may still come.
     #[must_use]
     pub const fn handles_errors(self) -> bool {
         self.has(CallId::HANDLES_ERRORS)
     }
 
-    /// Returns whether the callee has replied.
     pub(crate) const fn is_answered(self) -> bool {
         self.has(CallId::ANSWERED)
     }
@@ -64,7 +63,6 @@ impl CallId {
         self.number & flag != 0 && self.client_message().is_none()
     }
 
-    /// Returns the id with the `ANSWERED` flag.
     pub(crate) const fn answered(self) -> CallId {
         CallId {
             run: self.run,
@@ -83,7 +81,7 @@ impl CallId {
         }
     }
 
-    /// Returns the id that represents the client of a message, which may be waiting for a reply.
+    /// Returns a call id that stands for the external client that sent `message` and may be waiting for a reply.
     #[must_use]
     pub const fn of_client(message: [u8; 16]) -> CallId {
         CallId {
@@ -92,7 +90,7 @@ impl CallId {
         }
     }
 
-    /// Returns the id of the message if this id represents its client.
+    /// Returns the message id from which `of_client` created this call id, if it did.
     pub(crate) const fn client_message(self) -> Option<[u8; 16]> {
         match self.number {
             u64::MAX => Some(self.run),
@@ -143,15 +141,15 @@ pub enum Intent {
     Ask(CallId),
     /// The reply to a call.
     Answer(CallId),
-    /// Subscribes to the part of a source that the body names.
+    /// A subscription to the result or named state that the message body specifies.
     Subscribe(CallId),
     /// Cancels a subscription.
     Unsubscribe(CallId),
     /// An update from a source, with the source's step number.
     Emit(CallId, u64),
-    /// A one-way message that may be for a service.
+    /// A one-way message with an idempotency key, because its target may be a service.
     Step(StepKey),
-    /// A call that may be for a service.
+    /// A call with request options, because its target may be a service.
     Request(CallId, RequestOptions),
     /// Withdraws a call, whose reply is no longer awaited.
     Withdraw(CallId),
@@ -163,7 +161,7 @@ pub enum Intent {
     Report,
     /// A one-way message for an existing run. It never starts one.
     Existing,
-    /// A `Tell`, or an `Ask` with its call, that has already started a run and must not start another.
+    /// A `Tell` (without a call id) or an `Ask` that has already started one run and must not start another.
     Began(Option<CallId>),
 }
 
@@ -218,7 +216,7 @@ pub enum Target {
 /// The prefix of an outbox address. No worker or service name has it.
 pub const OUTBOX_PREFIX: &str = "outbox:";
 
-/// Returns the address of a root instance's outbox. A message to it is published as that instance's output.
+/// Returns the outbox address of an instance without a parent. Messages sent there are published as its output.
 pub fn outbox_of(root: &Address) -> Address {
     Address {
         name: format!("{OUTBOX_PREFIX}{}", root.name),
@@ -226,10 +224,10 @@ pub fn outbox_of(root: &Address) -> Address {
     }
 }
 
-/// The key prefix of a limiter, at which the runs of a worker wait for permission to start.
+/// The instance key prefix of a limiter, which enforces a worker's `limit` option by admitting its runs.
 pub const LIMITER_PREFIX: &str = "~limit:";
 
-/// Returns the address of the limiter of an instance's worker.
+/// Returns the address of the limiter that enforces the `limit` option of this instance's worker.
 pub(crate) fn limiter_of(instance: &Address) -> Address {
     let key = format!("{LIMITER_PREFIX}{}", instance.name);
     Address::keyed(instance.name.clone(), key)

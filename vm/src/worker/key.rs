@@ -1,4 +1,4 @@
-//! Instance keys, from script values and for spawned children.
+//! Creates instance keys, either from script values or for spawned children.
 
 use crate::data::{Data, describe};
 use crate::error::ScriptError;

@@ -1,7 +1,7 @@
 //! The state of a run between turns: a plain value that can be stored, migrated and resumed.
 //!
-//! Its size depends on the blocks that are open at its wait, never on its age. The host manages its mailbox, history
-//! and restarts.
+//! Its size depends on the blocks that are currently open, not on how long the run has existed. The mailbox, history
+//! and restarts are managed by the host (the caller of this crate).
 
 mod calls;
 mod key;
@@ -85,18 +85,18 @@ pub struct Worker {
     /// The number of calls and subscriptions, which is the next one's number.
     pub(crate) calls: u64,
     pub(crate) step: u64,
-    /// The instructions whose step ids differ from their indices after a migration, with those ids. Sorted.
+    /// Sorted pairs of an instruction index and its id in idempotency keys, if a migration has made the two differ.
     pub(crate) step_ids: Vec<(u32, u32)>,
     /// `None` unless a saga has undone steps or left some unresolved.
     pub(crate) sagas: Option<Box<SagaRecords>>,
 }
 
-/// A run's records of its side effects, other than the undos of its sagas.
+/// The saga steps that a run has undone, and the side effects that it has left unresolved.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SagaRecords {
     pub(crate) renewals: Renewals,
     pub(crate) unresolved: Vec<Unresolved>,
-    /// Whether a migration has changed a request that the run had sent, so that its key cannot be derived again.
+    /// Whether a migration changed an already sent request, so that its idempotency key cannot be derived again.
     pub(crate) has_lost_keys: bool,
 }
 
@@ -117,18 +117,18 @@ pub(crate) struct Branch {
     pub(crate) instruction: u32,
     /// The blocks that it has entered and not left, outermost first.
     pub(crate) frames: SmallVec<[BlockIndex; 4]>,
-    /// One value for each open block that has a handle.
+    /// One value for each open block that holds one, such as a state or a received message.
     pub(crate) stack: Vec<Slot>,
     pub(crate) wait: Wait,
     /// The undos of its open sagas in recording order, so those of an inner saga follow those of an outer one.
     pub(crate) undos: Vec<Undo>,
     /// The index of its parent branch, which precedes it.
     pub(crate) parent: Option<u32>,
-    /// Snapshots encode this separately, after all branches.
+    /// The state from which idempotency keys derive. Snapshots encode it separately, after all branches.
     #[serde(skip)]
     pub(crate) requests: RequestTracker,
-    /// The cancelled children that must end before it continues, with the numbers of their calls. Snapshots store them
-    /// in their extension.
+    /// The cancelled children that must end before this branch continues, each with the number of the call that awaited
+    /// its result. Snapshots store them in `Extension`.
     #[serde(skip)]
     pub(crate) cancelled: Vec<(u64, Address)>,
 }
@@ -149,7 +149,6 @@ impl Clone for Branch {
     }
 }
 
-/// Copies a slice into a vector with one spare slot.
 fn with_spare_slot<T: Clone>(items: &[T]) -> Vec<T> {
     let mut copy = Vec::with_capacity(items.len() + 1);
     copy.extend_from_slice(items);
@@ -157,7 +156,7 @@ fn with_spare_slot<T: Clone>(items: &[T]) -> Vec<T> {
 }
 
 impl Branch {
-    /// Returns the bytes that it counts towards the state size limit.
+    /// Returns the size of the branch, as counted towards the state size limit.
     pub(crate) fn state_bytes(&self) -> u64 {
         let undos = self.undos.last().map_or(0, |undo| undo.total_bytes);
         let slots = self.stack.iter();
@@ -186,9 +185,9 @@ pub(crate) enum Wait {
     Value { watch: u64, timer: Option<u64> },
     /// An update from any source of a reactive function.
     Sources(Box<ReactiveState>),
-    /// The undos of the child branches that it has abandoned. It then performs this exit.
+    /// The end of the undos of its abandoned child branches. The branch then performs this postponed exit.
     AbandonedBranches(Box<PendingExit>),
-    /// Its turn to run its undos, because it was abandoned.
+    /// The branch was abandoned, and waits until it is next in line to run its undos.
     Abandoned,
     /// The end of its cancelled children. The run then ends with this result or failure.
     Ending(Box<PendingExit>),
@@ -197,7 +196,7 @@ pub(crate) enum Wait {
 /// An exit that a branch postpones until its abandoned descendants have run their undos.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum PendingExit {
-    /// Continue at the join, because a race has ended.
+    /// Continue after the `race`, which has ended.
     Join,
     Exit(BlockIndex),
     /// Start the next iteration of a loop.
@@ -231,7 +230,7 @@ pub(crate) struct CallRequest {
 }
 
 impl Wait {
-    /// Returns whether an input can end the wait directly.
+    /// Returns whether the branch waits for a turn input, such as a message or timer, rather than for other branches.
     pub(crate) fn is_for_input(&self) -> bool {
         !matches!(
             self,
@@ -314,12 +313,12 @@ pub(crate) enum Slot {
         call: u64,
         end: Option<Data>,
     },
-    /// Only in an undo: a reference to the value at the same position in an earlier undo of the branch.
+    /// Used only in recorded undos, to avoid a copy: refers to the value at the same position in an earlier undo.
     Shared {
         undo: u32,
         /// For a loop: the index of the current item.
         item: u32,
-        /// Whether it is a state that has changed since. The undo does not read it.
+        /// Whether the referenced state value is outdated. This is allowed only if the undo does not read it.
         is_stale: bool,
     },
 }
@@ -353,7 +352,7 @@ impl Slot {
         }
     }
 
-    /// Returns the bytes that it counts towards the state size limit.
+    /// Returns the size of the value, as counted towards the state size limit.
     pub(crate) fn state_bytes(&self) -> u64 {
         match self {
             Slot::State(value) | Slot::Items { items: value, .. } | Slot::Item { value, .. } => {
@@ -396,7 +395,6 @@ pub(crate) fn awaited(branches: &[Branch]) -> impl Iterator<Item = (u64, &Addres
     slots.filter_map(Slot::awaited)
 }
 
-/// Returns the item at an index of an array.
 pub(crate) fn item_of(items: &Data, at: u32) -> Option<&Data> {
     match items {
         Data::Array(array) => array.items().get(at as usize),
@@ -407,13 +405,13 @@ pub(crate) fn item_of(items: &Data, at: u32) -> Option<&Data> {
 /// The counters of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Children.
+    /// The number of children spawned.
     pub spawns: u64,
-    /// Timers.
+    /// The number of timers set.
     pub timers: u64,
-    /// Calls.
+    /// The number of calls and subscriptions made.
     pub calls: u64,
-    /// Turns.
+    /// The number of turns executed.
     pub turns: u64,
 }
 
@@ -454,27 +452,27 @@ impl Worker {
         })
     }
 
-    /// Returns its address and run id.
+    /// Returns the run's address and id.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// Returns the name of its worker.
+    /// Returns the name of the run's worker.
     pub fn name(&self) -> &str {
         &self.identity.address.name
     }
 
-    /// Returns its lifecycle phase.
+    /// Returns the run's lifecycle phase.
     pub fn phase(&self) -> Phase {
         self.phase
     }
 
-    /// Returns the `config` with which it was started.
+    /// Returns the `config` with which the run was started.
     pub fn config(&self) -> &Data {
         &self.config
     }
 
-    /// Returns the destination of its output, or `None` for a root instance, whose output the host publishes.
+    /// Returns the recipient of the run's output, or `None` if the run has no parent and the host publishes its output.
     pub fn outbox(&self) -> Option<&Address> {
         self.outbox.as_ref()
     }
@@ -499,13 +497,13 @@ impl Worker {
         (undos.sum::<usize>() + begun.count(), self.spawns)
     }
 
-    /// Returns the children whose results it awaits. They are cancelled when it ends.
+    /// Returns the children whose results the run awaits. They are cancelled when the run ends.
     pub fn awaited_children(&self) -> Vec<Address> {
         let children = awaited(&self.branches);
         children.map(|(_, child)| child.clone()).collect()
     }
 
-    /// Returns whether it is waiting for a slot under its worker's `limit`.
+    /// Returns whether the run is waiting for a slot under its worker's `limit` option.
     pub fn waits_for_slot(&self, program: &Program) -> bool {
         let code = program
             .definition(self.definition)
@@ -522,21 +520,21 @@ impl Worker {
         matches!(target, Some(Operand::Limiter)) && matches!(branch.wait, Wait::Reply { .. })
     }
 
-    /// Returns whether it is undoing the steps of a saga, or waits for a cancelled child that is.
+    /// Returns whether the run is undoing the steps of a saga, or is waiting for a cancelled child to do so.
     pub fn undoes(&self) -> bool {
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(|slot| matches!(slot, Slot::Saga { failure: Some(_) }))
             || self.cancelled_children().next().is_some()
     }
 
-    /// Iterates over the cancelled children that it waits for, with the numbers of their calls.
+    /// Iterates over the cancelled children that the run waits for, with the numbers of their calls.
     pub(crate) fn cancelled_children(&self) -> impl Iterator<Item = (u64, &Address)> {
         let cancelled = self.branches.iter().flat_map(|branch| &branch.cancelled);
         cancelled.map(|(call, child)| (*call, child))
     }
 
-    /// Returns the possible addresses of its last `most` children, latest first, excluding awaited children. The run
-    /// does not store which worker each child is, so there is one candidate for each worker that the script spawns.
+    /// Returns candidate addresses for the run's last `max` children, latest first, excluding awaited children. The run
+    /// does not store each child's worker, so each child has one candidate per worker that the script can spawn.
     pub fn children(&self, program: &Program, max: u64) -> Vec<Address> {
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
@@ -559,12 +557,12 @@ impl Worker {
         children.filter(|child| !awaited.contains(&child)).collect()
     }
 
-    /// Iterates over its timers.
+    /// Iterates over the numbers of the run's pending timers.
     pub fn timers(&self) -> impl Iterator<Item = u64> {
         self.branches.iter().flat_map(|branch| branch.wait.timers())
     }
 
-    /// Iterates over its subscriptions.
+    /// Iterates over the run's subscriptions.
     pub fn watches(&self) -> impl Iterator<Item = CallId> {
         let run = self.identity.run;
         let numbers = self.branches.iter().flat_map(|branch| match &branch.wait {
@@ -611,7 +609,7 @@ impl Worker {
         kept
     }
 
-    /// Returns the encoded update for the subscribers of a part. A state that is not open is `undefined`.
+    /// Returns the encoded update for subscribers to a result or named state. A state that is not open is `undefined`.
     pub fn update_for(
         &self,
         program: &Program,
@@ -662,7 +660,7 @@ impl Worker {
         definition.is_some_and(|definition| definition.options.reactive)
     }
 
-    /// Returns the file and position of the command at which it waits.
+    /// Returns the file and position of the command at which the run waits.
     pub fn waits_at<'p>(&self, program: &'p Program) -> Option<(&'p Source, Position)> {
         let definition = program.definition(self.definition)?;
         let waits = |branch: &&Branch| branch.wait.is_for_input();
@@ -686,7 +684,7 @@ impl Worker {
         }
     }
 
-    /// Returns its counters, from which child keys, timer and call numbers, and randomness derive.
+    /// Returns the run's counters, from which child keys, timer and call numbers, and randomness derive.
     pub fn counts(&self) -> Counts {
         Counts {
             spawns: self.spawns,
@@ -696,7 +694,7 @@ impl Worker {
         }
     }
 
-    /// Returns whether two runs are equal apart from their request trackers.
+    /// Returns whether two runs are equal, ignoring the state from which they derive idempotency keys.
     #[must_use]
     pub fn waits_like(&self, other: &Worker) -> bool {
         let plain = |worker: &Worker| {

@@ -7,7 +7,7 @@ use crate::program::Program;
 use crate::reactive::Source as Read;
 
 impl Worker {
-    /// Returns the workers whose replies it waits for, if their names are constant in the script.
+    /// Returns the workers from which the run awaits a reply, if their names are constant in the script.
     pub fn called_workers(&self, program: &Program) -> Vec<String> {
         let worker = program.definition(self.definition);
         let calls = self.branches.iter().filter(|branch| {
@@ -29,7 +29,7 @@ impl Worker {
         names.collect()
     }
 
-    /// Iterates over its calls that have no reply yet, including those for the results of children.
+    /// Iterates over the run's outgoing calls that have no reply yet, including calls that await a child's result.
     pub fn calls(&self) -> impl Iterator<Item = CallId> {
         let run = self.identity.run;
         let waits = self
@@ -45,7 +45,7 @@ impl Worker {
         numbers.map(move |number| CallId { run, number })
     }
 
-    /// Returns whether it has received a call and can still reply to it.
+    /// Returns whether the run has received `call` and can still reply to it.
     pub fn holds(&self, call: CallId) -> bool {
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(
@@ -53,7 +53,7 @@ impl Worker {
         )
     }
 
-    /// Iterates over the calls that it has received from other workers and not replied to.
+    /// Iterates over the calls that the run has received from other workers and not replied to.
     pub fn unanswered(&self) -> impl Iterator<Item = (CallId, &Address)> {
         let slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.filter_map(|slot| match slot {
@@ -72,8 +72,8 @@ impl Worker {
         call.run == self.identity.run && awaited.any(|(number, _)| number == call.number)
     }
 
-    /// Returns its pending requests to services (also after the run has ended), the pending effects of a reactive
-    /// function, and the children that it waits for.
+    /// Returns the run's pending service requests (even after it has ended), including the `effect` requests of a
+    /// reactive function, and the children that it waits for.
     pub fn requests(&self) -> Vec<(CallId, Address)> {
         let run = self.identity.run;
         let calls = self.branches.iter();
@@ -95,7 +95,7 @@ impl Worker {
         calls.chain(pending_effects).chain(children).collect()
     }
 
-    /// For a reactive function, returns its effects and whether each has a reply.
+    /// Returns the `effect` requests of a reactive function, and whether each has a reply.
     pub fn effects(&self) -> Vec<(CallId, Read, bool)> {
         let run = self.identity.run;
         let Some(Wait::Sources(knowledge)) = self.branches.first().map(|branch| &branch.wait)

@@ -10,14 +10,14 @@ use super::calls::StepKey;
 /// Identifies one execution of a saga by the items of its enclosing loops.
 pub(crate) type Scope = [u8; 16];
 
-/// Beyond this many entries, all steps of the open attempts get new keys instead.
+/// The maximum table size. On overflow, all steps of the open attempts get new keys, not only the undone steps.
 const RENEWALS_MAX: usize = 20_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Renewals {
     /// The number of times that a step's saga was undone, by step id and scope.
     undone: BTreeMap<(u32, Scope), u32>,
-    /// How many of those times a request was not undone with its saga, by its key in the first try.
+    /// Subtracted from `undone` for requests that were interrupted and so never undone, by original idempotency key.
     exempt: BTreeMap<StepKey, u32>,
 }
 
@@ -26,7 +26,7 @@ impl Renewals {
         self.undone.is_empty()
     }
 
-    /// Counts an undo of these steps. If the table would overflow, clears it and returns false.
+    /// Records that these steps were undone. If the table would overflow, clears it and returns false.
     pub(crate) fn renew(&mut self, step_ids: &[u32], scope: Scope) -> bool {
         if self.undone.len() + self.exempt.len() + step_ids.len() > RENEWALS_MAX {
             *self = Renewals::default();
@@ -39,7 +39,7 @@ impl Renewals {
         true
     }
 
-    /// Returns how often a request was undone, given its first key, its step id and its enclosing scopes.
+    /// Returns how many times a request was undone, given its original key, its step id and its enclosing scopes.
     pub(crate) fn generation(&self, key: StepKey, step_id: u32, scopes: &[Scope]) -> u32 {
         let counts = scopes
             .iter()
@@ -48,7 +48,7 @@ impl Renewals {
         undone.saturating_sub(self.exempt.get(&key).copied().unwrap_or(0))
     }
 
-    /// Excludes some generations from the count of one request.
+    /// Lowers the number of times that the request with this original key counts as undone by `generations`.
     pub(crate) fn exempt(&mut self, key: StepKey, generations: u32) {
         *self.exempt.entry(key).or_default() += generations;
     }

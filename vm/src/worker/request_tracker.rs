@@ -9,22 +9,22 @@ use crate::commands::instruction::BlockIndex;
 use crate::data::Address;
 use serde::{Deserialize, Serialize};
 
-/// The maximum number of distinct steps counted since a message, far more than a turn can send. Beyond it, a new epoch
-/// starts.
+/// The maximum number of distinct requests counted per epoch, far more than a turn can send. On overflow, the counts
+/// are cleared and a new epoch starts, so that later keys remain unique.
 const STEPS_MAX: usize = 20_000;
 
 /// The service requests of one branch.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RequestTracker {
-    /// The current epoch: initially the id of the branch's last message, or of the start of the run.
+    /// A value mixed into every key. It is reset to the input id when the run starts or the branch accepts a message.
     epoch: [u8; 16],
-    /// Boxed, because most branches have none of this.
+    /// Boxed, because most branches send no service requests.
     state: Option<Box<TrackerState>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct TrackerState {
-    /// The hash and count of each step in this epoch, sorted.
+    /// The hash of each distinct request in this epoch and the number of times it was sent, sorted.
     steps: Vec<(u64, u32)>,
     /// The state at the start of each open attempt, outermost first.
     tries: Vec<AttemptStart>,
@@ -48,7 +48,7 @@ struct AttemptStart {
     attempt: BlockIndex,
     epoch: [u8; 16],
     steps: Vec<(u64, u32)>,
-    /// Whether it has failed before.
+    /// Whether the attempt has failed before.
     is_retry: bool,
 }
 
@@ -71,12 +71,10 @@ impl RequestTracker {
         self.shrink();
     }
 
-    /// Returns the pending call to a service.
     pub(crate) fn call(&self) -> Option<&OpenCall> {
         self.state.as_ref()?.call.as_ref()
     }
 
-    /// Records a pending call to a service.
     pub(crate) fn begin_call(&mut self, call: OpenCall) {
         self.state.get_or_insert_default().call = Some(call);
     }
@@ -103,7 +101,6 @@ impl RequestTracker {
         })
     }
 
-    /// Removes and returns the pending call.
     pub(crate) fn end_call(&mut self) -> Option<OpenCall> {
         let call = self.state.as_mut()?.call.take();
         self.shrink();
@@ -122,7 +119,7 @@ impl RequestTracker {
         held.map(|held| held.wait)
     }
 
-    /// Takes the saved wait if leaving the block `left` jumped out of the progress handler, which abandons the call.
+    /// Takes the wait that `hold` saved, if leaving the block `left` exits the progress handler and abandons the call.
     pub(crate) fn take_abandoned(
         &mut self,
         prune_attempts: BlockIndex,
@@ -136,7 +133,7 @@ impl RequestTracker {
         }
     }
 
-    /// Returns the key of the next step.
+    /// Derives the idempotency key of a request, and counts the request so that an identical one gets another key.
     pub(crate) fn key(&mut self, worker: &Address, step_id: u32, request: &[u8]) -> StepKey {
         let step = hash(b"step", &[&step_id.to_le_bytes(), request]);
         let mut short = [0; 8];
@@ -195,8 +192,8 @@ impl RequestTracker {
         }
     }
 
-    /// Returns the initial tracker for the branch of a loop item. A repeated loop gives equal items the same tracker,
-    /// and duplicates are distinguished by their order.
+    /// Returns the initial tracker for a concurrent `forEach` item. It depends on the item's value, so a retry of the
+    /// loop derives the same keys. Duplicate items are distinguished by their order.
     pub(crate) fn for_item(
         &mut self,
         worker: &Address,
@@ -331,7 +328,7 @@ impl RequestTracker {
     }
 }
 
-/// Returns the step id of an instruction. It equals the instruction's index unless the run has migrated.
+/// Returns an instruction's id in idempotency keys. The id equals the instruction's index unless the run has migrated.
 pub(crate) fn step_id_of(step_ids: &[(u32, u32)], instruction: u32) -> u32 {
     let found = step_ids.binary_search_by_key(&instruction, |(instruction, _)| *instruction);
     found.map_or(instruction, |at| step_ids[at].1)
@@ -352,7 +349,7 @@ pub(crate) fn renewed_key(key: StepKey, generation: u32) -> StepKey {
     }
 }
 
-/// Returns the scope of a loop item inside the scope `outer`.
+/// Derives an id for a `forEach` item from its encoded value and from `outer`, the id of the enclosing item.
 pub(crate) fn scope_of(outer: [u8; 16], item: &[u8]) -> [u8; 16] {
     hash(b"scope", &[&outer, item])
 }

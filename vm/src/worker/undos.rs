@@ -1,7 +1,7 @@
-//! The recorded undos of a branch.
+//! The undos (saga compensations) that a branch has recorded.
 //!
-//! An undo keeps the values of the blocks between its saga and itself. In a loop most of them are the same for every
-//! item, so an undo refers to an earlier undo that has the value ([`Slot::Shared`]) instead of keeping a copy.
+//! An undo stores the values of the blocks entered since its saga started. In a loop, most of these values are the same
+//! in every iteration, so an undo refers to the copy in an earlier undo ([`Slot::Shared`]) instead of storing its own.
 
 use std::sync::Arc;
 
@@ -11,9 +11,9 @@ use super::{Slot, StepKey};
 use crate::commands::instruction::BlockIndex;
 use crate::data::Data;
 
-/// Smaller values are not worth a reference.
+/// The minimum size at which a value is shared with an earlier undo instead of being copied.
 const SHARED_BYTES_MIN: u64 = 32;
-/// Smaller states are kept even if the undo does not read them, so that a migration can add an undo that does.
+/// States below this size are stored even if the undo does not read them, because a migrated undo might.
 const STALE_BYTES_MIN: u64 = 1024;
 
 /// The recorded undo of a saga step.
@@ -26,7 +26,7 @@ pub(crate) struct Undo {
     pub(crate) frames: Vec<BlockIndex>,
     /// The values of those blocks.
     pub(crate) stack: Vec<Slot>,
-    /// The bytes that this undo and all earlier ones in its branch count towards the state size limit.
+    /// The combined size of this undo and all earlier undos of its branch, as counted towards the state size limit.
     pub(crate) total_bytes: u64,
     /// The idempotency key of the step's last request, if it is known. Snapshots store it in their extension.
     #[serde(skip)]
@@ -42,7 +42,7 @@ impl Undo {
         UNDO_BYTES + FRAME_BYTES * frames.len() as u64 + slots.sum::<u64>()
     }
 
-    /// Returns its values, resolving references to earlier undos. Returns `None` if a reference is invalid.
+    /// Returns the undo's values, resolving references to earlier undos. Returns `None` if a reference is invalid.
     pub(crate) fn values(&self, earlier: &[Undo]) -> Option<Vec<Slot>> {
         let values = self.stack.iter().enumerate().map(|(position, slot)| {
             let Slot::Shared { undo, item, .. } = slot else {
@@ -69,8 +69,8 @@ impl Undo {
         )
     }
 
-    /// Replaces values that the previous undo also has with references. For each large state, `may_be_stale` receives
-    /// its position and whether it has changed.
+    /// Replaces values that the previous undo also stores with references. `may_be_stale(position, has_changed)`
+    /// decides whether a large state may refer to an outdated value.
     pub(crate) fn share(
         &mut self,
         earlier: &mut [Undo],
@@ -117,7 +117,6 @@ impl Undo {
         }
     }
 
-    /// Appends it to the undos of a branch.
     pub(crate) fn push_to(mut self, undos: &mut Vec<Undo>) {
         let before = undos.last().map_or(0, |undo| undo.total_bytes);
         self.total_bytes = before + Undo::own_bytes(&self.frames, &self.stack);

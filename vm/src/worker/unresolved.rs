@@ -35,18 +35,18 @@ pub enum UnresolvedKind {
 pub struct Unresolved {
     /// Why they need attention.
     pub kind: UnresolvedKind,
-    /// The line of the step, as `FILE:LINE` in the program that the run had at the time.
+    /// The step's location as `FILE:LINE`, in the program that was running when the entry was recorded.
     pub at: String,
     /// The error, or the target of the call.
     pub detail: String,
     /// The number of side effects.
     pub count: u64,
-    /// The key of the request. A later reply under the same key resolves the entry.
+    /// The request's idempotency key. A later reply under the same key resolves the entry.
     pub(crate) key: Option<StepKey>,
 }
 
 impl UnresolvedKind {
-    /// Returns its name in the HTTP API.
+    /// Returns the name of this kind in the HTTP API.
     pub const fn as_str(self) -> &'static str {
         match self {
             UnresolvedKind::UndoFailed => "undo-failed",
@@ -85,7 +85,7 @@ impl Unresolved {
         }
     }
 
-    /// Adds it to a list whose length is bounded by the size of the script.
+    /// Adds this entry to a list. Once the list is full, entries of the same kind and line are merged.
     pub(crate) fn add_to(self, entries: &mut Vec<Unresolved>) {
         match entries.len() < ENTRIES_MAX && self.key.is_some() {
             true if entries.iter().any(|known| known.key == self.key) => {}
@@ -211,7 +211,7 @@ impl Site<'_> {
                 .get(block.0 as usize)
                 .is_some_and(|block| (block.start..block.end).contains(&self.at))
         };
-        // A child undoes its own steps, and the `otherwise` of a call means that the call did not succeed.
+        // Neither counts as a success: a child undoes its own steps, and `otherwise` means that a call failed.
         let has_succeeded = |instruction: &Instruction| match instruction {
             Instruction::ActorRun { block, .. } => !is_inside(*block),
             Instruction::ActorCall { timeout, .. } => !timeout
@@ -245,7 +245,7 @@ impl Site<'_> {
 }
 
 impl Worker {
-    /// Returns the side effects that its turns have left unresolved.
+    /// Returns the side effects that the run's turns have left unresolved.
     pub fn unresolved(&self) -> Vec<Unresolved> {
         Unresolved::summary(self.sagas.iter().flat_map(|sagas| sagas.unresolved.clone()))
     }
@@ -295,7 +295,7 @@ impl Worker {
         Unresolved::summary(entries)
     }
 
-    /// Returns whether cancelling it would start undos, its own or a child's.
+    /// Returns whether cancelling the run would start undos, in the run itself or in a child.
     pub fn has_work_to_undo(&self, program: &Program) -> bool {
         let has_undos = self.branches.iter().any(|branch| !branch.undos.is_empty());
         let mut children = super::awaited(&self.branches);

@@ -1,9 +1,9 @@
-//! Runs the undos of branches that are abandoned while their sagas are open.
+//! Runs the undos (saga compensations) of concurrent branches that are abandoned in the middle of a saga.
 //!
-//! This happens when control leaves a `parallel`, a `race` or a concurrent `forEach` before all branches have ended.
-//! The abandoned branches are suspended, and then undo their steps one at a time, last branch first. An undo that is
-//! already running continues. Afterwards the parent branch performs the pending exit. The branch that leaves
-//! deliberately does not undo its own sagas, which count as successful.
+//! A branch is abandoned if control leaves its `parallel`, `race` or concurrent `forEach` before it has ended. Such
+//! branches are suspended and then undo their steps one at a time, last branch first. An undo that is already running
+//! continues. Afterwards the parent branch leaves the block. A branch that itself chose to leave the block does not
+//! undo its sagas, which count as successful.
 
 use std::mem;
 
@@ -29,8 +29,8 @@ fn undoes(branch: &Branch) -> bool {
 }
 
 impl Run<'_> {
-    /// Returns whether leaving the descendants of `owner` abandons steps that must be undone. The sagas of the current
-    /// branch and its ancestors do not count.
+    /// Returns whether abandoning the descendants of the branch `owner` would require undoing saga steps. The sagas of
+    /// the current branch and its ancestors do not count.
     pub(super) fn abandons_undos(&self, owner: usize) -> bool {
         if !crate::semantics::undoes_abandoned_branches(self.semantics) {
             return false;
@@ -42,14 +42,14 @@ impl Run<'_> {
         })
     }
 
-    /// Returns the branch that owns a block, if leaving the block abandons steps that must be undone.
+    /// Returns the branch that entered `block`, if leaving the block would abandon saga steps that must be undone.
     pub(super) fn abandons_undos_in(&self, block: BlockIndex) -> Option<usize> {
         self.branch().parent?;
         let (owner, _) = self.owner_of(block)?;
         (owner != self.current && self.abandons_undos(owner)).then_some(owner)
     }
 
-    /// Abandons all descendants of `owner`, which performs the exit once they have run their undos.
+    /// Abandons all descendants of the branch `owner`, and postpones its exit until they have run their undos.
     pub(super) fn abandon(
         &mut self,
         owner: usize,
@@ -88,7 +88,7 @@ impl Run<'_> {
         found
     }
 
-    /// Discards the undos of a branch that leaves deliberately.
+    /// Discards the undos of a branch that chose to leave its block, because its sagas count as successful.
     pub(super) fn discard_undos(&mut self, at: usize) {
         let branch = &mut self.next.branches.to_mut()[at];
         branch.undos.clear();

@@ -16,7 +16,6 @@ use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{PendingExit, Slot, Wait};
 
-/// The way in which an open block handles a failure.
 #[derive(Clone, Copy)]
 enum Handling {
     Retry,
@@ -37,7 +36,7 @@ impl Run<'_> {
         Ok(entered)
     }
 
-    /// Starts a try: immediately the first time, and after a backoff on a retry.
+    /// Starts running the body of an `attempt`: immediately the first time, and after a backoff on a retry.
     pub(super) fn begin_attempt(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         let failures = self.failures_in(block)?;
         match &self.block(block)?.kind {
@@ -51,8 +50,8 @@ impl Run<'_> {
         }
     }
 
-    /// Unwinds to the nearest attempt or saga that handles a failure. If there is none, a `chosen` failure (such as
-    /// `fail` or a timeout) ends the run, and any other error reverts the turn.
+    /// Unwinds to the nearest attempt or saga that handles `error`. Without a handler, the run fails if `chosen` is set
+    /// (as for `fail` or a timeout); otherwise the turn is reverted.
     pub(super) fn raise(
         &mut self,
         error: ScriptError,
@@ -70,8 +69,8 @@ impl Run<'_> {
         }
     }
 
-    /// Cancels the run under semantics 1 and 2: unwinds from the innermost branch that has undos, and drops the others.
-    /// Has no effect while undos are running.
+    /// Cancels the run under semantics versions 1 and 2, which unwind only the innermost branch that has undos and drop
+    /// the other branches. Has no effect while undos are running.
     pub(super) fn cancel_innermost(&mut self) -> Result<Option<End>, ScriptError> {
         let branches = self.next.branches.iter();
         let mut slots = branches.flat_map(|branch| &branch.stack);
@@ -85,7 +84,7 @@ impl Run<'_> {
         self.raise(ScriptError::cancelled(), true)
     }
 
-    /// Returns the last branch within the last branch that has undos, or the last branch of all if none has any.
+    /// Finds the last branch that has undos, and returns its last descendant or itself. Defaults to the last branch.
     fn innermost_with_undos(&self) -> usize {
         let branches = &self.next.branches;
         let last = branches.len() - 1;
@@ -164,7 +163,7 @@ impl Run<'_> {
                 return Ok(abandons.or(Some((block, handling))));
             }
         }
-        // A restarted run resumes at its last wait, so it abandons no branches.
+        // A run that restarts after the failure resumes at its last wait, so its branches are not abandoned.
         let restarts = self.definition.options.restart.policy == RestartPolicy::OnFailure;
         Ok(abandons.filter(|_| !restarts))
     }
@@ -180,7 +179,6 @@ impl Run<'_> {
         self.blocks_that_catch().iter().any(catches)
     }
 
-    /// Returns how an open block handles a failure.
     fn handling_in(
         &mut self,
         block: BlockIndex,
@@ -214,7 +212,7 @@ impl Run<'_> {
         let enters = self.block(attempt)?.start - 1;
         match self.definition.code.retry_unless(enters) {
             Some(unless) => self.is_final(unless, &error.to_value()),
-            // Before semantics 2, errors did not affect retries.
+            // Under semantics version 1, marking an error as not retryable has no effect.
             None => Ok(self.input.is_some() && is_marked_final(error)),
         }
     }

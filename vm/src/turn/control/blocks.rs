@@ -83,7 +83,7 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Saves the outermost state if its block is being left, so that labels can be computed from its last value.
+    /// Saves the outermost `withState` value if its block is being left, because `labels` still needs that value.
     fn remember_state(&mut self, branch: usize, kept: usize) {
         if self.definition.labels().is_none() {
             return;

@@ -1,7 +1,7 @@
-//! Selects the current branch and resolves its blocks and values.
+//! Selects the current branch (a concurrent thread of control in a run), and looks up its blocks and values.
 //!
-//! Every instruction runs in the current branch. A branch stores only the blocks and values that it opened itself, and
-//! sees those of its ancestors.
+//! Every instruction runs in the current branch. A branch stores only the blocks that it entered itself and their
+//! values, but can also read the values of its ancestors.
 
 use smallvec::{SmallVec, smallvec};
 
@@ -13,7 +13,7 @@ use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{Branch, Slot, Wait};
 
-/// Returns the address to which a slot's symbolic address resolves: a child, or the sender of a message.
+/// Returns the address associated with a stack value: a spawned child, or the sender of a received message.
 pub(super) fn address_in(slot: &Slot) -> Data {
     match slot {
         Slot::Child(address) | Slot::Called { child: address, .. } => address.clone(),
@@ -84,7 +84,7 @@ impl Run<'_> {
         }
     }
 
-    /// Passes the addresses that are visible in the current branch to the function host.
+    /// Makes the child and sender addresses that the current branch can see available to script functions.
     pub(super) fn publish_addresses(&self) -> Result<(), ScriptError> {
         let host = self.functions.host();
         for at in self.chain() {
@@ -152,7 +152,7 @@ impl Run<'_> {
         None
     }
 
-    /// Returns the number of values that a branch's ancestors hold, which is the position of its own first value.
+    /// Returns the total stack size of a branch's ancestors, which is where its own values start in the combined stack.
     pub(super) fn offset_of(&self, branch: usize) -> Result<usize, ScriptError> {
         let branch = &self.next.branches[branch];
         match (branch.parent, branch.frames.first()) {
@@ -161,7 +161,6 @@ impl Run<'_> {
         }
     }
 
-    /// Like `slot`, for modification.
     pub(super) fn slot_mut(&mut self, position: usize) -> Result<Option<&mut Slot>, ScriptError> {
         let (branch, at) = self.holder_of(position)?;
         Ok(self.next.branches.to_mut()[branch].stack.get_mut(at))

@@ -46,8 +46,8 @@ impl Run<'_> {
         Ok(self.wait(Wait::Reply { call, timer }))
     }
 
-    /// Returns the number of the next call, with flags for whether it is retried and whether the script handles a
-    /// missing reply. A call without a handler keeps waiting, since the callee may be fixed and its dead letter resent.
+    /// Returns the next call number, flagged with whether the call has `retry` and whether the script handles errors.
+    /// Without a handler, a call outlasts a failure of the callee, since an operator may fix it and resend the request.
     fn number_of_call(&self, timeout: Option<Timeout>, retry: Option<Retry>) -> u64 {
         if !crate::semantics::deduplicates_calls(self.semantics) {
             return self.next.calls;
@@ -78,8 +78,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Replies to the sender of a message: to its call if there is one, otherwise with a plain message. A client gets a
-    /// response only if the message id is known.
+    /// Replies to the sender of a message: with a call reply if the sender used `call`, otherwise with a plain message.
+    /// A reply to an external client is dropped unless the id of the client's message is known.
     pub(super) fn reply(
         &mut self,
         handle: Handle,
@@ -145,7 +145,7 @@ impl Run<'_> {
             return self.postponed_end();
         }
         let waits = |wait: &Wait| match wait {
-            // Ignore the flags: a recording may predate them.
+            // Ignore the flag bits of the call number, because a recording made by an older version lacks them.
             Wait::Reply { call, .. } => {
                 CallId::sequence(call.number) == CallId::sequence(id.number)
             }

@@ -1,8 +1,7 @@
 //! Cancels children whose results a run no longer waits for.
 //!
-//! If a child may have steps to undo, the branch that abandoned it runs no further instruction until the child has
-//! ended, and the run does not end before that either. A branch that is removed passes its cancelled children on to its
-//! parent.
+//! If a cancelled child may have saga steps to undo, the branch that cancelled it is blocked until the child has ended,
+//! and the run cannot end before then either. If that branch is removed, its parent branch waits for the child instead.
 
 use std::mem;
 
@@ -15,7 +14,7 @@ use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{PendingExit, Unresolved, UnresolvedKind, Wait, awaited};
 
-/// The suffix of a cancellation message if steps remain unresolved. The parent checks for it.
+/// Ends the error message of a cancelled run that left steps unresolved. Its parent detects that case by this suffix.
 const INCOMPLETE: &str = ", and some of its steps were not undone";
 
 impl Run<'_> {
@@ -45,7 +44,7 @@ impl Run<'_> {
             target: child.clone(),
             within_ms: None,
         });
-        // The slot may belong to an outer branch, which must not hold up the siblings of the current one.
+        // If an ancestor spawned the child, only the current branch waits, so that its siblings can continue.
         let waiter = match self.chain().contains(&branch) {
             true => self.current,
             false => branch,
@@ -122,7 +121,7 @@ impl Run<'_> {
         }
     }
 
-    /// Reports the steps that the end of the run abandons, and postpones the end while children undo their steps.
+    /// Reports the steps left unfinished when the run ends, and postpones the end while children run their undos.
     pub(crate) fn conclude(&mut self, end: End) -> Result<End, ScriptError> {
         if matches!(end, End::Waiting | End::Deferred) || !self.tracks_sagas() {
             return Ok(end);

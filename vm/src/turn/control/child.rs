@@ -116,7 +116,7 @@ impl Run<'_> {
     }
 }
 
-/// Returns the effects that cancel children, given with the numbers of their calls.
+/// Returns the effects that cancel children. Each child is paired with the number of the call that awaits its result.
 pub(crate) fn cancelled<'a>(
     run: [u8; 16],
     children: impl Iterator<Item = (u64, &'a Address)>,

@@ -17,7 +17,7 @@ use crate::machine::freeze::Purpose;
 use crate::worker::{Branch, PendingExit, RequestTracker, Slot, Wait};
 
 impl Run<'_> {
-    /// Enters the block of a concurrent loop. Its join instruction starts the items.
+    /// Enters the block of a concurrent `forEach`. The `ItemsJoin` instruction that follows starts the items.
     pub(super) fn enter_items(
         &mut self,
         block: BlockIndex,
@@ -71,7 +71,7 @@ impl Run<'_> {
         self.enter(results, Some(slot))
     }
 
-    /// Creates the branch of an item, after those of earlier items.
+    /// Creates the branch that processes one array item, and inserts it after the branches of earlier items.
     fn begin_item(&mut self, item: BlockIndex, value: Data, at: u32) -> Result<(), ScriptError> {
         let (identity, step_id) = (self.identity, self.step_id());
         let requests = match self.input {

@@ -15,7 +15,7 @@ use crate::turn::Effect;
 use crate::turn::functions::compute;
 use crate::worker::{CallRequest, Intent, Slot, Wait};
 
-/// An open block whose value still has to be computed.
+/// An open block whose value must be initialised or converted to complete a migration.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingBlock {
     pub(crate) branch: usize,
@@ -115,7 +115,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Starts tracking the enclosing attempts that can be retried in this program.
+    /// Registers the open `attempt` blocks that have `retry` in the new program, so that retries reuse their keys.
     fn track_attempts(&mut self) {
         if self.input.is_none() {
             return;
@@ -131,7 +131,7 @@ impl Run<'_> {
         matches!(target, Some(Operand::Limiter))
     }
 
-    /// Sends the worker's new `limit` to the limiter at which the run waits.
+    /// Sends the worker's new `limit` option to the concurrency limiter from which the run is awaiting a slot.
     fn notify_limiter(
         &mut self,
         target: OperandIndex,

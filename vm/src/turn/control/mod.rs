@@ -1,7 +1,7 @@
 //! The command interpreter, which runs a worker's control instructions from one wait to the next.
 //!
-//! It works on a copy of the branches, so a trap leaves the run unchanged. Every instruction is metered. Script
-//! functions run in the function interpreter, `machine`.
+//! It works on a copy of the run's state, so an uncaught script error leaves the run unchanged. Every instruction
+//! counts towards the turn's limit. JavaScript functions run in a separate interpreter, `machine`.
 
 mod abandon;
 mod attempt;
@@ -50,7 +50,6 @@ pub(crate) use migrated::PendingBlock;
 pub(crate) use requests::HTTP_FIELDS;
 pub(crate) use wait::retries_deferred;
 
-/// The reason why the interpreter stopped.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum End {
     /// All branches are waiting.
@@ -64,9 +63,8 @@ pub(crate) enum End {
     Deferred,
 }
 
-/// The effect of an instruction on control flow.
 pub(crate) enum Flow {
-    /// The instruction pointer has been set.
+    /// Continue at the branch's instruction pointer, which has already been updated.
     Next,
     Wait,
     /// The run is over.
@@ -80,10 +78,10 @@ pub(crate) struct Run<'a> {
     pub(crate) identity: &'a Identity,
     pub(crate) phase: Phase,
     pub(crate) now_ms: u64,
-    /// The id of the input, or `None` under semantics without idempotency keys.
+    /// The id of this turn's input, from which idempotency keys derive. `None` under semantics version 1.
     pub(crate) input: Option<[u8; 16]>,
     pub(crate) semantics: u32,
-    /// The step ids of a migrated run.
+    /// Maps instruction indices to the ids used in idempotency keys, if a migration has made the two differ.
     pub(crate) step_ids: &'a [(u32, u32)],
     pub(crate) functions: Functions<'a>,
     pub(crate) next: NextWorker<'a>,
@@ -102,7 +100,7 @@ pub(crate) struct Run<'a> {
     is_cancelled: bool,
     /// The instruction and key of the last request that was sent or replied to in this turn.
     last_request: Option<(u32, StepKey)>,
-    /// Whether the turn stores something that semantics before version 4 would not.
+    /// Whether the turn stores saga records that exist only from semantics version 4.
     pub(crate) needs_saga_tracking: bool,
 }
 
@@ -142,7 +140,7 @@ impl NextWorker<'_> {
     }
 }
 
-/// Takes a part if the turn has modified it.
+/// Takes the value out of a `Cow` if the turn has modified it.
 fn changed<T: ToOwned<Owned: Default> + ?Sized>(part: &mut Cow<'_, T>) -> Option<T::Owned> {
     match part {
         Cow::Owned(part) => Some(mem::take(part)),
@@ -156,7 +154,6 @@ impl Changes {
         self.branches.as_deref().unwrap_or(&worker.branches)
     }
 
-    /// Applies the changes to the run.
     pub(crate) fn store(self, worker: &mut Worker) {
         if let Some(branches) = self.branches {
             worker.branches = branches;
@@ -306,7 +303,6 @@ impl<'a> Run<'a> {
         Ok(End::Waiting)
     }
 
-    /// Returns the source offset of the current command.
     pub(crate) fn source_offset(&self) -> u32 {
         let at = self.branch().instruction as usize;
         let span = self.definition.code.spans.get(at);
@@ -437,7 +433,6 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Advances to the next instruction.
     fn advance(&mut self) -> Result<Flow, ScriptError> {
         self.branch_mut().instruction += 1;
         Ok(Flow::Next)

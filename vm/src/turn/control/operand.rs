@@ -17,14 +17,13 @@ use crate::machine::freeze::Purpose;
 use crate::machine::host::Host;
 use crate::worker::{Slot, item_of, key_text_for, limiter_of};
 
-/// Returns whether a constant can be used without resolving symbolic addresses. A function resolves its own when it
-/// runs.
+/// Returns whether a constant is usable as it is, without replacing placeholders such as `self` with addresses. A
+/// function always is, because it replaces the placeholders in its captures when it runs.
 fn is_resolved(value: &Data) -> bool {
     !value.has_symbolic() || matches!(value, Data::Function(_))
 }
 
 impl<'a> Run<'a> {
-    /// Evaluates an operand of the current instruction.
     pub(super) fn evaluate(&mut self, operand: OperandIndex) -> Result<Value<'a>, ScriptError> {
         let definition = self.definition;
         let operand = definition.code.operands.get(operand.0 as usize);
@@ -122,7 +121,6 @@ impl<'a> Run<'a> {
             .map_err(|error| self.at_command(error))
     }
 
-    /// Converts a value to immutable data.
     pub(super) fn freeze(
         &mut self,
         value: &Value<'a>,
@@ -133,7 +131,6 @@ impl<'a> Run<'a> {
             .map_err(|error| self.at_command(error))
     }
 
-    /// Describes a value for an error message.
     pub(super) fn describe(&self, value: &Value<'a>) -> String {
         match value.as_data() {
             Some(data) => describe(&data),
@@ -168,7 +165,7 @@ impl<'a> Run<'a> {
         key.map_err(|error| self.at_command(error))
     }
 
-    /// Resolves the symbolic addresses in a constant.
+    /// Replaces the address placeholders in a constant, such as `self`, with the addresses of this run.
     fn resolve_symbolic(&self, value: &Data) -> Result<Data, ScriptError> {
         let host = self.functions.host();
         let resolved =
@@ -176,7 +173,7 @@ impl<'a> Run<'a> {
         resolved.map_err(|_| self.too_deep())
     }
 
-    /// Resolves a symbolic address for this run.
+    /// Returns the address that a placeholder such as `self` or `outbox` stands for in this run.
     fn symbolic(&self, symbolic: Symbolic) -> Result<Data, ScriptError> {
         match self.functions.host().resolve(symbolic) {
             Some(Data::Undefined) => Err(self.no_sender()),

@@ -1,8 +1,8 @@
 //! `parallel` and `race`.
 //!
-//! The parent waits at the join until all branches have ended, or for a race the first. Branches start in order, and
-//! each runs until it waits. Leaving the block, by the end of a race, a jump or a failure, cancels its branches and
-//! their timers. Later replies to their calls are dropped.
+//! The parent branch waits until all child branches have ended, or only the first in a `race`. Branches start in order,
+//! and each runs until it waits. Leaving the block (after a race, a jump or a failure) cancels the remaining branches
+//! and their timers. Later replies to their calls are dropped.
 
 use smallvec::smallvec;
 
@@ -123,7 +123,7 @@ impl Run<'_> {
             parent.cancelled.extend(cancelled);
             let opened = parent.frames.last();
             let opened = opened.and_then(|block| blocks.get(block.0 as usize));
-            // Items have separate key state, so it is not merged into the parent.
+            // Each `forEach` item derives its idempotency keys independently, so its tracker is not merged.
             if !matches!(
                 opened.map(|block| &block.kind),
                 Some(BlockKind::Items { .. })

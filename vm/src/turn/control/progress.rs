@@ -41,7 +41,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// Advances to the call, and resumes its wait if a progress handler interrupted it.
+    /// Executes `CallProgress`: moves on to the call, and resumes waiting if a progress handler has just finished.
     pub(super) fn pass_progress(&mut self) -> Result<Flow, ScriptError> {
         let held = self.branch_mut().requests.held();
         self.advance()?;

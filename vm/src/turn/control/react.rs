@@ -61,7 +61,7 @@ impl<'a> Run<'a> {
         self.compute_if(changed, state)
     }
 
-    /// Handles a service's reply to an effect.
+    /// Handles a service's reply to an `effect(Service, request)` that the reactive function reads.
     pub(super) fn receive_effect_reply(
         &mut self,
         watch: u64,
@@ -151,7 +151,7 @@ impl<'a> Run<'a> {
     fn normalise_result(&mut self, value: &Value<'a>) -> Result<Data, ScriptError> {
         let result = self.freeze(value, Purpose::Message)?;
         let limits = self.functions.limits();
-        // Leave space for the dependency chain and the source versions.
+        // Reserve space for the metadata that is sent with the result: its dependency chain and source versions.
         const OVERHEAD_BYTES: u64 = 64 << 10;
         if u64::from(result.shape().byte_count) + OVERHEAD_BYTES > limits.message_bytes {
             return Err(self.limit_exceeded(Limit::MessageBytes));
@@ -205,7 +205,7 @@ impl<'a> Run<'a> {
         Ok(is_known)
     }
 
-    /// Sets a clock to the last multiple of its period, and its timer to the next.
+    /// Sets a `clock` source to the current time rounded down to its period, and sets a timer for the next tick.
     fn set_clock(&mut self, dependency: &mut Dependency, period_ms: u64) {
         let last_ms = self.now_ms - self.now_ms % period_ms;
         dependency.value = Some(SourceValue::Value(Data::Number(last_ms as f64)));
@@ -221,7 +221,7 @@ impl<'a> Run<'a> {
         read: &[bool],
     ) {
         let mut index = 0;
-        // Requests can be withdrawn only under semantics with idempotency keys.
+        // Semantics version 1 has no input ids, and does not withdraw pending requests.
         let run = self.input.map(|_| self.identity.run);
         let effects = &mut self.effects;
         state.sources.retain(|dependency| {

@@ -13,15 +13,15 @@ impl Run<'_> {
         self.next.sagas.to_mut().get_or_insert_default()
     }
 
-    /// Gives the steps of a saga new keys. Before version 4, all steps of all open attempts got new keys.
+    /// Gives an undone saga's steps new idempotency keys. Before semantics version 4, all steps of open attempts do.
     pub(super) fn renew_keys(&mut self, saga: BlockIndex) -> Result<(), ScriptError> {
         if self.input.is_none() || !self.may_retry() {
             return Ok(());
         }
         if self.tracks_sagas() {
             let block = self.block(saga)?;
-            // Only requests keep their step ids in a migration. The id of any other message may equal that of a
-            // request.
+            // Consider only service requests. A migration does not preserve the step ids of other messages, so their
+            // ids may collide with that of a request.
             let instructions = self.definition.code.range(block.start..block.end);
             let requests = instructions.filter(|(_, instruction)| {
                 self.program.may_call_service(self.definition, instruction)
@@ -39,13 +39,13 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Returns the current key of a request, given its key in the first try.
+    /// Returns the idempotency key to send, given the original `key`. They differ if the step has been undone.
     pub(super) fn renewed(&mut self, key: StepKey, step_id: u32) -> StepKey {
         let Some(renewals) = self.renewals() else {
             return key;
         };
         let generation = renewals.generation(key, step_id, &self.scopes(usize::MAX));
-        // A request that was interrupted has not been undone, so the service must recognise it.
+        // An interrupted request was never undone, so it keeps its key and the service can deduplicate it.
         let in_doubt =
             (0..generation).rfind(|earlier| self.is_in_doubt(renewed_key(key, *earlier)));
         if let Some(earlier) = in_doubt {
@@ -54,7 +54,7 @@ impl Run<'_> {
         renewed_key(key, in_doubt.unwrap_or(generation))
     }
 
-    /// Drops the renewals once no attempt is open that could use them.
+    /// Drops the record of undone steps once no open `attempt` can retry them.
     pub(super) fn prune_renewals(&mut self) {
         if self.renewals().is_some() && !self.may_retry() {
             self.sagas_mut().renewals = Renewals::default();
@@ -73,7 +73,7 @@ impl Run<'_> {
             .any(|branch| branch.requests.may_repeat())
     }
 
-    /// Returns the scopes of the current branch, outermost first, considering only its first `values` stack values.
+    /// Returns an id for the top level and for each enclosing `forEach` item among the first `values` stack values.
     fn scopes(&self, values: usize) -> Vec<Scope> {
         let slots = self
             .chain()

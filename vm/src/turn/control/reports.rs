@@ -1,4 +1,4 @@
-//! Records the side effects that a turn leaves unresolved, and removes those that a retry resolves.
+//! Reports unresolved side effects, such as a request with an unknown outcome, and clears those that a retry resolves.
 
 use super::Run;
 use crate::commands::instruction::BlockIndex;
@@ -28,13 +28,13 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Returns whether an earlier try of a request succeeded and recorded its undo, which also covers a repetition.
+    /// Returns whether an undo is already recorded for this idempotency key. That undo also covers a repeated request.
     fn has_undo_for(&self, key: Option<StepKey>) -> bool {
         let mut undos = self.next.branches.iter().flat_map(|branch| &branch.undos);
         key.is_some() && undos.any(|undo| undo.key == key)
     }
 
-    /// Reports a waiting branch that is abandoned. Outside sagas, a pending call is reported only on cancellation.
+    /// Reports the unfinished work of an abandoned branch, if the branch is in a saga or the run is being cancelled.
     pub(super) fn report_abandoned(&mut self, branch: usize) {
         let branch = &self.next.branches[branch];
         let position = self.position(branch.instruction);
@@ -43,7 +43,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Reports the current call, which ends without a definite reply, if it belongs to a step with an undo.
+    /// Reports that the outcome of the current call is unknown, if the call is part of a saga step that has an undo.
     pub(super) fn report_unanswered(&mut self, reason: &str) {
         let branch = self.branch();
         let key = branch.requests.call().map(|call| call.options.key);
@@ -51,7 +51,7 @@ impl<'a> Run<'a> {
         self.report(entry.filter(|entry| entry.kind == UnresolvedKind::Interrupted));
     }
 
-    /// Updates the reports after the current call has received its reply or its final error.
+    /// Marks the current call as resolved, or reports its outcome as unknown, depending on its reply or final error.
     pub(super) fn report_reply(&mut self, reply: &Data) {
         let key = self.branch().requests.call().map(|call| call.options.key);
         // An error applies to one attempt. Another attempt of the call may still take effect.
@@ -81,7 +81,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Removes the reports of a step that has completed after all, through the `otherwise` of its call or a retry.
+    /// Clears the "interrupted" reports of a saga step that has now completed, through `otherwise` or a retry.
     pub(super) fn resolve_step(&mut self) {
         let is_retry = self.branch().requests.repeats();
         if self.reports.is_empty() && !is_retry {

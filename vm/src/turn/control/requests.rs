@@ -16,8 +16,8 @@ use crate::worker::{OpenCall, explicit_key, step_id_of};
 /// The maximum number of backoffs that count towards the deadline of a call.
 const BACKOFFS_MAX: u32 = 1_000;
 
-/// The maximum number of steps that a branch remembers across loop iterations outside any attempt. A loop driven by
-/// timers receives no messages, and its state must not grow without bound.
+/// The maximum number of requests that a branch remembers, for deriving idempotency keys, across loop iterations.
+/// Receiving a message resets this state, but a loop driven by timers receives none and would grow it without bound.
 const LOOP_STEPS_MAX: usize = 16;
 
 /// The fields that identify an `Http` request. Headers and `tag` are excluded because they may contain a timestamp.
@@ -38,8 +38,8 @@ impl Run<'_> {
         Ok(Some(explicit_key(&self.identity.address, &key)))
     }
 
-    /// Returns the idempotency key of a message that may be for a service: its target has no key and is not a worker of
-    /// the program. Returns `None` otherwise, and under semantics without keys.
+    /// Returns the idempotency key for a message whose target may be a service, that is, a name without an instance key
+    /// that is not a worker of this program. Returns `None` for other targets, and under semantics version 1.
     pub(super) fn step_key(
         &mut self,
         to: &Target,
@@ -118,7 +118,7 @@ impl Run<'_> {
         self.raise(error, true)
     }
 
-    /// Enters an `otherwise` block, passing it the reason if it has a handle.
+    /// Enters an `otherwise` block, and passes it `reason` if the block takes a parameter.
     pub(super) fn enter_otherwise(
         &mut self,
         otherwise: BlockIndex,
@@ -167,7 +167,7 @@ impl Run<'_> {
         }
     }
 
-    /// Saves the key state at the start of an attempt that can be retried.
+    /// Saves the state from which idempotency keys derive, so that a retry of this `attempt` can restore it.
     pub(super) fn begin_retries(&mut self, attempt: BlockIndex) {
         if self.input.is_some() && self.may_repeat(attempt) {
             self.branch_mut().requests.begin_attempt(attempt);
@@ -180,26 +180,26 @@ impl Run<'_> {
         matches!(kind, Ok(BlockKind::Attempt { retry: Some(_), .. }))
     }
 
-    /// Returns the step id of the current instruction.
+    /// Returns the id of the current instruction in idempotency keys. Unlike its index, the id survives migrations.
     pub(super) fn step_id(&self) -> u32 {
         step_id_of(self.step_ids, self.branch().instruction)
     }
 
-    /// Restores the key state for a retry, so that the attempt's steps get the same keys.
+    /// Restores the state that `begin_retries` saved, so that the retried steps get the same idempotency keys.
     pub(super) fn rewind_keys(&mut self, attempt: BlockIndex) {
         if self.input.is_some() {
             self.branch_mut().requests.rewind(attempt);
         }
     }
 
-    /// Records that the current branch has consumed this turn's input.
+    /// Makes the later idempotency keys of the current branch derive from the id of this turn's input.
     pub(super) fn consume_input(&mut self) {
         if let Some(input) = self.input {
             self.branch_mut().requests.start_epoch(input);
         }
     }
 
-    /// Prunes the remembered steps at the start of a loop iteration, unless an open attempt could repeat them.
+    /// Bounds the requests remembered for idempotency keys in a loop, unless an open `attempt` may retry them.
     pub(super) fn begin_iteration(&mut self) {
         if self.branch().requests.step_count() <= LOOP_STEPS_MAX {
             return;
@@ -211,7 +211,7 @@ impl Run<'_> {
     }
 }
 
-/// Returns the bytes that identify a request.
+/// Returns the parts of a request that its idempotency key depends on, as bytes.
 fn request_of(service: &str, message: &Data) -> Vec<u8> {
     if service != "Http" {
         return message.encode();

@@ -43,7 +43,7 @@ impl Run<'_> {
         })
     }
 
-    /// Starts the backoff if a failed call is to be retried. Returns whether it is.
+    /// Starts the backoff if a failed call should be retried. Returns whether the call will be retried.
     pub(super) fn backs_off_after(&mut self, failure: &ErrorData) -> Result<bool, ScriptError> {
         let code = &self.definition.code;
         let at = self.branch().instruction;
@@ -61,7 +61,7 @@ impl Run<'_> {
         let unless = code.retry_unless(at);
         let mut call = call.clone();
         let error = Data::object(failure.properties().clone()).unwrap_or_default();
-        // Without `unless`, the host has already retried a service. A call to a worker is retried here.
+        // Retry here only if the host has not done so: the call has `unless`, or the callee is a worker.
         let is_for_worker = unless.is_some() || is_no_reply(&error);
         if !is_for_worker
             || !call.is_backing_off && !self.should_retry(&call, *retry, unless, &error)?

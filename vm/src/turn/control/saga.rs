@@ -1,8 +1,8 @@
 //! `saga` and `compensate`.
 //!
-//! A completed step records its undo in the enclosing saga, together with the current values of the blocks in between.
-//! When a failure leaves the saga, the undos run in reverse order with those values, and then the failure propagates. A
-//! failed undo is reported, and the next one runs. A saga that succeeds discards its undos.
+//! A completed step records its undo (its compensation) in the enclosing saga, with the values of the blocks entered
+//! since the saga started. When a failure leaves the saga, the undos run in reverse order with those values, and then
+//! the failure propagates. A failed undo is reported, and the next one runs. A successful saga discards its undos.
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
@@ -16,7 +16,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Saga { failure: None }))
     }
 
-    /// Records an undo and skips over its block.
+    /// Records the undo of the step that has just completed, and skips the undo's commands.
     pub(super) fn record_undo(&mut self, undo: BlockIndex) -> Result<Flow, ScriptError> {
         let definition = self.block(undo)?;
         let BlockKind::Undo { saga } = definition.kind else {
@@ -73,8 +73,8 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Returns the key of the last request of the step that ends here, if all of the step's effects are idempotent
-    /// requests.
+    /// Returns the idempotency key of the last request of the saga step that has just completed. Returns `None` if the
+    /// step also has effects without such a key.
     fn key_of_step(&self) -> Option<StepKey> {
         let (at, key) = self.last_request?;
         let code = &self.definition.code;

@@ -52,7 +52,7 @@ impl<'a> Run<'a> {
         Err(self.at_command(ScriptError::new(codes::NOT_AN_ADDRESS, message)))
     }
 
-    /// Converts a value to a target, recognising a root instance's own outbox.
+    /// Converts a value to a message target. The own outbox of an instance without a parent becomes `Target::Outbox`.
     pub(super) fn target(&self, value: &Value<'a>, command: &str) -> Result<Target, ScriptError> {
         let address = self.address(value, command)?;
         let is_own = |address| is_outbox_of(address, &self.identity.address);
@@ -64,7 +64,7 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Counts one message, spawn or kill against the limit.
+    /// Counts one message, spawn or kill against the `turn_sends` limit.
     pub(super) fn count_send(&mut self) -> Result<(), ScriptError> {
         self.sends += 1;
         let limits = self.functions.limits();

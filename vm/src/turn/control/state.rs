@@ -31,7 +31,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::State(value)))
     }
 
-    /// Takes the inherited value for a block: the one with the same name, or the next unnamed one.
+    /// Takes a block's value from the previous run. Named states are matched by name, and unnamed states by order.
     fn take_inherited(&mut self, block: BlockIndex) -> Result<Option<Data>, ScriptError> {
         if self.inherited_states.is_empty() {
             return Ok(None);
@@ -73,7 +73,7 @@ impl Run<'_> {
         self.advance()
     }
 
-    /// Checks the state size limit for a new value, which may replace that of `replaced`.
+    /// Checks that storing `value` keeps the run within the state size limit. `replaced` is the state it overwrites.
     fn check_state(&self, value: &Data, replaced: Option<Handle>) -> Result<(), ScriptError> {
         let more = u64::from(value.shape().byte_count);
         let replaced = match replaced {

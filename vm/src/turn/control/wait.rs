@@ -38,9 +38,9 @@ fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
     }
 }
 
-/// Returns whether deferred messages must be offered again after a turn. That is the case if a branch has reached a new
-/// wait, if a predicate depends on values that may have changed, or if no branch can accept them later, so that they
-/// must be dropped.
+/// Returns whether the messages left in the mailbox must be offered to the run again after a turn. They must if a
+/// branch has reached a new wait, if a wait's predicate depends on values that may have changed, or if no branch can
+/// ever accept them, in which case they are dropped.
 pub(crate) fn retries_deferred(code: &ControlCode, before: &[Branch], after: &[Branch]) -> bool {
     let any_later =
         |branches: &[Branch]| branches.iter().any(|branch| may_listen_later(code, branch));
@@ -121,7 +121,7 @@ impl Run<'_> {
         Ok(Some(End::Deferred))
     }
 
-    /// Replaces the message of one handle with that of another.
+    /// Overwrites the received message that `handle` refers to with the message that `by` refers to.
     pub(super) fn replace(&mut self, handle: Handle, by: Handle) -> Result<Flow, ScriptError> {
         let message = self.slot(self.slot_of(by)?)?.cloned();
         let position = self.slot_of(handle)?;

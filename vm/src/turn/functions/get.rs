@@ -14,22 +14,20 @@ use crate::machine::freeze::Purpose;
 use crate::reactive::{Source, SourceValue};
 
 impl RunHost<'_> {
-    /// Starts recording the reads of a reactive function.
+    /// Starts tracking which sources a reactive function reads.
     pub(crate) fn begin_reading(&self, reading: Reading) {
         *self.reading.borrow_mut() = Some(reading);
     }
 
-    /// Stops recording and returns the reads.
+    /// Stops tracking, and returns which sources the function has read.
     pub(crate) fn end_reading(&self) -> Reading {
         self.reading.borrow_mut().take().unwrap_or_default()
     }
 
-    /// Returns whether a reactive function is running.
     pub(super) fn is_reactive(&self) -> bool {
         self.reading.borrow().is_some()
     }
 
-    /// `get(source)`
     pub(super) fn get<'p>(
         &self,
         machine: &mut Machine<'p>,

@@ -22,7 +22,7 @@ use crate::text::Text;
 use crate::turn::TurnContext;
 use crate::worker::{Identity, Worker, key_text_for, outbox_of};
 
-/// The script API functions that are available at the run stage, in `HostRef::index` order.
+/// The script API functions that are available during a turn, in `HostRef::index` order.
 pub const RUN_STAGE_NAMES: [&str; 4] = ["worker", "stateOf", "effect", "clock"];
 
 /// The `get` function that is passed to a reactive function.
@@ -34,7 +34,7 @@ pub(crate) struct RunHost<'a> {
     generator: Cell<Option<[u64; 4]>>,
     identity: &'a Identity,
     outbox: RefCell<Cow<'a, Option<Address>>>,
-    /// The handle and the associated address of each stack value.
+    /// For each value on the branch's stack, its handle and the address of its child or sender.
     slots: RefCell<SmallVec<[(Handle, Data); 4]>>,
     lines: RefCell<Vec<String>>,
     line_bytes: Cell<u64>,
@@ -73,7 +73,7 @@ impl<'a> RunHost<'a> {
         *self.outbox.borrow_mut() = Cow::Owned(outbox);
     }
 
-    /// Registers the address of a block that was entered.
+    /// Registers the child or sender address of a block that was just entered.
     pub(crate) fn push_slot(&self, handle: Handle, address: Data) {
         self.slots.borrow_mut().push((handle, address));
     }
@@ -92,7 +92,6 @@ impl<'a> RunHost<'a> {
         self.slots.borrow_mut().truncate(count);
     }
 
-    /// Takes the lines written to the console.
     pub(crate) fn take_lines(&self) -> Vec<String> {
         std::mem::take(&mut self.lines.borrow_mut())
     }

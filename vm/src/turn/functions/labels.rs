@@ -25,8 +25,8 @@ const LABELS_MAX: usize = 16;
 const LABEL_BYTES_MAX: usize = 256;
 
 impl Worker {
-    /// Computes the labels from the outermost state, or from `left` if the last turn left that state's block. Returns
-    /// `None` if the worker has no `labels` option or there is no state.
+    /// Computes the labels from the outermost `withState` value, or from `left`, its final value, if the last turn left
+    /// that block. Returns `None` if the worker has no `labels` option or no state.
     pub fn labels(
         &self,
         program: &Program,
@@ -95,13 +95,12 @@ fn labels_of(result: &Data, semantics: u32) -> Result<Labels, ScriptError> {
 }
 
 impl WorkerDefinition {
-    /// Returns whether it has the `labels` option.
+    /// Returns whether the worker has the `labels` option.
     #[must_use]
     pub fn has_labels(&self) -> bool {
         self.labels().is_some()
     }
 
-    /// Returns its `labels` function.
     pub(crate) fn labels(&self) -> Option<&Data> {
         self.declarations()
             .find_map(|instruction| match instruction {

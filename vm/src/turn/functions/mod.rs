@@ -75,7 +75,6 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Converts data to a value.
     pub(crate) fn value(&self, data: Data) -> Value<'a> {
         self.machine.value(data)
     }
@@ -85,7 +84,6 @@ impl<'a> Functions<'a> {
         Value::Host(host::GET)
     }
 
-    /// Converts a value to immutable data.
     pub(crate) fn freeze(
         &mut self,
         value: &Value<'a>,
@@ -96,7 +94,7 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Charges memory for an outgoing message. A value that is sent repeatedly is charged each time.
+    /// Counts an outgoing message against the turn's memory limit. A value that is sent repeatedly counts each time.
     pub(crate) fn charge_bytes(&mut self, bytes: u32) -> Result<(), ScriptError> {
         self.machine
             .charge(bytes as usize)
@@ -118,7 +116,6 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Describes a value for an error message.
     pub(crate) fn describe(&self, value: &Value<'a>) -> String {
         self.machine.describe(value)
     }

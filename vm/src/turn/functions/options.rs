@@ -125,7 +125,7 @@ impl Program {
 }
 
 impl WorkerDefinition {
-    /// Iterates over the declarations that precede the commands.
+    /// Iterates over the leading instructions that declare options, such as queries and `labels`.
     pub(super) fn declarations(&self) -> impl Iterator<Item = &Instruction> {
         let instructions = self.code.instructions.iter();
         instructions.take_while(|instruction| instruction.is_declaration())

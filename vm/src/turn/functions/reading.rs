@@ -12,7 +12,7 @@ use crate::reactive::{
 };
 use crate::text::Text;
 
-/// The sources during one evaluation of a reactive function.
+/// The sources that are available to one evaluation of a reactive function, and which of them it has read.
 #[derive(Debug, Default)]
 pub(crate) struct Reading {
     /// The index of each stored source, by its encoding.
@@ -20,7 +20,7 @@ pub(crate) struct Reading {
     values: Vec<Option<SourceValue>>,
     /// Whether each source was read.
     pub(crate) read: Vec<bool>,
-    /// The source without a value at which the evaluation stopped.
+    /// The source that stopped the evaluation because it has no value yet.
     pub(crate) missing: Option<Data>,
 }
 
