@@ -25,25 +25,25 @@ macro_rules! predicates {
 
 predicates! {
     2 => {
-        /// Each turn has an input number, from which the idempotency keys of its steps derive.
+        /// Each turn's input has an id, from which the idempotency keys of service requests derive.
         has_step_keys,
         /// Children can write to their parent's output stream.
         shares_output_with_children,
         /// The error for an unknown reactive function quotes its name.
         quotes_source_names,
-        /// A watching parent receives the value with which its child failed.
+        /// A parent that watches a child receives the value with which the child failed.
         notifies_parent_of_failure_value,
         /// Queued messages and daemon state carry over to the next run, and an instance can be restarted.
         continues_in_next_run,
         /// Service requests are stored one by one and sent in order, instead of in one queue per service.
         dispatches_requests,
-        /// A replica that returns to a shard gets a new raft id.
+        /// A replica that is added to a shard again after its removal gets a new raft id.
         numbers_replicas,
         /// A send can require an existing run, and a kill can run undos.
         has_conditional_commands,
         /// A large message body can be stored in a compact encoding.
         compacts_bodies,
-        /// The fingerprint of an idempotent request ignores the order of properties.
+        /// The hash that detects a reused idempotency key ignores the order of the request's properties.
         sorts_request_properties,
         /// JetStream messages are deduplicated by their time as well as their number, because a recreated stream reuses numbers.
         deduplicates_streams_by_time,
@@ -51,23 +51,23 @@ predicates! {
     3 => {
         /// A shard counts and lists its instances by status.
         counts_instances,
-        /// History records when each step ran, and since when limits and programs apply.
+        /// History records when each step ran, and when each set of limits and each program took effect.
         timestamps_history,
-        /// A history step is truncated so that the store accepts it.
+        /// An oversized history step is truncated to fit the history store's size limit.
         bounds_steps,
         /// A migration stops once a later deploy has replaced its target program.
         skips_superseded_migrations,
         /// A worker processes a retried call once.
         deduplicates_calls,
-        /// A call fails if the called worker will never reply.
+        /// A call fails, instead of waiting forever, if the called worker will never reply.
         reports_missing_replies,
-        /// The retry delay and retryability that a service reports affect the caller.
+        /// A service's error can specify whether and after what delay the caller retries.
         exposes_retry_hints,
         /// A service can reply through a webhook, or after its request has ended.
         accepts_posted_replies,
         /// After a backoff, pending replies are retried before pending timers.
         retries_replies_before_timers,
-        /// Only real progress resets the failure count: a late reply or a short-lived restart does not.
+        /// A late reply or a short-lived restart no longer resets an instance's count of consecutive failures.
         resets_failures_after_progress,
         /// A queued message starts at most one run.
         starts_one_run_per_message,
@@ -81,29 +81,29 @@ predicates! {
         exposes_waits,
     }
     4 => {
-        /// Undos share values, and a run undoes each completed saga step or reports it as unresolved.
+        /// A run undoes each completed saga step or reports it as unresolved, and recorded undos share equal values.
         tracks_sagas,
         /// A migration checks that no step loses its idempotency key or its deadline.
         guards_migrations,
-        /// Ended calls are withdrawn at once, and operators can list and resolve open ones.
+        /// A call that is no longer awaited is withdrawn at once, and operators can list and resolve pending calls.
         tracks_calls,
         /// A stored failure includes the thrown value.
         stores_failure_values,
-        /// `idle` waits for work in progress, and cancels an unfinished run instead of completing it.
+        /// The `idle` timeout waits for work in progress, and cancels an unfinished run instead of completing it.
         idle_considers_work,
-        /// Rate limits count starts in a sliding window. A fixed one admits twice the rate around its end.
+        /// Rate limits use a sliding window, because a fixed window admits twice the rate around its boundary.
         slides_rate_windows,
         /// Concurrency limiters store which runs hold their slots, for deadlock detection.
         tracks_slot_holders,
-        /// Catch-up runs of a schedule start in order.
+        /// The runs that make up for missed scheduled times start in chronological order.
         orders_scheduled_runs,
-        /// Each time of a schedule either starts a run or is recorded as missed.
+        /// Each scheduled time either starts a run or is recorded as missed.
         records_missed_times,
         /// `retention` also removes replies and the output of earlier runs.
         prunes_replies,
         /// A message that a killed instance sent to itself starts no new run.
         kill_stops_self_sends,
-        /// Backlogs and background work run in slices; workers can be paused, and namespaces have quotas.
+        /// Backlogs and background work run in bounded batches; workers can be paused, and namespaces have quotas.
         schedules_fairly,
         /// Error messages that are stored in history use the current wording.
         uses_revised_messages,

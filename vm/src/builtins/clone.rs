@@ -102,7 +102,7 @@ impl<'p> Cloner<'p> {
         }
     }
 
-    /// Copies the named properties of a match array.
+    /// Copies the extra properties of a regular expression match array, such as `index`.
     fn fill_named(
         &mut self,
         machine: &mut Machine<'p>,
@@ -139,7 +139,7 @@ impl<'p> Cloner<'p> {
         let count = object.properties.len();
         let keep: fn(&Text) -> bool = match object.kind {
             ObjectKind::Plain => |_| true,
-            // As the standard requires, other kinds keep only their built-in properties.
+            // As ECMAScript requires, errors and other special objects lose their custom properties.
             ObjectKind::Error(_) => |key| *key == *"message" || *key == *"cause",
             _ => |_| false,
         };

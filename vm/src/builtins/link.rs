@@ -7,7 +7,7 @@ use crate::bytecode::verify;
 use crate::data::{FunctionIndex, PositionCache};
 
 impl Code {
-    /// Returns whether keys are distinct and not array indices, so that an object keeps them in this order.
+    /// Returns whether the keys are distinct and not array indices, so that an object literal preserves their order.
     fn is_plain(&self, keys: &[u32]) -> bool {
         let name = |key: &u32| self.keys.get(*key as usize);
         let differs = |at: usize| !keys[..at].iter().any(|key| name(key) == name(&keys[at]));
@@ -15,8 +15,8 @@ impl Code {
         (0..keys.len()).all(differs) && keys.iter().all(is_name)
     }
 
-    /// Resolves the code's tables and translates its functions to steps. Call this after verification and before
-    /// running the code. Fails with the name of any built-in that this binary does not have.
+    /// Resolves built-in names and translates all functions to register instructions. Call this after verification and
+    /// before running the code. Fails with the name of any built-in that this binary does not have.
     pub fn link(&mut self) -> Result<(), String> {
         let natives = self
             .natives

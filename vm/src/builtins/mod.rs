@@ -34,7 +34,7 @@ use crate::machine::memory::Memory;
 use crate::machine::natives::{Family, Natives};
 use crate::semantics;
 
-/// All families of built-ins. Add new modules here.
+/// The built-ins of each submodule. Add new modules here.
 static FAMILIES: &[&[&Family]] = &[
     &array::FAMILIES,
     &date::FAMILIES,

@@ -1,4 +1,4 @@
-//! Helpers for built-ins: arguments, relative indices, and builders that charge for memory as they grow.
+//! Helpers for built-ins: arguments, indices, and builders that *charge* (count) memory against the turn's limit.
 
 use crate::data::value::{ArrayId, Value};
 use crate::data::{Data, PropertyTable, quote_json, write_quoted};
@@ -132,12 +132,10 @@ impl<'p> Items<'p> {
         Ok(())
     }
 
-    /// Returns the items so far.
     pub(super) fn values(&self) -> &[Value<'p>] {
         &self.0
     }
 
-    /// Allocates the array.
     pub(super) fn finish(self, machine: &mut Machine<'p>) -> Result<Value<'p>, Trap> {
         machine.charge(32)?;
         Ok(Value::Array(machine.heap.add_array(self.0)))
@@ -234,7 +232,7 @@ impl TextBuilder {
             .get_or_insert_with(|| ascii.into_iter().map(u16::from).collect())
     }
 
-    /// Returns the string. Its contents have already been charged.
+    /// Returns the built string. Its memory was already counted while it grew.
     pub(super) fn finish(self) -> Text {
         match self.wide {
             None => Text::from_ascii(&self.ascii).expect("the buffer is ASCII"),
@@ -276,7 +274,7 @@ pub(super) fn slice_value<'p>(
     Ok(machine.text(text.slice(start, end.max(start))))
 }
 
-/// Declares the functions of a family.
+/// Declares the built-in functions of one module.
 macro_rules! natives {
     ($($name:literal / $length:literal $(@ $host:ident)? => $run:expr;)*) => {
         &[$(

@@ -84,7 +84,7 @@ pub enum Instruction {
     SagaEnter { block: BlockIndex },
     /// Records the undo of a step, and skips over its block.
     UndoRecord { undo: BlockIndex },
-    /// Ends an undo. The previous undo runs next, or the failure propagates.
+    /// Ends an undo. The undo recorded before it runs next; if there is none, the saga's failure propagates.
     UndoEnd { undo: BlockIndex },
     /// Enters a loop over an array, or skips it if the array is empty.
     EachEnter {
@@ -134,7 +134,7 @@ pub enum Instruction {
     React { function: OperandIndex },
     /// Precedes a call. Each progress report enters `block`, which exits back to this instruction.
     CallProgress { block: BlockIndex },
-    /// Precedes a wait, and makes it leave other messages in the mailbox.
+    /// Precedes a wait, and makes the wait leave non-matching messages in the mailbox instead of dropping them.
     AwaitKeeps,
     /// Precedes a state, and declares its version and the function that converts other versions.
     StateVersion {
@@ -146,7 +146,7 @@ pub enum Instruction {
         block: BlockIndex,
         items: OperandIndex,
     },
-    /// The position at which a parent starts items and waits for them. It leaves the block once all have ended.
+    /// Starts the items of a concurrent loop and waits for them. Leaves the block once all items have ended.
     ItemsJoin { block: BlockIndex, item: BlockIndex },
     /// Ends the branch of an item with its result.
     ItemEnd {
@@ -182,7 +182,7 @@ pub enum Instruction {
     },
     /// A declaration: the function that computes labels from the state.
     Labels { function: OperandIndex },
-    /// Replaces a received message and its sender with another.
+    /// Overwrites the received message in `handle`, including its sender, with the message in `by`.
     MessageReplace { handle: Handle, by: Handle },
     /// A declaration: the `config` of a run that is started without one.
     UsualConfig { config: OperandIndex },
@@ -254,8 +254,8 @@ pub enum BlockKind {
     Saga { handle: Handle },
     /// An undo, entered only if its saga fails. It has no value.
     Undo { saga: BlockIndex },
-    /// The pending items and the results of a concurrent loop, which runs `at_most` items at once. At the end,
-    /// `results` is entered with all results.
+    /// A concurrent `forEach`, which holds its pending items and results and runs `at_most` items at once. At the end,
+    /// the block `results` is entered with the array of results.
     Items {
         handle: Handle,
         at_most: u32,
@@ -299,12 +299,12 @@ impl BlockKind {
         )
     }
 
-    /// Returns whether it runs in its own branch.
+    /// Returns whether the block runs as a concurrent branch of its own.
     pub fn is_branch(&self) -> bool {
         matches!(self, BlockKind::Branch | BlockKind::Item { .. })
     }
 
-    /// Returns whether its contents run in child branches.
+    /// Returns whether the block's contents run in concurrent child branches.
     pub fn has_branches(&self) -> bool {
         matches!(self, BlockKind::Parallel { .. } | BlockKind::Items { .. })
     }
@@ -335,7 +335,7 @@ pub enum Operand {
     Value(Data),
     /// The address of the running instance.
     Myself,
-    /// The address of its outbox.
+    /// The address that receives the running instance's output.
     Outbox,
     /// A spawned child.
     Child(Handle),
@@ -347,12 +347,12 @@ pub enum Operand {
     Handle(Handle),
     /// The `config` of the run.
     Config,
-    /// A function of one operand.
+    /// The result of calling `selector` with the value of `source`.
     Read {
         source: OperandIndex,
         selector: Data,
     },
-    /// A function of several operands.
+    /// The result of calling `combiner` with the values of `sources`.
     Compute {
         sources: Vec<OperandIndex>,
         combiner: Data,
@@ -361,21 +361,21 @@ pub enum Operand {
     Array(Vec<OperandIndex>),
     /// An object of operands.
     Object(Vec<(Text, OperandIndex)>),
-    /// A duration from a ref, converted to milliseconds if it is a string such as `"30s"`.
+    /// A duration computed at run time, converted to milliseconds if it is a string such as `"30s"`.
     Duration(OperandIndex),
     /// A message with an explicit idempotency key.
     Step {
         message: OperandIndex,
         key: OperandIndex,
     },
-    /// The address of the limiter at which the worker's runs wait for permission to start.
+    /// The address of the limiter that enforces the worker's `limit` option.
     Limiter,
-    /// A message with the `as` name of its command, for migrations.
+    /// A message with its command's `as` name, which identifies the command in migrations.
     Named { message: OperandIndex, name: String },
 }
 
 impl Operand {
-    /// Returns the operands that it refers to.
+    /// Returns the operands that this operand refers to.
     pub fn parts(&self) -> Vec<OperandIndex> {
         match self {
             Operand::Keyed { key, .. } => vec![*key],

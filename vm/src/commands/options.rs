@@ -1,4 +1,4 @@
-//! The options of `act`.
+//! The options of `act`, the script function that defines a worker.
 //!
 //! The build stage reads them from the script, and the host acts on them. The restart backoff is computed here so that
 //! all hosts agree on it.
@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 /// The options of a worker, with defaults filled in.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WorkerOptions {
-    /// Whether it is a daemon, which starts on deployment (or, with `key`, on the first message to a key) and again
-    /// after it ends.
+    /// Whether the worker is a daemon, which starts on deployment (or, with `key`, on the first message to a key) and
+    /// starts again after it ends.
     pub daemon: bool,
     /// The function that maps a message to the key of its instance.
     pub key: Option<Data>,
@@ -22,18 +22,18 @@ pub struct WorkerOptions {
     pub restart: Restart,
     /// The schedule on which runs start.
     pub schedule: Option<Schedule>,
-    /// The subject or stream from which it receives messages.
+    /// The NATS subject or JetStream stream from which the worker receives messages.
     pub subscribe: Option<Subscription>,
     /// The time in milliseconds without a message after which an instance ends. `None` uses the host's default.
     pub idle_ms: Option<u64>,
     /// The time in milliseconds for which the history of an ended run is retained. `None` uses the host's default.
     pub retention_ms: Option<u64>,
-    /// Whether it is a reactive function, which receives no messages and is started by its readers.
+    /// Whether the worker is a reactive function, which receives no messages and starts when its result is read.
     pub reactive: bool,
 }
 
 impl WorkerOptions {
-    /// Returns whether it has a `key` function, which routes messages to instances.
+    /// Returns whether the worker has a `key` function, which routes messages to instances.
     pub fn keyed(&self) -> bool {
         self.key.is_some()
     }
@@ -101,31 +101,31 @@ impl Subscription {
 /// The handling of a message to an instance that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reuse {
-    /// It starts a new run.
+    /// The message starts a new run.
     Restart,
-    /// It becomes a dead letter.
+    /// The message becomes a dead letter.
     Reject,
 }
 
 /// The handling of a failed run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restart {
-    /// Whether it restarts.
+    /// Whether a failed run restarts.
     pub policy: RestartPolicy,
-    /// The position at which it resumes.
+    /// The position at which a restarted run resumes.
     pub from: RestartFrom,
     /// The delay before a restart.
     pub backoff: Backoff,
-    /// The number of consecutive failures after which it stays failed.
+    /// The number of consecutive failures after which the run is no longer restarted.
     pub attempts: u32,
 }
 
 /// Whether a failed run restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestartPolicy {
-    /// It stays failed.
+    /// The run stays failed.
     Never,
-    /// It restarts after a script error or `fail`.
+    /// The run restarts after a script error or `fail`.
     OnFailure,
 }
 
@@ -134,7 +134,7 @@ pub enum RestartPolicy {
 pub enum RestartFrom {
     /// The wait at which the failed turn started, with the state that the run had there.
     Wait,
-    /// The start, with the run's `config`.
+    /// The beginning of the worker, with the run's original `config`.
     Start,
 }
 

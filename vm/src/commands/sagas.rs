@@ -87,7 +87,7 @@ impl ControlCode {
 }
 
 impl Instruction {
-    /// Returns whether it sends a message or starts a child.
+    /// Returns whether the instruction sends a message or starts a child.
     pub(crate) const fn has_effect(&self) -> bool {
         matches!(
             self,
@@ -98,7 +98,7 @@ impl Instruction {
         )
     }
 
-    /// Iterates over the operands that it may evaluate in a run.
+    /// Iterates over the operands that the instruction may evaluate during a turn.
     fn operands(&self) -> impl Iterator<Item = OperandIndex> {
         use Instruction as I;
         let time = |timeout: &Option<super::instruction::Timeout>| {

@@ -22,12 +22,12 @@ use text::Times;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "stored::Stored", into = "stored::Stored")]
 pub struct Schedule {
-    /// The stored expression. It has `CLOCK=` instead of `TZ=` if each wall-clock time fires once across daylight
-    /// saving changes. Programs compiled before that rule keep `TZ=` and their previous times.
+    /// The cron expression. Its `TZ=` prefix is stored as `CLOCK=` if the rules in `daylight_saving` apply. Programs
+    /// compiled before those rules existed keep `TZ=`, so their scheduled times do not change.
     pub text: String,
     /// The handling of times that passed while no run could be started.
     pub missed: Missed,
-    /// The handling of a time at which an earlier run is still active.
+    /// The handling of a scheduled time at which an earlier run is still active.
     pub overlap: Overlap,
 }
 
@@ -37,19 +37,19 @@ pub enum Overlap {
     /// Start another run.
     #[default]
     Allow,
-    /// Skip the time.
+    /// Start no run for this scheduled time.
     Skip,
 }
 
 /// The handling of scheduled times that passed while no run could be started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Missed {
-    /// Skip them.
+    /// Start no run for the missed times.
     #[default]
     Skip,
-    /// Start one run, for the latest time.
+    /// Start one run, for the latest missed time.
     One,
-    /// Start a run for each.
+    /// Start a run for each missed time.
     All,
 }
 
@@ -113,7 +113,7 @@ impl Schedule {
         }
     }
 
-    /// Returns whether it restricts both the day of month and the day of week, in which case cron matches either.
+    /// Returns whether both the day of month and the day of week are restricted, in which case cron matches either.
     #[must_use]
     pub fn matches_either_day(&self) -> bool {
         let times = text::read(&self.text);

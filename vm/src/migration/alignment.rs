@@ -5,7 +5,7 @@
 /// The maximum size of the score table. Larger programs get no pairs.
 const CELLS_MAX: usize = 16 << 20;
 
-/// The best scores of all prefixes or suffixes.
+/// A dynamic programming table of the best alignment scores for all prefixes, or all suffixes, of the two programs.
 struct Sums {
     width: usize,
     sums: Vec<u32>,
@@ -29,7 +29,8 @@ impl Sums {
     }
 }
 
-/// Returns for each row the column that it is certainly paired with. `similarity` returns 0 for an impossible pair.
+/// Returns for each old command (row) the new command (column) that every optimal alignment pairs it with, if any.
+/// `similarity` returns 0 for an impossible pair.
 pub(super) fn align(
     rows: usize,
     columns: usize,

@@ -25,8 +25,8 @@ pub struct Migrated {
     pub is_converted: bool,
 }
 
-/// Migrates a waiting run. For a rollback, `unconverted` is the run as it was in the target program, if its last step
-/// was the migration away from that program.
+/// Migrates a waiting run to another program. If this rolls back a migration and the run has had no turn since,
+/// `unconverted` is the run before that migration, from which converted states are restored.
 pub fn migrate(
     (old, new): (&Program, &Program),
     plan: &Plan,
@@ -53,7 +53,7 @@ pub fn migrate(
         shares_undos: crate::semantics::guards_migrations(context.semantics),
         unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
     };
-    // Replicas that support only earlier semantics ignore guards, so guards apply only from version 4.
+    // Older replicas ignore a plan's per-run conditions, so check them only from semantics version 4.
     let loses_keys =
         crate::semantics::guards_migrations(context.semantics) && migrator.check_guards(worker)?;
     let (branches, unsettled) = migrator.branches(worker)?;
@@ -83,7 +83,7 @@ pub fn migrate(
     })
 }
 
-/// Returns whether a call would wait without a timeout for a request that the host stops sending at a deadline.
+/// Returns whether a pending call could wait forever: it has lost its timeout, but its request still has a deadline.
 fn outlives_deadline(worker: &Worker, definition: &WorkerDefinition) -> bool {
     worker.branches.iter().any(|branch| {
         let instruction = definition
@@ -137,12 +137,12 @@ struct Migrator<'a> {
     before: &'a WorkerDefinition,
     after: &'a WorkerDefinition,
     shares_undos: bool,
-    /// The branches that the run had when it left the target program.
+    /// In a rollback, the run's branches as they were before the migration that is being reverted.
     unconverted: &'a [Branch],
 }
 
 impl Migrator<'_> {
-    /// Checks the guards of the run's waits. Returns whether the migration loses the key of a request.
+    /// Checks the plan's per-run conditions. Returns whether a sent request's idempotency key can no longer be derived.
     fn check_guards(&self, worker: &Worker) -> Result<bool, Blocker> {
         let branches = || worker.branches.iter();
         let has_failed = |attempt: BlockIndex| {
@@ -308,7 +308,7 @@ impl Migrator<'_> {
         Ok(moved)
     }
 
-    /// Returns which values of an undo are stale. Fails if the new undo reads one of them.
+    /// Returns which stored values of an undo are outdated. Fails if the undo reads one of them in the new program.
     fn stale(
         &self,
         undo: &Undo,

@@ -6,16 +6,16 @@ use thiserror::Error;
 /// The reason why a run stays on its old program. Plans store it, so variants must only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Error)]
 pub enum Blocker {
-    /// The wait was removed, or cannot be distinguished from a similar one.
+    /// The command at which the run waits was removed, or cannot be distinguished from a similar command.
     #[error("no wait in the new script is an unambiguous match")]
     NoMatch,
-    /// A step moved from before the wait to after it.
+    /// A completed step has moved to after the run's position, so it would run twice.
     #[error("{0} has moved from before this wait to after it, and would run twice")]
     Repeated(String),
-    /// A step moved from after the wait to before it.
+    /// A pending step has moved to before the run's position, so it would be skipped.
     #[error("{0} has moved from after this wait to before it, and would be skipped")]
     Skipped(String),
-    /// An open state or loop has no counterpart.
+    /// A state or loop that the run is inside has no counterpart in the new program.
     #[error("the new script has no counterpart for {0}")]
     Lost(String),
     /// An open state has no certain counterpart among the new states.
@@ -24,7 +24,7 @@ pub enum Blocker {
          of its handle"
     )]
     AmbiguousState(String),
-    /// The initial value of a state has different properties.
+    /// A state's initial value has different properties in the new program.
     #[error("the initial value of {0} has different properties in the new script")]
     Shape(String),
     /// The wait is now inside a block whose value the run does not have.
@@ -33,10 +33,10 @@ pub enum Blocker {
     /// The concurrent branches around the wait have changed.
     #[error("the concurrent branches around this wait have changed")]
     Branches,
-    /// A recorded undo has no counterpart.
+    /// An undo that the run has recorded has no counterpart in the new program.
     #[error("an undo that this run has recorded has no counterpart in the new script")]
     Undo,
-    /// An attempt has gained `retry`, and the keys of its earlier requests cannot be derived.
+    /// An `attempt` has gained `retry`, but the idempotency keys of its earlier requests cannot be derived again.
     #[error("the new enclosing `attempt` would repeat earlier requests under new idempotency keys")]
     Attempt,
     /// The run is incompatible with the new program.
@@ -73,12 +73,12 @@ pub enum Blocker {
         /// Its line in the old program.
         at: String,
     },
-    /// A step that the run has passed has gained an undo at this line.
+    /// A step that the run has already completed has gained an undo, at this line of the new program.
     #[error(
         "the undo at {0} is new, and would not undo the step that this run has already performed"
     )]
     UndoNotRecorded(String),
-    /// The call in flight has a timeout, and the new one has none.
+    /// The pending call has a timeout in the old program, but none in the new program.
     #[error(
         "the pending request expires at the old `timeout`, so the new call without one would wait forever"
     )]

@@ -18,7 +18,7 @@ pub(super) struct Command {
     pub(super) kind: Kind,
     /// Its arguments in canonical form.
     pub(super) arguments: String,
-    /// A hash of the commands in its first block, or 0 if there are none.
+    /// A hash of the commands nested in this command's body, or 0 if there are none.
     pub(super) inside: u64,
     /// Its `as` name. An unnamed state uses the name of its handle.
     pub(super) name: Option<String>,
@@ -79,7 +79,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// Returns whether a run can wait at it between turns.
+    /// Returns whether a run can wait at a command of this kind between turns.
     pub(super) const fn waits(self) -> bool {
         matches!(
             self,
@@ -87,7 +87,7 @@ impl Kind {
         )
     }
 
-    /// Returns whether it must run exactly once: it sends, modifies state or waits.
+    /// Returns whether a migration must neither repeat nor skip such a command: it sends, modifies state or waits.
     pub(super) const fn is_step(self) -> bool {
         let acts = matches!(
             self,
@@ -107,7 +107,7 @@ impl Command {
         target.split('/').next()
     }
 
-    /// Describes it for a migration report.
+    /// Describes the command for a migration report.
     pub(super) fn described(&self) -> String {
         let target = self.target.as_deref().unwrap_or_default();
         match self.kind {
@@ -135,7 +135,7 @@ pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Comm
     commands
 }
 
-/// The effects of a program's other workers that could be moved between workers, each with its worker's name.
+/// The sends, calls, spawns and kills of all other workers, with the worker's name. Used to detect moved steps.
 pub(super) type OtherEffects = Vec<(String, Command)>;
 
 pub(super) fn others(program: &Program, worker: &WorkerDefinition) -> OtherEffects {

@@ -66,8 +66,8 @@ impl ManualPair {
         if rows.is_empty() {
             return Ok(None);
         }
-        // A line may also start a `race` or send a message. Prefer the kinds of command that both lines have, then
-        // waits.
+        // One line can hold several commands. Prefer the kinds of command that occur on both the old and the new line,
+        // and among those prefer waits.
         narrow(&mut rows, |row| {
             columns
                 .iter()
@@ -87,7 +87,7 @@ impl ManualPair {
     }
 }
 
-/// Keeps the preferred candidates, if there are any.
+/// Removes the candidates that are not preferred, unless that would remove all of them.
 fn narrow(candidates: &mut Vec<usize>, is_preferred: impl Fn(&usize) -> bool) {
     if candidates.iter().any(&is_preferred) {
         candidates.retain(is_preferred);
@@ -122,7 +122,7 @@ fn find((program, worker): Side<'_>, commands: &[Command], description: &str) ->
     let found = commands.iter().enumerate();
     let found = found.filter(|(_, command)| is_match(command));
     let mut found: Vec<usize> = found.map(|(at, _)| at).collect();
-    // Other steps match only if the line has no wait.
+    // Fall back to sends and other effects only if no command on the line waits.
     let is_effect = |kind: Kind| kind.is_step() && !kind.waits();
     narrow(&mut found, |at| !is_effect(commands[*at].kind));
     found

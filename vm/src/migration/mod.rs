@@ -32,13 +32,13 @@ pub use manual_pairs::ManualPair;
 /// The risks that the user has accepted with `--accept`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedRisks {
-    /// A step may run twice or be skipped, because it moved across a wait.
+    /// A step may run twice or be skipped, because it moved from one side of the run's position to the other.
     pub order: bool,
-    /// A state is dropped.
+    /// A state's value is lost, because the new program has no corresponding state.
     pub lost: bool,
     /// A state keeps its value although its initial value has different properties in the new program.
     pub shape: bool,
-    /// The migration is a rollback, so the target's `migrate` functions were written only for older state versions.
+    /// The migration is a rollback, so the target program's `migrate` functions cannot convert the newer states.
     pub back: bool,
     /// A retry may send a request again under a new idempotency key.
     pub keys: bool,
@@ -56,15 +56,15 @@ pub struct Plan {
     destinations: Vec<(u32, Destination)>,
     /// The destination of each undo block, sorted.
     undos: Vec<(BlockIndex, Destination)>,
-    /// The step ids of the new program's requests. Encoded after the other fields.
+    /// Maps the new program's requests to their old indices, to preserve idempotency keys. Encoded after the rest.
     #[serde(skip)]
     steps: step_ids::StepIds,
-    /// Encoded after `steps`.
+    /// The conditions to check for each run. Encoded after `steps`.
     #[serde(skip)]
     guards: Vec<Guard>,
 }
 
-/// A condition on the runs that wait at an instruction. It depends on their history, so it is checked for each run.
+/// A condition for migrating from one wait. It depends on a run's history, so it is checked for each run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Guard {
     instruction: u32,
@@ -75,13 +75,13 @@ struct Guard {
 enum Rule {
     /// The run cannot migrate if this attempt has already failed.
     NeedsFirstTry(BlockIndex, Blocker),
-    /// The run cannot migrate if an earlier migration lost the key of a request.
+    /// The run cannot migrate if an earlier migration made the idempotency key of a sent request underivable.
     NeedsKeys,
-    /// The new program cannot derive the key of a request that the run may have sent.
+    /// The run can migrate, but is marked: the idempotency key of a request it may have sent becomes underivable.
     LosesKeys,
 }
 
-/// The destination of a wait or undo.
+/// The position in the new program that corresponds to a wait or undo of the old program.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Destination {
     /// An instruction and its enclosing blocks, outermost first.
@@ -89,18 +89,18 @@ enum Destination {
         instruction: u32,
         blocks: Vec<(BlockIndex, Origin)>,
     },
-    /// There is none, for this reason.
+    /// There is no safe position, for this reason.
     Blocked(Blocker),
 }
 
 /// The source of a block's value after a migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Origin {
-    /// This open block of the old program.
+    /// The current value of this block of the old program.
     Old(BlockIndex),
     /// The initial value, as if the block had just been entered.
     New,
-    /// The value of this open block before its last conversion. Available only if the run has had no turn since.
+    /// In a rollback, this block's value before it was converted. Available only if the run has had no turn since.
     Unconverted(BlockIndex),
 }
 
@@ -273,7 +273,7 @@ impl Plan {
     }
 }
 
-/// Returns the first block that needs its value from before a conversion.
+/// Returns the first block whose value a rollback must restore from before its conversion.
 fn unconverted(blocks: &[(BlockIndex, Origin)]) -> Option<BlockIndex> {
     blocks.iter().find_map(|(_, origin)| match origin {
         Origin::Unconverted(old) => Some(*old),

@@ -1,7 +1,7 @@
-//! Finds the destination of each wait and undo in the new program.
+//! Finds the position in the new program that corresponds to each wait and undo of the old program.
 //!
-//! A wait is paired only if its arguments, contents and neighbours identify it, and `proof` accepts the result. The
-//! values of individual runs are checked later, when the plan is applied.
+//! A wait is paired only if its arguments, nested commands and neighbours identify it, and `proof` finds the move safe.
+//! The values of individual runs are checked later, when the plan is applied.
 
 use super::alignment::align;
 use super::commands::{
@@ -88,8 +88,8 @@ fn pair_by_name(before: &[Command], after: &[Command], pairs: &mut [Option<usize
     }
 }
 
-/// Extends the pairs with edited waits whose continuation still exists, for runs that are inside that continuation. The
-/// new wait must contain all paired commands of the old one, and no others.
+/// Also pairs edited waits, for runs that are already past the wait and inside the block that it opened. The new wait's
+/// block must contain the counterparts of all paired commands in the old block, and no other paired commands.
 fn with_openers(
     (old, before): (&WorkerDefinition, &[Command]),
     (new, after): (&WorkerDefinition, &[Command]),
@@ -111,7 +111,7 @@ fn with_openers(
         let mut partners = (0..after.len()).filter(is_new).filter(holds);
         all[row] = partners.next().filter(|_| partners.next().is_none());
     }
-    // If two waits claim the same partner, neither is certain.
+    // If two old waits match the same new wait, pair neither.
     for row in 0..all.len() {
         let is_taken = |other: &usize| *other != row && all[*other] == all[row];
         if pairs[row].is_none()
@@ -127,7 +127,7 @@ fn with_openers(
     all
 }
 
-/// Unpairs states whose handle names were swapped, as their updates reveal. States named with `as` stay paired.
+/// Unpairs states whose variable names were swapped, judging by the commands that update them. `as` names stay paired.
 fn unpair_swapped_states(
     (old, before): (&WorkerDefinition, &[Command]),
     (new, after): (&WorkerDefinition, &[Command]),
@@ -200,16 +200,15 @@ fn only_wait(worker: &WorkerDefinition, commands: &[Command], at: usize) -> Opti
 }
 
 struct Planner<'a> {
-    /// Of the old and the new program.
+    /// The effects of the other workers, in the old and in the new program.
     others: (OtherEffects, OtherEffects),
-    /// The pairs that the user has specified.
     manual_pairs: Vec<(usize, usize)>,
     old: Side<'a>,
     new: Side<'a>,
     before: Vec<Command>,
     after: Vec<Command>,
     pairs: Vec<Option<usize>>,
-    /// Like `pairs`, for commands that enclose the position of a run.
+    /// `pairs`, extended with edited waits whose blocks a run may be inside; see `with_openers`.
     around: Vec<Option<usize>>,
     accepted: AcceptedRisks,
 }
@@ -246,7 +245,7 @@ impl Planner<'_> {
 
     fn undo(&self, row: usize, start: u32) -> Option<Destination> {
         let column = self.pairs[row]?;
-        // An undo of a different step is a different undo.
+        // Two undos correspond only if the steps that they compensate also correspond.
         let step = |commands: &[Command], at: usize| {
             Some((
                 commands[at.checked_sub(1)?].kind,
@@ -403,7 +402,7 @@ impl Planner<'_> {
         self.new.1.code.blocks.get(block.0 as usize)
     }
 
-    /// Checks that a block can be open although the run never entered it.
+    /// Checks that a migrated run can be placed inside a new block that it never entered.
     fn can_open(&self, block: BlockIndex) -> Result<(), Blocker> {
         let inside = |block_name: &str| Err(Blocker::Inside(block_name.to_owned()));
         match self.new_block(block).map(|block| &block.kind) {
@@ -429,7 +428,7 @@ impl Planner<'_> {
     fn can_drop(&self, block: BlockIndex, begins_state: bool) -> Result<(), Blocker> {
         match self.old_block(block).map(|block| &block.kind) {
             Some(BlockKind::State { .. }) if self.accepted.lost => Ok(()),
-            // One of the new states may be its successor.
+            // One of the new states may be this state under another name.
             Some(BlockKind::State { .. }) if begins_state => {
                 Err(Blocker::AmbiguousState(self.state_name(block)))
             }

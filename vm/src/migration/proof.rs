@@ -1,13 +1,13 @@
-//! The check that a run may continue at a new position. Similarity proposes the position; this module decides.
+//! Checks that a run can safely continue at the position in the new program that the planner has proposed.
 //!
-//! Every step of both programs gets a zone, which says how it relates to the run: it has been passed, is in flight, or
-//! is pending, within some loop or branch, or it belongs to another worker. Then three things must hold:
+//! Every step of both programs is assigned a *zone*: whether it lies before, at or after the run's position, and in
+//! which loop or branch, or else the other worker that it belongs to. Three conditions must hold:
 //!
 //! - No step changes its zone, so that none runs twice and none is skipped ([`moves`]).
 //! - A request that an `attempt` repeats keeps its idempotency key ([`retries`]).
-//! - A step that has been passed gets no undo that the run has not recorded ([`undos`]).
+//! - No completed step gains an undo, because the run has not recorded that undo ([`undos`]).
 //!
-//! Whatever cannot be shown counts as unsafe. Proposed pairs are never taken as evidence that two steps are the same.
+//! Anything that cannot be proven counts as unsafe. The planner's pairs are not evidence that two steps are the same.
 
 mod moves;
 mod retries;
@@ -17,7 +17,7 @@ mod view;
 use super::{AcceptedRisks, Blocker, Rule};
 pub(super) use view::{Comparison, View};
 
-/// Returns the rules that remain to be applied to each run.
+/// Checks the proposed position, and returns the conditions that must still be checked for each run.
 pub(super) fn check(
     comparison: &Comparison<'_>,
     accepted: AcceptedRisks,

@@ -56,7 +56,7 @@ impl Plan {
         Some(remedy.to_owned())
     }
 
-    /// Returns whether a pair is valid and lets the runs at a line migrate, possibly with an `--accept`.
+    /// Returns whether the `--place` value `pair` lets the runs at line `at` migrate, possibly with an `--accept`.
     fn helps(&self, old: &Program, new: &Program, at: &str, pair: &str) -> bool {
         let plan = pair.parse().ok().and_then(|pair| {
             Plan::with_pairs(old, new, &self.worker, AcceptedRisks::default(), &[pair]).ok()

@@ -13,7 +13,6 @@ const NAMED: u32 = 16;
 /// The identity of a command: its kind, its arguments and the hash of its contents.
 type Identity<'a> = (Kind, &'a str, u64);
 
-/// The number of occurrences in the old program and in the new one.
 type Counts<T> = BTreeMap<T, (usize, usize)>;
 
 /// The commands of two programs, with counts of their identities and of their arguments.
@@ -55,8 +54,8 @@ impl<'a> Similarity<'a> {
         }
     }
 
-    /// Returns the score of a pair, or 0 if it is impossible. Equal arguments, contents, predecessors and successors
-    /// count one each.
+    /// Scores an old and a new command, or returns 0 if they cannot be paired. Equal arguments, nested commands,
+    /// preceding commands and following commands each add one point.
     pub(super) fn of(&self, row: usize, column: usize) -> u32 {
         let (old, new) = (&self.before[row], &self.after[column]);
         if old.kind != new.kind || !self.can_pair(old, new) {
@@ -85,7 +84,7 @@ impl<'a> Similarity<'a> {
         if fits { score.max(1) } else { 0 }
     }
 
-    /// Returns whether both have the same arguments, and no other command of their kind has them.
+    /// Returns whether the two commands have the same arguments, and no other command of their kind has them.
     fn is_unique(&self, old: &Command, new: &Command) -> bool {
         old.arguments == new.arguments
             && self
@@ -120,8 +119,8 @@ impl<'a> Similarity<'a> {
         after > 0 || before > 0
     }
 
-    /// Returns whether the arguments only moved between commands: the old ones still occur as often, or the new ones
-    /// already did.
+    /// Returns whether differing arguments suggest a reordering rather than an edit: the old arguments occur as often
+    /// in the new program, or the new arguments already occurred as often in the old program.
     fn have_arguments_moved(&self, old: &Command, new: &Command) -> bool {
         let of = |command: &Command| {
             let counts = self

@@ -11,7 +11,7 @@ use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
 use crate::worker::step_id_of;
 
-/// Marks the id of a step that exists only in the new program.
+/// The bit that marks the id of a step that exists only in the new program.
 const NEW: u32 = 1 << 31;
 
 /// Instruction indices of the new program with their step ids, sorted.
@@ -42,7 +42,7 @@ pub(super) fn find(
     steps
 }
 
-/// Combines a plan's mapping with the one that the run has from earlier migrations.
+/// Combines a plan's step ids with the step ids that the run has from earlier migrations.
 pub(super) fn compose(steps: &StepIds, before: &StepIds, semantics: u32) -> StepIds {
     let known = |instruction: u32| step_id_of(before, instruction);
     // A step that an earlier migration added may already have this id.

@@ -53,7 +53,7 @@ pub struct Content {
     pub code: Code,
     /// Its workers, in declaration order.
     pub workers: Vec<WorkerDefinition>,
-    /// The external names that it sends to, in order of first use.
+    /// The names of the services and other programs' workers that it sends to, in order of first use.
     pub names_used: Vec<String>,
 }
 
@@ -64,7 +64,7 @@ pub struct WorkerDefinition {
     pub name: String,
     /// The options passed to `act`.
     pub options: WorkerOptions,
-    /// Whether it can be addressed by name. Otherwise it can only be spawned.
+    /// Whether the worker can be addressed by name. Otherwise it can only be spawned.
     pub exported: bool,
     /// The span of the `act` call.
     pub span: Span,
@@ -85,16 +85,16 @@ impl WorkerDefinition {
 /// The reason why a program is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProgramError {
-    /// It exceeds the size limit.
+    /// The program exceeds the size limit.
     #[error("the program is too large: {0}")]
     TooLarge(String),
-    /// It has an unsupported format version.
+    /// The program has an unsupported format version.
     #[error("unsupported program format {found}; this version reads format {PROGRAM_VERSION}")]
     Version {
         /// The version found.
         found: u8,
     },
-    /// Its encoding is invalid.
+    /// The program's encoding is invalid.
     #[error("cannot decode the program: {0}")]
     Malformed(String),
     /// A worker's control code failed verification.
@@ -108,10 +108,10 @@ pub enum ProgramError {
     /// A function failed verification.
     #[error("{0}")]
     Code(#[from] VerifyError),
-    /// It uses a built-in that this binary does not have.
+    /// The program uses a built-in that this binary does not have.
     #[error("the program uses the built-in `{0}`, which this version does not support")]
     UnknownBuiltIn(String),
-    /// It has no workers, or a worker's name is empty or duplicated.
+    /// The program has no workers, or a worker's name is empty or duplicated.
     #[error("a program needs at least one worker, and worker names must be unique and not empty")]
     Names,
 }
@@ -174,12 +174,12 @@ impl Program {
         })
     }
 
-    /// Returns its hash.
+    /// Returns the program's hash.
     pub fn hash(&self) -> ProgramHash {
         self.hash
     }
 
-    /// Encodes it as a version byte followed by the content.
+    /// Encodes the program as a version byte followed by the content.
     pub fn encode(&self) -> Vec<u8> {
         encode(&self.content).expect("a verified program is encodable")
     }
@@ -206,7 +206,7 @@ impl Program {
         Program::checked(content, bytes, limits)
     }
 
-    /// Iterates over its workers in declaration order.
+    /// Iterates over the workers in declaration order.
     pub fn workers(&self) -> impl Iterator<Item = &WorkerDefinition> {
         self.content.workers.iter()
     }
@@ -283,23 +283,23 @@ impl Program {
         false
     }
 
-    /// Iterates over the external names that it sends to, in order of first use.
+    /// Iterates over the names outside this program that its workers send to, in order of first use.
     pub fn names_used(&self) -> impl Iterator<Item = &str> {
         self.content.names_used.iter().map(String::as_str)
     }
 
-    /// Returns its entry module.
+    /// Returns the program's entry module.
     pub fn source(&self) -> &Source {
         let entry = self.sources().iter().next();
         entry.expect("verified code has a source")
     }
 
-    /// Returns all of its source files, the entry module first.
+    /// Returns all source files, the entry module first.
     pub fn sources(&self) -> &Sources {
         &self.content.code.sources
     }
 
-    /// Returns its functions.
+    /// Returns the program's compiled JavaScript functions.
     pub fn code(&self) -> &Code {
         &self.content.code
     }

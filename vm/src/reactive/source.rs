@@ -26,7 +26,7 @@ pub enum Source {
     Result {
         /// The name of the function, without a key.
         of: Address,
-        /// An array.
+        /// The array of arguments.
         arguments: Data,
     },
     /// A named state of an instance.
@@ -50,7 +50,7 @@ pub enum Source {
     },
 }
 
-/// The part of an instance that a subscriber reads.
+/// The value of an instance that a subscriber reads: its reactive result or a named state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Part {
     /// The result of a reactive function.

@@ -16,7 +16,7 @@ const SHOWN_LABEL_MAX: usize = 100;
 /// The state of a reactive function between turns.
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct ReactiveState {
-    /// In subscription order, so their numbers ascend.
+    /// The sources in subscription order, and therefore sorted by subscription number.
     pub(crate) sources: Vec<Dependency>,
     pub(crate) result: Option<Computed>,
 }
@@ -31,12 +31,12 @@ pub(crate) struct Dependency {
     /// For a clock: the timer of its next tick.
     pub(crate) timer: Option<u64>,
     pub(crate) value: Option<SourceValue>,
-    /// The step of the source that produced the value. For a clock it is the time, and for an effect the number of
-    /// replies.
+    /// The version of the value: the source's step number, the time for a clock, or the number of replies for an
+    /// `effect` request.
     pub(crate) version: u64,
-    /// The dependency chain from its last update.
+    /// The chain of reactive functions that the source depends on, as of its last update. Used to detect cycles.
     pub(crate) chain: Vec<String>,
-    /// Whether that chain contained this function.
+    /// Whether `chain` contains the function that reads this source.
     pub(crate) is_cyclic: bool,
 }
 
@@ -149,7 +149,7 @@ impl ReactiveState {
         Data::array(shown.collect()).unwrap_or_default()
     }
 
-    /// Returns the numbers of its subscriptions. Clocks and effects have none.
+    /// Returns the function's subscription numbers. `clock` and `effect` sources have no subscription.
     pub(crate) fn subscriptions(&self) -> Vec<u64> {
         let subscribed = self.sources.iter().filter(|dependency| {
             let source = Source::read(&dependency.source);
@@ -172,7 +172,6 @@ impl ReactiveState {
         effects.collect()
     }
 
-    /// Returns the source with a subscription number.
     pub(crate) fn source_mut(&mut self, watch: u64) -> Option<&mut Dependency> {
         self.sources
             .iter_mut()

@@ -30,7 +30,7 @@ pub struct SourceUpdate {
 }
 
 impl SourceUpdate {
-    /// Creates an update with a value and no chain.
+    /// Creates an update with a value that depends on no reactive function.
     pub fn value(value: Data) -> SourceUpdate {
         SourceUpdate {
             current: Some(SourceValue::Value(value)),
@@ -58,7 +58,7 @@ impl SourceUpdate {
         }
         let properties = properties.into_iter();
         let encoded = Data::object(properties.map(|(key, value)| (key.into(), value)).collect());
-        // Wrapping adds a level, which can exceed the depth limit.
+        // Wrapping the value in an update adds a nesting level, which can exceed the depth limit.
         encoded.unwrap_or_else(|_| {
             let code = crate::codes::LIMIT_VALUE_DEPTH;
             let message = revised!(

@@ -201,7 +201,7 @@ fn fits_call(
         && (!call.is_backing_off || has_retry))
 }
 
-/// Checks that the value of a pending exit is plain data.
+/// Checks that the value in a postponed exit, such as a result, contains no functions or symbolic addresses.
 fn check_exit(exit: &PendingExit) -> Checked {
     match exit {
         PendingExit::Item(_, value) | PendingExit::Complete(value) => plain(value),

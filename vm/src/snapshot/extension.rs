@@ -11,7 +11,7 @@ use crate::worker::{Branch, SagaRecords, StepKey};
 pub(crate) struct Extension<'a> {
     /// The cancelled children that a branch waits for, by the index of the branch.
     cancelled: Vec<(u32, Vec<(u64, Address)>)>,
-    /// The keys of the undos of a branch, likewise.
+    /// The idempotency keys of a branch's recorded undos, by the index of the branch.
     undo_keys: Vec<(u32, Vec<Option<StepKey>>)>,
     pub(super) sagas: Option<Cow<'a, SagaRecords>>,
 }
@@ -38,7 +38,7 @@ impl<'a> Extension<'a> {
         self.cancelled.is_empty() && self.undo_keys.is_empty() && self.sagas.is_none()
     }
 
-    /// Moves its contents back into the branches. Returns `None` if it refers to a missing branch.
+    /// Moves the extension's data back into the branches. Returns `None` if it refers to a missing branch.
     pub(crate) fn restore(&mut self, branches: &mut [Branch]) -> Option<()> {
         for (index, cancelled) in self.cancelled.drain(..) {
             branches.get_mut(index as usize)?.cancelled = cancelled;

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 /// The first byte of a snapshot in the base format.
 pub const SNAPSHOT_VERSION: u8 = 2;
 
-/// The base format, followed by the request trackers of the branches.
+/// The version byte of the base format followed by each branch's idempotency key state.
 const WITH_REQUESTS: u8 = 3;
 
 /// `WITH_REQUESTS`, followed by the step ids of a migrated run.
@@ -32,7 +32,7 @@ const WITH_EXTENSION: u8 = 5;
 /// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// It has an unsupported format version.
+    /// The snapshot has an unsupported format version.
     #[error(
         "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_EXTENSION}"
     )]
@@ -40,16 +40,16 @@ pub enum SnapshotError {
         /// The version found.
         found: u8,
     },
-    /// Its encoding is invalid.
+    /// The snapshot's encoding is invalid.
     #[error("cannot decode the snapshot: {0}")]
     Malformed(String),
-    /// It belongs to another program.
+    /// The snapshot belongs to another program.
     #[error("the snapshot belongs to program {0}")]
     OtherProgram(ProgramHash),
-    /// It is inconsistent with its program.
+    /// The run is inconsistent with its program.
     #[error("the snapshot does not match its program: {0}")]
     Mismatch(&'static str),
-    /// Its state exceeds the size limit.
+    /// The run's state exceeds the size limit.
     #[error("the snapshot is too large: {0}")]
     TooLarge(String),
 }

@@ -24,7 +24,6 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Calls `callback(item, index, array)`.
 fn invoke<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,

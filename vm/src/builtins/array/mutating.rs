@@ -64,7 +64,7 @@ fn shift<'p>(
     Ok(array.remove(0))
 }
 
-/// Charges for moving all items of an array.
+/// Counts the cost of shifting all items of an array against the instruction limit.
 fn spend_moving<'p>(machine: &mut Machine<'p>, id: ArrayId) -> Result<(), Trap> {
     machine.spend(machine.heap.array(id).len() as u64 / 32)
 }

@@ -33,7 +33,7 @@ fn sort<'p>(
         "`list.toSorted(…)`, which copies",
     )?;
     let sorted = sorted(machine, receiver, comparator)?;
-    // The comparator may have modified the array. The sorted items replace its first items.
+    // The comparator may have resized the array, so overwrite only as many leading items as were sorted.
     let count = sorted.len();
     let length = machine.heap.array(id).len();
     machine.charge(count.saturating_sub(length) * 16)?;
@@ -72,7 +72,6 @@ fn comparator<'p, 'a>(
     Ok(Some(comparator))
 }
 
-/// Returns the sorted items.
 fn sorted<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,
@@ -143,7 +142,7 @@ fn merge_sort<'p, T>(
             while let (Some((first, others)), Some((second, more))) =
                 (left.split_first(), right.split_first())
             {
-                // NaN counts as 0.
+                // A comparator result of NaN means "equal", as 0 does.
                 if compare(machine, &items[*first], &items[*second])? > 0.0 {
                     merged.push(*second);
                     right = more;

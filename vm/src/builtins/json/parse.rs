@@ -52,8 +52,8 @@ fn read<'p>(machine: &mut Machine<'p>, text: &str) -> Result<Value<'p>, Trap> {
     }
 }
 
-/// Builds heap values and sums their cost, which is charged only after a successful parse. Invalid JSON is charged only
-/// for its length.
+/// Builds heap values and sums their memory, which counts against the turn's limit only if parsing succeeds. Invalid
+/// JSON is charged only for its length.
 struct HeapBuilder<'m, 'p> {
     machine: &'m mut Machine<'p>,
     instructions: u64,

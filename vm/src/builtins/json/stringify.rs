@@ -91,7 +91,7 @@ struct Writer<'p> {
     only: Option<Vec<Text>>,
     gap: Text,
     open: Vec<Open<'p>>,
-    /// The identities of the open containers beyond the first `LINEAR_DEPTH`.
+    /// The open containers nested deeper than `LINEAR_DEPTH`, in a set for fast cycle detection.
     deep: BTreeSet<(bool, u64)>,
 }
 
@@ -152,7 +152,6 @@ impl<'p> Writer<'p> {
         self.begin(machine, value)
     }
 
-    /// Returns the innermost open container.
     fn container(&self) -> Value<'p> {
         self.open.last().map_or(Value::Undefined, |open| open.value)
     }
@@ -218,7 +217,7 @@ impl<'p> Writer<'p> {
         is_normal && self.function.is_none() && self.only.is_none() && self.gap.is_empty()
     }
 
-    /// Fast path for normalised data. It is charged exactly like the general path.
+    /// Writes data that is already JSON-compatible. Counts against the turn's limits exactly like the general path.
     fn write_normal(&mut self, machine: &mut Machine<'p>, data: &'p Data) -> Result<(), Trap> {
         let mut separator = "";
         match data {

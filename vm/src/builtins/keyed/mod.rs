@@ -62,8 +62,8 @@ fn count_key<'p>(machine: &mut Machine<'p>, key: &Value<'p>) -> Result<(), Trap>
     Ok(())
 }
 
-/// Charges for copying a frozen map as if each entry were inserted. Returns false if freezing may have made keys equal,
-/// in which case they must be inserted one by one.
+/// Charges for copying a frozen map as if each entry were inserted. Returns false if distinct object keys may have
+/// become equal when they were frozen, in which case the caller must insert the entries one by one.
 fn count_copied<'p>(machine: &mut Machine<'p>, map: &MapData) -> Result<bool, Trap> {
     let keys = map.entries().iter().map(|(key, _)| key);
     if !keys.clone().all(|key| Value::of(key).is_primitive()) {
@@ -80,7 +80,6 @@ fn count_copied<'p>(machine: &mut Machine<'p>, map: &MapData) -> Result<bool, Tr
     Ok(true)
 }
 
-/// Adds or replaces an entry.
 fn put<'p>(
     machine: &mut Machine<'p>,
     entries: &mut KeyedEntries<'p>,
@@ -95,7 +94,6 @@ fn put<'p>(
     Ok(())
 }
 
-/// Allocates a map or set with these entries.
 fn new_keyed<'p>(
     machine: &mut Machine<'p>,
     class: Class,

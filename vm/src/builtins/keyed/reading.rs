@@ -90,7 +90,7 @@ fn for_each<'p>(
         at += 1;
         machine.spend(1)?;
         if let Some((key, value)) = entry {
-            // Use the key, in which -0 has become 0.
+            // For a set, pass the stored key as the value, because -0 has been normalised to 0 only in the key.
             let value = if class == Class::Set { key } else { value };
             machine.call_back(&callback, [value, key, *receiver])?;
         }

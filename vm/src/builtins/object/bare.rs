@@ -12,7 +12,7 @@ use crate::machine::natives::{Family, Native};
 /// The name of the built-in that removes a prototype. Scripts cannot refer to it.
 pub const REMOVE_PROTOTYPE: &str = "object of groups";
 
-/// The functions that create such objects. The compiler lists the built-in if a program names one of them.
+/// The functions that create objects without a prototype. Using one makes the compiler add [`REMOVE_PROTOTYPE`].
 pub const BARE_OBJECT_SOURCES: [&str; 6] = [
     "exec",
     "match",
@@ -42,7 +42,7 @@ fn remove_prototype<'p>(
     Ok(*receiver)
 }
 
-/// Creates an object of groups, without a prototype if the program expects that.
+/// Creates a `groups` or `groupBy` object. It has no prototype if the program lists [`REMOVE_PROTOTYPE`].
 pub(in crate::builtins) fn of_groups<'p>(
     machine: &mut Machine<'p>,
     groups: PropertyTable<Value<'p>>,

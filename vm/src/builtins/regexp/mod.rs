@@ -31,7 +31,7 @@ static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The cost of compiling a pattern in instructions: fixed, and per unit.
+/// The instructions charged for compiling a pattern: a fixed cost, and a cost per UTF-16 unit.
 const COMPILING: (u64, u64) = (50, 32);
 
 /// Returns the regular expression in a value, if it is one.

@@ -45,7 +45,7 @@ fn repeat<'p>(
         return Err(machine.range_error(format!("Invalid count value: {count}")));
     }
     let units = text.len() as f64 * count;
-    // The cap is far above any memory limit, so charging for it fails.
+    // Clamp to avoid overflow. The clamped length still exceeds every memory limit, so the call fails.
     let units = units.min(1e15) as usize;
     let mut builder = TextBuilder::default();
     builder.push_repeated(machine, text, units)?;

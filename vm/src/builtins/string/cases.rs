@@ -34,7 +34,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Maps the parts between lone surrogates, and preserves the surrogates.
+/// Transforms the well-formed parts of a string, and leaves lone surrogates unchanged.
 fn map_well_formed<'p>(
     machine: &mut Machine<'p>,
     text: &Text,

@@ -1,6 +1,6 @@
 //! String methods that take a regular expression: `match`, `matchAll`, `search` and `split`.
 //!
-//! Unlike in ECMAScript, `matchAll` finds all matches eagerly. Only the metering can tell the difference.
+//! Unlike in ECMAScript, `matchAll` finds all matches eagerly. This affects only the turn's resource usage.
 
 use super::receiver_text;
 use crate::builtins::regexp::{

@@ -22,7 +22,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The number of units compared between two charges.
+/// The number of UTF-16 units that a search compares between checks of the instruction limit.
 const STRIDE: usize = 4096;
 
 /// Returns the first position of a substring at or after `from`.

@@ -7,7 +7,7 @@ use chrono::{DateTime, Duration, LocalResult, NaiveDateTime, TimeZone, Utc};
 use chrono_tz::Tz;
 use croner::Cron;
 
-/// Longer than any gap. A zone that crosses the date line skips a whole day.
+/// An upper bound on the time that a clock change can skip. A zone that crosses the date line skips a whole day.
 const AROUND_GAP: Duration = Duration::hours(48);
 
 /// Returns the first scheduled time after `after`.
@@ -48,7 +48,7 @@ fn first_instant(zone: Tz, local: NaiveDateTime) -> Option<DateTime<Utc>> {
     }
 }
 
-/// Returns the first second after the gap that skips a wall-clock time.
+/// Returns the first second after the forward clock change that skips the wall-clock time `skipped`.
 fn end_of_gap(zone: Tz, skipped: NaiveDateTime) -> Option<DateTime<Utc>> {
     let is_past = |second: i64| {
         let time = Utc.timestamp_opt(second, 0).single()?;

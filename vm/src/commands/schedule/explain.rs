@@ -7,7 +7,6 @@ use chrono_tz::Tz;
 use super::parse;
 use crate::text::closest;
 
-/// A field of a cron expression.
 pub(super) struct Field {
     name: &'static str,
     expected: &'static str,
@@ -107,7 +106,7 @@ impl Field {
         })
     }
 
-    /// Explains a step that is larger than its range.
+    /// Returns an error message if an increment such as `*/90` is larger than its range.
     fn too_long_step(&self, part: &str) -> Option<String> {
         let (over, step) = part.split_once('/')?;
         let step: u32 = step.parse().ok()?;
@@ -162,7 +161,7 @@ pub(super) fn of(fields: &[&str]) -> String {
     "its fields are incompatible".to_owned()
 }
 
-/// Finds a step that parses but is larger than its range.
+/// Returns an error message for the first increment, such as `*/90`, that parses but is larger than its range.
 pub(super) fn too_long_step(fields: &[&str]) -> Option<String> {
     let mut parts = FIELDS
         .iter()

@@ -86,7 +86,7 @@ fn each_wall_clock_time_fires_once_across_clock_changes() {
     for (cron, autumn, spring) in [
         ("30 2 * * *", vec!["00:30"], vec!["01:00"]),
         ("30 2,14 * * *", vec!["00:30"], vec!["01:00"]),
-        // Spring skips both times, and one run starts right after the gap.
+        // The spring clock change skips both times, so one run starts right after the change.
         ("0,30 2 * * *", vec!["00:00", "00:30"], vec!["01:00"]),
         ("*/30 2 * * *", vec!["00:00", "00:30"], vec!["01:00"]),
         (
@@ -167,7 +167,7 @@ fn programs_that_were_compiled_before_keep_their_times() {
         ["2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"]
     );
     before.check().unwrap();
-    // Stored programs may have a step that the compiler now rejects.
+    // Stored programs may have an oversized cron increment, which the compiler now rejects.
     let stored = Schedule {
         text: "*/90 * * * *".to_owned(),
         missed: before.missed,

@@ -10,7 +10,7 @@ use super::{explain, parse, zones};
 /// The time zone prefix in scripts.
 const ZONE: &str = "TZ=";
 
-/// The prefix that replaces it in a program if the daylight saving rules for specific hours apply.
+/// The prefix that replaces `TZ=` in a compiled program if the rules in `daylight_saving` apply.
 const CLOCK: &str = "CLOCK=";
 
 /// The reason why a schedule is invalid.
@@ -32,16 +32,15 @@ pub enum ScheduleError {
         /// The problem.
         reason: String,
     },
-    /// It matches no real date, as with February 30.
+    /// The expression matches no real date, as with February 30.
     #[error("the schedule `{0}` never matches")]
     Never(String),
 }
 
-/// A parsed schedule.
 pub(super) struct Times {
     pub(super) cron: Cron,
     pub(super) zone: Tz,
-    /// Whether each wall-clock time fires exactly once.
+    /// Whether a time that a daylight saving change repeats or skips still fires exactly once.
     pub(super) uses_wall_clock: bool,
 }
 
@@ -82,7 +81,7 @@ pub(super) fn to_stored(text: &str) -> Result<String, ScheduleError> {
     if let Some(reason) = explain::too_long_step(&fields) {
         return Err(invalid(pattern, reason));
     }
-    // The cron library already fires a single daily time once, and hourly schedules need no such rule.
+    // The cron library handles daylight saving for a single daily time, and hourly schedules are unaffected by it.
     let names_hours = times.cron.pattern.hours.values().len() < 24;
     let names_several = times.cron.determine_job_type() == JobType::IntervalWildcard;
     Ok(match text.strip_prefix(ZONE) {

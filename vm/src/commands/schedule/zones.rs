@@ -8,10 +8,10 @@ use chrono_tz::{TZ_VARIANTS, Tz};
 
 use crate::text::distance;
 
-/// The maximum edit distance.
+/// The maximum edit distance between a misspelt name and a suggested zone.
 const DISTANCE_MAX: usize = 2;
 
-/// The number of months over which offsets are compared.
+/// The number of months over which two zones must have the same UTC offsets to count as equivalent.
 const MONTHS: u32 = 240;
 
 pub(super) fn guess(name: &str) -> Option<&'static str> {

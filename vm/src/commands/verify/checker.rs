@@ -9,7 +9,6 @@ use crate::commands::instruction::{
     Block, BlockIndex, BlockKind, Handle, Instruction, Operand, OperandIndex, Timeout,
 };
 
-/// The context for checking one instruction.
 pub(super) struct Checker<'a> {
     pub(super) code: &'a ControlCode,
     pub(super) layout: &'a Layout,
@@ -352,7 +351,7 @@ impl Checker<'_> {
         self.is_left(index)
     }
 
-    /// Checks that a block is open with no undo in between, and that its exit is in its parent.
+    /// Checks that a block can be left here: it is open, no undo is being exited, and its exit lies in its parent.
     pub(super) fn is_left(&self, index: BlockIndex) -> Result<(), ControlError> {
         let mut around = self.around();
         let found = around.find(|block| {

@@ -7,7 +7,7 @@ use super::checker::Checker;
 use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
 
 impl Checker<'_> {
-    /// Checks an instruction of one of these blocks.
+    /// Checks an instruction that belongs to a `forEach`, a branch, an attempt or a saga.
     pub(super) fn nesting(&self) -> Result<(), ControlError> {
         match self.instruction() {
             Instruction::EachEnter { block, items } => {
@@ -255,7 +255,7 @@ impl Checker<'_> {
         })
     }
 
-    /// Checks that the only inner block is the item, and that it exits to this instruction.
+    /// Checks that a concurrent loop's only inner block is `item`, and that `item` exits to this instruction.
     fn join_items(&self, block: BlockIndex, item: BlockIndex) -> Result<(), ControlError> {
         let is_items = |kind: &BlockKind| matches!(kind, BlockKind::Items { .. });
         self.begins(

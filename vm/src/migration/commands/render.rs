@@ -10,7 +10,6 @@ use crate::source::Span;
 /// The depth to which captured functions are followed. A function may capture itself.
 const CAPTURE_DEPTH_MAX: usize = 4;
 
-/// Renders the operands of one worker.
 #[derive(Clone, Copy)]
 pub(super) struct Renderer<'a> {
     pub(super) program: &'a Program,
@@ -70,7 +69,7 @@ impl Renderer<'_> {
             .map(|fields| format!("{fields:?}"))
     }
 
-    /// Renders a handle as its kind and the number of enclosing blocks of that kind in between.
+    /// Renders a handle without its index: as its kind and how many blocks of that kind lie between use and definition.
     fn handle(self, at: u32, handle: Handle) -> String {
         let Some(owner) = self.worker.block_of(handle) else {
             return String::new();

@@ -1,8 +1,8 @@
-//! Shows that no step has changed its zone.
+//! Checks that no step has moved to another [`Zone`], for example from before the run's position to after it.
 //!
-//! Steps that are certainly the same cancel out within each zone: by the author's pairing, by name, by `key`, then by
-//! equal text. The rest were removed, added or edited. An old step and a new one in another zone that address the same
-//! target might be one step that was edited and moved, so each such pair has to be ruled out.
+//! Within each zone, old and new steps are matched by `--place`, name or `key`, then by equal text. The rest were
+//! removed, added or edited. An unmatched old step and an unmatched new step with the same target but different zones
+//! might be one step that was edited and moved, so each such pair blocks the migration unless it can be ruled out.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -15,11 +15,11 @@ pub(super) struct Matching<'a> {
     comparison: &'a Comparison<'a>,
     /// The old and new steps that are the same and have the same zone.
     kept: Vec<(Step<'a>, Step<'a>)>,
-    /// The other steps of the old program.
+    /// The unmatched steps of the old program.
     removed: Vec<Step<'a>>,
-    /// The other steps of the new program.
+    /// The unmatched steps of the new program.
     added: Vec<Step<'a>>,
-    /// The targets of the old program, and of the new one.
+    /// The names of all message targets in the old program, and in the new program.
     targets: [BTreeSet<&'a str>; 2],
 }
 
@@ -63,7 +63,7 @@ impl<'a> Matching<'a> {
         }
     }
 
-    /// Returns whether the user has identified two steps, by `--place`, name or `key`.
+    /// Returns whether the user has marked two steps as the same, through `--place`, an `as` name or a `key`.
     fn is_named_alike(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
         let is_paired = old
             .index
@@ -93,7 +93,7 @@ impl<'a> Matching<'a> {
         Ok(())
     }
 
-    /// Returns the new commands that an old one may have become. Both belong to the run's own worker.
+    /// Returns the indices of the new commands that the old command at index `old` may have become, in the same worker.
     pub(super) fn successors(&self, old: usize) -> Vec<usize> {
         let is_old = |step: &Step<'_>| step.index == Some(old);
         if let Some((_, new)) = self.kept.iter().find(|(old, _)| is_old(old)) {
@@ -107,14 +107,14 @@ impl<'a> Matching<'a> {
         edits.filter_map(|new| new.index).collect()
     }
 
-    /// Returns the added steps in the zone of a removed one that may be edits of it.
+    /// Returns the added steps that may be edited versions of the removed step `old` and are in the same zone.
     fn edits_of<'s>(&'s self, old: &'s Step<'a>) -> impl Iterator<Item = &'s Step<'a>> {
         self.added
             .iter()
             .filter(move |new| new.zone == old.zone && self.may_be_edit(old, new))
     }
 
-    /// Returns the removed steps in the zone of an added one of which it may be an edit.
+    /// Returns the removed steps that may be earlier versions of the added step `new` and are in the same zone.
     fn originals_of<'s>(&'s self, new: &'s Step<'a>) -> impl Iterator<Item = &'s Step<'a>> {
         self.removed
             .iter()
@@ -132,15 +132,15 @@ impl<'a> Matching<'a> {
             return false;
         }
         let (Some(was), Some(is)) = (old.receiver(), new.receiver()) else {
-            // A computed target can be any other.
+            // A target that is computed at run time could equal any other target.
             return true;
         };
         let is_renamed = !self.targets[1].contains(was) && !self.targets[0].contains(is);
         was == is || is_renamed && !shared(old, new).is_empty()
     }
 
-    /// Returns whether `new` cannot be an edit of `old`, because an edit within one zone explains the words that they
-    /// share.
+    /// Returns whether `new` can be ruled out as a moved and edited `old`. It can if a step that stayed in its zone is
+    /// a better match, measured by the names and literals that the arguments have in common.
     fn is_ruled_out(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
         let crossing = shared(old.command, new.command);
         let edits: Vec<_> = self
@@ -159,7 +159,7 @@ impl<'a> Matching<'a> {
         {
             return true;
         }
-        // If the words are inconclusive, neither zone may have gained or lost such a step.
+        // On a tie, require that each zone has as many similar steps removed as added, so that none has moved.
         let is_balanced = |zone: Zone<'_>| {
             let removed = self
                 .removed
@@ -200,8 +200,8 @@ fn is_equal(old: &Command, new: &Command) -> bool {
         && (kind(old), &old.arguments, &old.target) == (kind(new), &new.arguments, &new.target)
 }
 
-/// Returns the group of kinds that can be edited into each other. Waits have no effect, so an edited wait counts as a
-/// different one.
+/// Returns one representative for kinds that an edit can turn into each other, such as `send` and `call`. Returns
+/// `None` for waits: they have no side effect, so an edited wait can safely count as a new one.
 const fn family(kind: Kind) -> Option<Kind> {
     match kind {
         Kind::Send | Kind::Call => Some(Kind::Send),

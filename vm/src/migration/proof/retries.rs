@@ -15,7 +15,7 @@ use crate::migration::{Blocker, Rule};
 #[derive(Clone, Copy)]
 struct Retry {
     block: BlockIndex,
-    /// The same attempt in the old program, if it was retried there too.
+    /// The corresponding attempt in the old program, if that attempt also has `retry`.
     old: Option<BlockIndex>,
 }
 
@@ -28,7 +28,7 @@ pub(super) fn check(
         block: *block,
         old: was.filter(|was| is_retried(old, *was)),
     });
-    // A run that is in the backoff of an attempt runs it again in any case.
+    // A run that is already backing off repeats the attempt, even if the new program has removed `retry`.
     let is_in_backoff = |block: BlockIndex| {
         new.commands[new.position].kind == Kind::Attempt
             && new.open.last().is_some_and(|(last, _)| *last == block)
@@ -61,7 +61,7 @@ pub(super) fn check(
                     guards.push(Rule::NeedsKeys);
                 }
             }
-            // A pending request has been sent too if an earlier try got further than this one.
+            // A request after the run's position may also have been sent, by an earlier try that got further.
             let tried = old.open.iter().map(|(block, _)| *block);
             for attempt in tried.filter(|block| {
                 was > old.position && is_retried(old, *block) && old.contains(*block, was)
@@ -88,8 +88,8 @@ pub(super) fn check(
     Ok(guards)
 }
 
-/// Returns whether a request that may have been sent would get another key if a later migration wrapped it in an
-/// `attempt`. That migration sees only the new program.
+/// Returns whether this migration changes how the idempotency key of a possibly sent request is derived. A later
+/// migration that wraps the request in an `attempt` could not detect that, as it never sees the old program.
 pub(super) fn loses_keys(comparison: &Comparison<'_>, matching: &Matching<'_>) -> bool {
     let Comparison { old, new, .. } = comparison;
     let is_kept = |was: usize, is: usize| {
@@ -157,7 +157,7 @@ fn keeps_key(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retr
             return false;
         }
     }
-    // Each try handles a new message, so that the request is a new step in either program.
+    // Each try receives a new message before the request, so its key differs per try in both programs anyway.
     if messages > 0 {
         return true;
     }
@@ -199,8 +199,8 @@ fn has_same_inputs(comparison: &Comparison<'_>, (was, is): (usize, usize), retry
     has_same_changes && !comparison.converts_state
 }
 
-/// Returns whether an attempt that has gained `retry` can derive the key of a request that the run has passed. The run
-/// stores only its last message, and not which sagas it has undone.
+/// Returns whether an attempt that has gained `retry` can derive the idempotency key of an already sent request. This
+/// can fail because the run remembers only its last message, and not which sagas it has undone.
 fn can_find_key(new: &View<'_>, is: usize, attempt: BlockIndex) -> bool {
     let inside = new.inside(attempt);
     if count(new, inside.start..is, &[Kind::Await]) > 0 && is < new.position {

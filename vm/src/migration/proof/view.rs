@@ -7,7 +7,7 @@ use crate::commands::instruction::{Block, BlockIndex, BlockKind};
 use crate::migration::commands::{Command, Kind, OtherEffects};
 use crate::program::{Program, WorkerDefinition};
 
-/// A run's old and proposed position.
+/// A run's current position in the old program, and its proposed position in the new program.
 pub(in crate::migration) struct Comparison<'a> {
     pub(in crate::migration) old: View<'a>,
     pub(in crate::migration) new: View<'a>,
@@ -19,7 +19,7 @@ pub(in crate::migration) struct Comparison<'a> {
     pub(in crate::migration) converts_state: bool,
 }
 
-/// One program.
+/// One of the two programs, with the run's position in it.
 pub(in crate::migration) struct View<'a> {
     pub(in crate::migration) program: &'a Program,
     pub(in crate::migration) worker: &'a WorkerDefinition,
@@ -27,18 +27,18 @@ pub(in crate::migration) struct View<'a> {
     pub(in crate::migration) others: &'a OtherEffects,
     /// The command at which the run waits.
     pub(in crate::migration) position: usize,
-    /// The open blocks, outermost first. One that both programs have comes with its index in the old program.
+    /// The open blocks, outermost first, each with its index in the old program if both programs have the block.
     pub(in crate::migration) open: Vec<(BlockIndex, Option<BlockIndex>)>,
 }
 
-/// How a step relates to the run.
+/// Where a step lies relative to the run's position, or the name of the other worker that it belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Zone<'a> {
     Own {
-        /// Whether it comes before, at or after the run's position in source order.
+        /// Whether the step comes before, at or after the run's position in source order.
         side: Ordering,
-        /// The innermost open loop or `parallel` that encloses it, and the branch. Within these, source order is not
-        /// execution order.
+        /// The innermost open loop or `parallel` around the step, and the index of the step's branch. Inside such
+        /// blocks, source order differs from execution order.
         region: Option<(BlockIndex, usize)>,
         is_undo: bool,
     },
@@ -142,7 +142,7 @@ impl<'a> View<'a> {
         index(instructions.start)..index(instructions.end)
     }
 
-    /// Returns the command, the saga and the step's commands of each `compensate`.
+    /// Iterates over the `compensate` commands: each one's index, its saga, and the commands that it compensates.
     pub(super) fn compensations(&self) -> impl Iterator<Item = (usize, BlockIndex, Range<usize>)> {
         let undos = self
             .commands
