@@ -123,7 +123,7 @@ codes! {
 /// The code of the error with which a cancelled run ends.
 pub const CANCELLED: &str = "E-cancelled";
 
-/// The code of the error for a call whose worker will not reply.
+/// The code of the error that a call gets if the called worker will never reply.
 pub const NO_REPLY: &str = "E-no-reply";
 
 #[cfg(test)]

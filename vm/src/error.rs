@@ -49,14 +49,14 @@ pub struct TrapData {
     pub kind: TrapKind,
     /// The call stack, which the interpreter fills in when it starts unwinding.
     pub call_sites: CallSites,
-    /// A more specific code than `E0301` for a thrown error.
+    /// For a thrown error, a code that replaces the generic `E0301`.
     pub code: Option<ErrorCode>,
 }
 
 /// The kinds of trap.
 #[derive(Debug)]
 pub enum TrapKind {
-    /// A thrown value, which the interpreter holds. A script can catch it.
+    /// A thrown value, which a script can catch. The value itself is stored in the interpreter.
     Throw,
     /// An error that a script cannot catch, such as an exceeded limit.
     Fatal {
@@ -70,7 +70,7 @@ pub enum TrapKind {
 }
 
 impl Trap {
-    /// Returns the trap for a thrown value, which the interpreter holds.
+    /// Returns the trap for a thrown value. The value itself is stored in the interpreter.
     pub fn thrown() -> Trap {
         Trap::new(TrapKind::Throw)
     }

@@ -45,18 +45,18 @@ macro_rules! limits {
                 match self { $( $kind::$variant => concat!($prefix, ".", stringify!($field)), )* }
             }
 
-            /// Returns a description of the quantity that it limits. It appears in stored errors, so it must not change.
+            /// Describes the limited quantity. The text appears in stored errors, so it must not change.
             pub fn unit(self) -> &'static str { match self { $( $kind::$variant => $unit, )* } }
 
-            /// Returns its value in `limits`.
+            /// Returns the value of this limit in `limits`.
             pub fn of(self, limits: &$struct) -> u64 { match self { $( $kind::$variant => u64::from(limits.$field), )* } }
 
-            /// Sets it in `limits`, saturating at the maximum of its type.
+            /// Sets this limit in `limits`, saturating at the maximum of its type.
             pub fn set(self, limits: &mut $struct, value: u64) {
                 match self { $( $kind::$variant => limits.$field = <$type>::try_from(value).unwrap_or(<$type>::MAX), )* }
             }
 
-            /// Returns the error message for exceeding it.
+            /// Returns the error message for exceeding this limit.
             pub fn message(self, limits: &$struct) -> String {
                 format!(
                     "limit exceeded: more than {} {} (setting `{}`)",
@@ -94,7 +94,7 @@ pub enum SettingError {
 }
 
 impl Limit {
-    /// Returns the error message for exceeding it under a semantics version.
+    /// Returns the error message for exceeding this limit, worded as in the given semantics version.
     pub(crate) fn message_for(self, limits: &Limits, semantics: u32) -> String {
         match semantics::uses_revised_messages(semantics) {
             true => self.message(limits),

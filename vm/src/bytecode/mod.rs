@@ -31,11 +31,11 @@ pub struct Code {
     pub natives: Vec<String>,
     /// The script API names that the host resolves, for example `sequence`.
     pub ambients: Vec<Text>,
-    /// Key lists of object literals.
+    /// The property keys of each object literal, as indices into `keys`.
     pub templates: Vec<Vec<u32>>,
     /// The values captured by run-stage functions. The build stage fills this table, and `Capture::Cell` indexes it.
     pub cells: Vec<Data>,
-    /// Derived from the other fields by `link`.
+    /// The lookup tables and executable code that `link` derives from the other fields.
     #[serde(skip)]
     pub links: Links,
 }
@@ -50,9 +50,9 @@ pub struct Links {
     pub(crate) natives: Vec<NativeIndex>,
     /// The fast implementation of each built-in that maps one number to another.
     pub(crate) numeric: Vec<Option<NumericFunction>>,
-    /// Whether each template has distinct keys that are not array indices.
+    /// For each entry of `templates`, whether its keys are distinct and not array indices.
     pub(crate) plain_templates: Vec<bool>,
-    /// For each key, the method of that name of each built-in prototype.
+    /// For each entry of `keys`, the built-in method of that name in each prototype.
     pub(crate) methods: Vec<Methods>,
     /// The keys with their inline caches.
     pub(crate) names: Vec<(Text, PositionCache)>,
@@ -77,7 +77,7 @@ pub struct Function {
     pub has_rest: bool,
     /// The number of parameters before the first with a default value.
     pub length: u16,
-    /// The number of slots, including parameters.
+    /// The number of local variable slots, including parameters.
     pub slots: u16,
     /// The maximum height of its operand stack.
     pub stack_max: u16,
@@ -85,7 +85,7 @@ pub struct Function {
     pub captures: Vec<CaptureSource>,
     /// The index and source range of each assignment to a captured variable.
     pub assigned_captures: Vec<(u16, Span)>,
-    /// Whether its body is just another function (`a => b => …`).
+    /// Whether the function's body is just another function (`a => b => …`).
     pub returns_function: bool,
     /// Its code.
     pub instructions: Vec<Instruction>,
@@ -96,7 +96,7 @@ pub struct Function {
 /// The source of a captured variable when a closure is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaptureSource {
-    /// A slot of the enclosing function. It holds a cell, or a value that no longer changes.
+    /// A local variable of the enclosing function: a shared mutable cell, or a value that no longer changes.
     Slot(u16),
     /// A captured variable of the enclosing function.
     Capture(u16),
@@ -122,7 +122,7 @@ pub enum Instruction {
     Native(u32),
     /// `→ value` of a script API name, from the host.
     Ambient(u32),
-    /// `→ value` of a handle shorthand, from the host.
+    /// `→ value` of an undeclared identifier that ends in `Handle`, which the host resolves.
     Shorthand(u32),
     /// `a →`
     Pop,
@@ -140,7 +140,7 @@ pub enum Instruction {
     GetSlotChecked {
         /// The slot.
         slot: u16,
-        /// Its name.
+        /// The variable's name, as an index into `Code::keys`.
         name: u32,
     },
     /// `a →`
@@ -151,12 +151,12 @@ pub enum Instruction {
     SetSlotChecked {
         /// The slot.
         slot: u16,
-        /// Its name.
+        /// The variable's name, as an index into `Code::keys`.
         name: u32,
     },
     /// Marks a slot as uninitialised.
     ClearSlot(u16),
-    /// Wraps the value of a slot in a new cell.
+    /// Moves a local variable into a new heap cell, so that closures can share it.
     MakeCell(u16),
     /// Puts a new, uninitialised cell into a slot.
     ClearCell(u16),
@@ -166,14 +166,14 @@ pub enum Instruction {
     GetCell {
         /// The slot.
         slot: u16,
-        /// Its name.
+        /// The variable's name, as an index into `Code::keys`.
         name: u32,
     },
     /// `a →` into the cell in a slot; throws if it is uninitialised.
     SetCell {
         /// The slot.
         slot: u16,
-        /// Its name.
+        /// The variable's name, as an index into `Code::keys`.
         name: u32,
     },
     /// `a →` into the cell in a slot, initialising it.
@@ -182,19 +182,19 @@ pub enum Instruction {
     GetCapture {
         /// The index of the capture.
         capture: u16,
-        /// Its name.
+        /// The variable's name, as an index into `Code::keys`.
         name: u32,
     },
     /// `a →` into a captured variable.
     SetCapture {
         /// The index of the capture.
         capture: u16,
-        /// Its name.
+        /// The variable's name, as an index into `Code::keys`.
         name: u32,
     },
     /// `→ closure`
     Closure(u32),
-    /// `→ function` that is running.
+    /// `→ function`: pushes the currently running function.
     Callee,
 
     // Properties.
@@ -227,7 +227,7 @@ pub enum Instruction {
     InstanceOf(u32),
     /// `→ object`
     NewObject,
-    /// `values… → object`, with the keys of a template.
+    /// `values… → object`, with the keys at this index of `Code::templates`.
     ObjectLiteral(u32),
     /// `object value → object`
     DefineProperty(u32),
@@ -271,25 +271,25 @@ pub enum Instruction {
     CallSpread,
     /// `receiver function array → result`
     CallWithReceiverSpread,
-    /// `value →`, and returns it.
+    /// Pops a value and returns it to the caller.
     Return,
 
     // Jumps.
     /// Jumps unconditionally.
     Jump(u32),
-    /// `a →`
+    /// `a →`, and jumps if `a` is falsy.
     JumpIfFalse(u32),
-    /// `a →`
+    /// `a →`, and jumps if `a` is truthy.
     JumpIfTrue(u32),
-    /// `a → a` and jumps, or `a →`
+    /// Jumps and keeps the top value if it is falsy; otherwise pops it.
     JumpIfFalseKeep(u32),
-    /// `a → a` and jumps, or `a →`
+    /// Jumps and keeps the top value if it is truthy; otherwise pops it.
     JumpIfTrueKeep(u32),
-    /// `a → a` and jumps if it is neither `undefined` nor `null`, else `a →`
+    /// Jumps and keeps the top value unless it is `undefined` or `null`, in which case it is popped.
     JumpIfNotNullishKeep(u32),
-    /// `a → a` and jumps if it is not `undefined`, else `a →`
+    /// Jumps and keeps the top value unless it is `undefined`, in which case it is popped.
     JumpIfDefinedKeep(u32),
-    /// `a →` and jumps if it is `undefined` or `null`, else `a → a`
+    /// Pops the top value and jumps if it is `undefined` or `null`; otherwise keeps it.
     JumpIfNullish(u32),
 
     // Operators.
@@ -376,7 +376,7 @@ pub enum Instruction {
     IterateRest(u16),
 
     // Errors.
-    /// `value →`, thrown.
+    /// Pops a value and throws it.
     Throw,
     /// Until `PopHandler`, a throw jumps to the target with the thrown value on the stack.
     PushHandler(u32),
@@ -449,7 +449,7 @@ impl Instruction {
         }
     }
 
-    /// Returns its jump target, if any.
+    /// Returns the instruction's jump target, if any.
     pub fn target(&self) -> Option<u32> {
         match self {
             Instruction::Jump(target)
@@ -466,7 +466,7 @@ impl Instruction {
         }
     }
 
-    /// Sets its jump target. Does nothing if it is not a jump.
+    /// Sets the instruction's jump target. Does nothing if it is not a jump.
     pub fn set_target(&mut self, to: u32) {
         match self {
             Instruction::Jump(target)

@@ -246,7 +246,7 @@ pub(crate) fn effect(code: &Code, instruction: Instruction) -> (i64, i64) {
     }
 }
 
-/// Returns whether it pops nothing and pushes one value.
+/// Returns whether an instruction pops nothing and pushes one value.
 fn takes_nothing(instruction: Instruction) -> bool {
     use Instruction::*;
     let is_constant = matches!(
@@ -277,7 +277,7 @@ fn takes_nothing(instruction: Instruction) -> bool {
     is_constant || is_variable || is_new || is_step
 }
 
-/// Returns whether it pops one value and pushes nothing.
+/// Returns whether an instruction pops one value and pushes nothing.
 fn leaves_nothing(instruction: Instruction) -> bool {
     use Instruction::*;
     let is_variable = matches!(
@@ -296,7 +296,7 @@ fn leaves_nothing(instruction: Instruction) -> bool {
     is_variable || is_jump || matches!(instruction, Pop | Return | Throw)
 }
 
-/// Returns whether it pops two values and pushes one.
+/// Returns whether an instruction pops two values and pushes one.
 fn takes_two(instruction: Instruction) -> bool {
     use Instruction::*;
     let is_arithmetic = matches!(

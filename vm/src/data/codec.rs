@@ -32,10 +32,9 @@ pub enum DecodeError {
 /// The initial buffer size, which fits most messages.
 const INITIAL_BYTES: usize = 64;
 
-/// The output of the encoder.
 struct Out {
     bytes: Vec<u8>,
-    /// Whether strings are written as UTF-8 if that is shorter.
+    /// Whether non-ASCII strings are written as UTF-8 instead of UTF-16 if that is shorter.
     is_compact: bool,
 }
 
@@ -59,8 +58,8 @@ impl Data {
         self.encode_as(false)
     }
 
-    /// Encodes the value with strings as UTF-8 if that is shorter, which halves a mostly ASCII string. Nodes that
-    /// support only semantics 1 cannot decode this.
+    /// Like `encode`, but writes strings as UTF-8 if that is shorter than UTF-16, which halves a mostly ASCII string.
+    /// Nodes that support only semantics version 1 cannot decode the result.
     pub fn encode_compact(&self) -> Vec<u8> {
         self.encode_as(true)
     }
@@ -93,7 +92,7 @@ fn write_count(count: usize, out: &mut Vec<u8>) {
 }
 
 fn write_text(text: &Text, out: &mut Vec<u8>) {
-    // The lowest bit tells one-byte units from two-byte units.
+    // The lowest bit of the length distinguishes ASCII bytes from UTF-16 units.
     match text.units() {
         Units::Ascii(ascii) => {
             write_count(ascii.len() << 1, out);
@@ -107,7 +106,7 @@ fn write_text(text: &Text, out: &mut Vec<u8>) {
     }
 }
 
-/// Returns a string as UTF-8 if that is shorter.
+/// Returns a string as UTF-8 if that is shorter than its UTF-16 form.
 fn shorter(text: &Text) -> Option<String> {
     let Units::Wide(wide) = text.units() else {
         return None;

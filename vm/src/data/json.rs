@@ -20,8 +20,8 @@ pub use read::{parse_foreign_json, parse_json};
 /// 2^53. Every integer below it is exactly representable as a double.
 const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// Returns whether an integer literal is how its nearest double is printed, either by JavaScript (shortest digits) or
-/// by a language that prints all digits.
+/// Returns whether the integer literal `number` survives conversion to the double `nearest`: printing the double gives
+/// the same digits, either in JavaScript (shortest form) or in a language that prints all digits.
 pub fn is_exact(number: &str, nearest: f64) -> bool {
     is_written_as(number, nearest) || format!("{nearest:.0}") == number
 }

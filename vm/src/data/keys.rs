@@ -70,7 +70,6 @@ pub(crate) fn hash(key: &Value<'_>) -> u32 {
 }
 
 impl MapKey {
-    /// Returns the canonical form of a value.
     pub(crate) fn of<'p>(value: &Value<'p>) -> MapKey {
         match value {
             Value::Undefined => MapKey::Scalar(0, 0),

@@ -56,7 +56,7 @@ pub enum Data {
     Null,
     /// `true` or `false`
     Boolean(bool),
-    /// A double. There is one NaN.
+    /// A double. All NaN values are treated as the same value.
     Number(f64),
     /// A string.
     Text(Text),
@@ -104,7 +104,7 @@ pub enum Symbolic {
     Slot(u32),
 }
 
-/// A precomputed summary of a value.
+/// The precomputed depth, size and content flags of a value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Shape {
     /// Levels of nesting: 0 for a scalar.
@@ -115,7 +115,7 @@ pub struct Shape {
     pub has_symbolic: bool,
     /// Whether it contains a function.
     pub has_function: bool,
-    /// Whether normalising it as a message would change or reject it.
+    /// Whether sending the value as a message would change it (as with NaN or a `Date`) or be rejected.
     pub needs_normalising: bool,
 }
 
@@ -262,7 +262,7 @@ impl Shape {
         self.include_bytes(key.byte_size(), 8);
     }
 
-    /// Adds a property.
+    /// Adds a property's size, depth and flags to the shape.
     #[inline]
     fn include_property(&mut self, key: &Text, value: &Data) {
         self.include_key(key);
@@ -318,7 +318,7 @@ impl Data {
         }
         let mut shape = table_shape(&named)?;
         items.iter().for_each(|item| shape.include(item.shape()));
-        // Normalising drops the named properties.
+        // Sending the array as a message drops its named properties.
         shape.needs_normalising = true;
         Ok(Data::Array(Arc::new(ArrayData {
             items,
@@ -430,7 +430,7 @@ impl Data {
         }))
     }
 
-    /// Returns its precomputed summary.
+    /// Returns the value's precomputed depth, size and content flags.
     pub fn shape(&self) -> Shape {
         let scalar = |byte_count, needs_normalising| Shape {
             byte_count,

@@ -303,7 +303,7 @@ impl<V: Clone> PropertyTable<V> {
         self.rebuild_buckets();
     }
 
-    /// Makes later copies share its structure.
+    /// Splits the table into reference-counted chunks, so that later clones share unmodified chunks.
     pub(super) fn share(&mut self) {
         self.entries.share();
         if let Some(buckets) = self.buckets.as_deref_mut() {
@@ -357,7 +357,7 @@ impl<V: Clone> PropertyTable<V> {
         self.of_entries(entries)
     }
 
-    /// Returns a table with the same layout and other entries.
+    /// Returns a table with this table's hash index and the given entries, which must have the same keys and order.
     fn of_entries<W: Clone>(&self, entries: Vec<Entry<W>>) -> PropertyTable<W> {
         let buckets = self.buckets.as_deref();
         PropertyTable {
@@ -467,7 +467,7 @@ fn probe<'t, V: 't>(
     None
 }
 
-/// Returns the sort key of an entry: indices ascend, and names follow them.
+/// Returns the sort key of an entry: array indices come first in ascending order, followed by all other keys.
 fn order<V>(entry: &Entry<V>) -> u32 {
     let index = entry.as_ref().and_then(|(key, _)| key.array_index());
     index.unwrap_or(u32::MAX)

@@ -82,7 +82,6 @@ impl<T: Clone> Sequence<T> {
         }
     }
 
-    /// Converts it to a flat vector.
     pub(super) fn into_vec(self) -> Vec<T> {
         match self {
             Sequence::Flat(items) => items,
@@ -90,7 +89,7 @@ impl<T: Clone> Sequence<T> {
         }
     }
 
-    /// Splits it into shared chunks.
+    /// Splits a flat vector into reference-counted chunks, which clones share.
     pub(super) fn share(&mut self) {
         if let Sequence::Flat(items) = self {
             let items = std::mem::take(items);

@@ -1,6 +1,7 @@
-//! Frozen objects. A large one shares its structure with modified copies.
+//! Immutable objects. A large object shares its structure with modified copies.
 //!
-//! Making such a copy costs one pointer per 64 properties, plus the changes. Its [`Shape`] is still exact.
+//! Making such a copy costs one pointer per 64 properties, plus the changes. The copy's size and depth ([`Shape`]) are
+//! still computed exactly.
 
 use std::sync::Arc;
 

@@ -36,7 +36,7 @@ impl Data {
                 });
                 Data::map(pairs.collect::<Result<Vec<_>, TooDeep>>()?)
             }
-            // A function resolves its captures when it reads them.
+            // Functions are left unchanged, because they resolve the addresses in their captures when they run.
             _ => Ok(self.clone()),
         }
     }

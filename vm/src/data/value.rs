@@ -31,7 +31,7 @@ pub enum Value<'p> {
     Native(NativeIndex),
     /// An iterator in progress.
     Iterator(IteratorId),
-    /// A value that the host owns: a command, ref, handle, helper or worker.
+    /// An opaque script API value that the host manages, such as a command, a state handle or a worker.
     Host(HostRef),
     /// A captured variable. It occurs only in slots, and scripts never see it.
     Cell(CellId),
@@ -39,8 +39,8 @@ pub enum Value<'p> {
     Uninitialised,
 }
 
-/// A double, stored as its bits. Every payload of a `Value` is one integer word, so the compiler can pass a value in
-/// two registers.
+/// A double, stored as its bits. This makes every payload of a `Value` an integer word, so the Rust compiler can pass a
+/// `Value` in two registers.
 #[derive(Clone, Copy, Debug)]
 pub struct Double(u64);
 

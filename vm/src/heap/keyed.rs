@@ -18,7 +18,7 @@ pub struct KeyedEntries<'p> {
     /// Empty while there are few enough entries for a linear search.
     index: Index,
     live: usize,
-    /// Whether a key is a heap object. Such a key compares by identity, and hashes differently once it is frozen.
+    /// Whether any key is a heap object. Such a key compares by identity, and hashes differently once it is frozen.
     has_identities: bool,
 }
 
@@ -43,7 +43,7 @@ impl<'p> KeyedEntries<'p> {
         }
     }
 
-    /// Returns the index for the frozen map, or an empty one if freezing changes hashes or positions.
+    /// Returns the hash index for a frozen copy of the map, or an empty index if the copy would need a different one.
     pub(crate) fn freeze_index(&mut self) -> FrozenIndex {
         match self.has_identities || self.live < self.entries.len() {
             true => FrozenIndex::default(),

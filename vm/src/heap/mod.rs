@@ -38,8 +38,8 @@ pub struct HeapObject<'p> {
     pub kind: ObjectKind<'p>,
     /// Its own properties, excluding those of `base`.
     pub properties: PropertyTable<Value<'p>>,
-    /// A large frozen object that was spread first into the literal, shared instead of copied. Its properties come
-    /// first in iteration order, and `properties` overrides them.
+    /// A large immutable object that this object extends, as in `{ ...base, x }`, shared instead of copied. Its
+    /// properties come first in iteration order, and `properties` overrides them.
     pub base: Option<&'p Arc<ObjectData>>,
 }
 
@@ -241,7 +241,7 @@ impl<'p> Heap<'p> {
         &mut self.iterators[id.0 as usize]
     }
 
-    /// Returns whether it has no allocations that another turn could reuse.
+    /// Returns whether the heap has no allocations that another turn could reuse.
     pub(crate) fn is_unallocated(&self) -> bool {
         self.objects.capacity() == 0
             && self.arrays.capacity() == 0

@@ -16,7 +16,6 @@ use crate::machine::host::Misuse;
 /// The fixed cost of calling a built-in, in instructions.
 pub(super) const NATIVE_INSTRUCTIONS: u64 = 5;
 
-/// The effect of a step on control flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
     /// Continue with the next step.
@@ -31,7 +30,7 @@ pub(super) enum Flow {
 pub(crate) struct Callback<'p> {
     function: Value<'p>,
     called: Option<(&'p Steps, Captured<'p>)>,
-    /// The instruction offset of the call to the built-in.
+    /// The offset at which the script called the built-in, for instruction counting.
     counted: u32,
 }
 
@@ -117,7 +116,6 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Calls a callback.
     #[inline(always)]
     pub(crate) fn call_back<const COUNT: usize>(
         &mut self,

@@ -25,7 +25,7 @@ pub(super) fn same(value: Value<'_>, constant: &Data) -> bool {
     }
 }
 
-/// Fast path for equality with a constant. Returns `None` if the comparison must be metered or rejected.
+/// Fast path for equality with a constant. Returns `None` if the comparison costs extra instructions or is an error.
 #[inline(always)]
 pub(super) fn is_constant(value: Value<'_>, code: &Code, constant: u32) -> Option<bool> {
     let constant = &code.constants[constant as usize];
@@ -78,7 +78,6 @@ impl<'p> Machine<'p> {
         self.condition(&value)
     }
 
-    /// Compares two values.
     pub(super) fn compare(
         &mut self,
         comparison: Comparison,
@@ -151,7 +150,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Returns the error for comparing a build-stage value.
+    /// Returns the error for comparing a value that exists only while the script is built, such as a command.
     #[cold]
     pub(super) fn equality_misuse(&mut self, host: HostRef) -> Trap {
         let sites = self.call_sites();

@@ -1,6 +1,6 @@
 //! ECMAScript type conversions to primitives, numbers, strings, property keys and booleans.
 //!
-//! Converting a build-stage value is an error, which the host reports. Recursion into nested arrays is bounded.
+//! Converting a build-stage value, such as a command or a state handle, is an error. Recursion into arrays is bounded.
 
 use super::Machine;
 use crate::data::value::Value;
@@ -21,9 +21,9 @@ pub(super) fn is_true(number: f64) -> bool {
 /// The hint of `ToPrimitive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Preferred {
-    /// Arithmetic.
+    /// Prefer a number, as arithmetic does.
     Number,
-    /// Templates, keys, `String(…)`.
+    /// Prefer a string, as templates, property keys and `String(…)` do.
     Text,
     /// `+` and `==`: a string for dates, otherwise a number.
     Either,
@@ -41,7 +41,7 @@ pub fn is_truthy<'p>(value: &Value<'p>) -> bool {
 }
 
 impl<'p> Machine<'p> {
-    /// Returns whether a value is truthy, and rejects build-stage values.
+    /// Returns whether a value is truthy. Fails for a build-stage value such as a command or a state handle.
     #[inline]
     pub fn condition(&mut self, value: &Value<'p>) -> Result<bool, Trap> {
         match value {

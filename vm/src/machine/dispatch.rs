@@ -68,7 +68,6 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Executes a step that is neither a call nor a return.
     fn work_step(&mut self, step: &Step, base: usize) -> Result<Flow, Trap> {
         match self.jump_step(step, base)? {
             Some((target, true)) => self.jump(target),

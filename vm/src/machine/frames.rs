@@ -28,16 +28,15 @@ pub(super) struct Frame<'p> {
     pub(super) counted: u32,
 }
 
-/// The current call and its position.
 #[derive(Debug)]
 pub(super) struct Position<'p> {
-    /// Empty outside any call.
+    /// The function's code, which is empty outside any call.
     pub(super) code: &'p Steps,
     pub(super) captured: Captured<'p>,
     /// The stack position of its first register. The position below holds the function and receives the result.
     pub(super) base: u32,
     pub(super) next: u32,
-    /// The index of the failing property, if the last step reads a chain of properties.
+    /// If the last step failed while reading a chain such as `a.b.c`, the index of the failing property.
     pub(super) within: u32,
 }
 
@@ -123,7 +122,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Makes a frame the current call. The slow path requires this.
+    /// Copies a frame to `self.frame`, from which the slow path reads the current call.
     #[inline(always)]
     pub(super) fn set_current(&mut self, call: &Frame<'p>) {
         self.frame.code = call.code;
@@ -225,7 +224,7 @@ impl<'p> Machine<'p> {
         self.new_array(rest)
     }
 
-    /// Grows the stack beyond its previous peak and charges the difference.
+    /// Grows the stack beyond its previous peak, and counts the growth against the memory limit.
     #[inline(never)]
     fn raise_stack(&mut self, top: usize) -> Result<(), Trap> {
         self.stack.reserve_window(top);

@@ -1,7 +1,7 @@
 //! The interface between the function interpreter and its embedder: the build stage or a turn.
 //!
-//! The interpreter has no clock and no source of randomness; it gets both from the [`Host`]. A script can call a
-//! build-stage value or read its properties. Any other use goes to [`Host::misuse`], which creates the error.
+//! The interpreter gets time and randomness from the [`Host`]. The host also owns the *build-stage values*, such as
+//! commands, which a script can only call or read properties of. [`Host::misuse`] creates the error for any other use.
 
 use crate::codes;
 use crate::data::value::{HostRef, Value};

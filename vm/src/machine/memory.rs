@@ -21,7 +21,7 @@ const FIRST: usize = 8;
 /// The largest chunk that is kept for the next turn.
 const KEPT_MAX: usize = 4_096;
 
-/// The number of further chunks. Their sizes double.
+/// The maximum number of heap chunks. Each is twice as large as the previous chunk.
 const CHUNKS: usize = 28;
 
 /// The frozen data and strings of one turn, and the interpreter's reusable buffers.

@@ -1,13 +1,13 @@
-//! Instruction metering that costs nothing per step and one addition per jump.
+//! Counts executed instructions against the turn's limit, at the cost of one addition per jump.
 //!
-//! The exact count can be derived at any step from the position of the current call. The limit is checked at jumps,
+//! The exact count is derived on demand from the position within the current function. The limit is checked at jumps,
 //! calls and returns, so it can be exceeded by at most the length of one function.
 
 use crate::bytecode::steps::Target;
 use crate::limits::Limits;
 
-/// The instruction count, excluding the offset of the current call. Straight-line code therefore needs no update. A
-/// jump adjusts the count by the instructions that it skips: down for a forward jump, up for a backward one.
+/// The instructions executed, minus the offset within the current function, so straight-line code needs no update. A
+/// jump corrects the count by the instructions that it skips: down for a forward jump, up for a backward jump.
 #[derive(Debug)]
 pub(super) struct Meter {
     base: i64,
@@ -60,7 +60,7 @@ impl Meter {
         self.base -= i64::from(target.skipped);
     }
 
-    /// Accounts for a switch from a call at offset `before` to one at offset `counted`.
+    /// Adjusts the count when control moves from offset `before` in one function to offset `counted` in another.
     #[inline]
     pub(super) fn switch(&mut self, before: u32, counted: u32) {
         self.base += i64::from(before) - i64::from(counted);

@@ -56,9 +56,8 @@ pub struct Used {
 
 /// The function interpreter.
 pub struct Machine<'p> {
-    /// The code to run.
+    /// The program's compiled functions.
     pub code: &'p Code,
-    /// The built-ins.
     natives: &'static Natives,
     /// The embedder.
     pub host: &'p dyn Host<'p>,
@@ -68,7 +67,7 @@ pub struct Machine<'p> {
     pub(crate) semantics: u32,
     /// The arena that values borrow from.
     memory: &'p Memory,
-    /// The emptied box in which the buffers return to `memory`.
+    /// The box that the reusable buffers came in, kept so that returning them to `memory` needs no allocation.
     buffers: Option<Box<Buffers>>,
     /// The mutable values.
     pub heap: Heap<'p>,
@@ -77,7 +76,7 @@ pub struct Machine<'p> {
     regex_steps: u64,
     /// The registers and operands of all active calls.
     stack: stack::Stack<'p>,
-    /// The greatest stack height so far, which has been charged.
+    /// The greatest stack height so far. Only growth beyond it counts against the memory limit.
     stack_peak: usize,
     /// The suspended calls, outermost first.
     frames: Vec<frames::Frame<'p>>,
@@ -87,7 +86,7 @@ pub struct Machine<'p> {
     handlers: Vec<frames::Handler>,
     /// The depth of nested calls that use the native stack.
     native_depth: u32,
-    /// The span that errors point at while captures are frozen, when no function is running.
+    /// The source range to report for errors while captures are being frozen, when there is no call stack.
     pub focus: Option<crate::source::Span>,
     /// The `lastIndex` of frozen regular expressions during one call.
     last_indices: patterns::LastIndices<'p>,
@@ -154,7 +153,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Charges instructions. Traps if the limit is exceeded.
+    /// Counts instructions against the turn's limit. Traps if the limit is exceeded.
     #[inline]
     pub fn spend(&mut self, instructions: u64) -> Result<(), Trap> {
         match self.meter.add(instructions) {
@@ -168,7 +167,7 @@ impl<'p> Machine<'p> {
         self.limit_exceeded(codes::LIMIT_INSTRUCTIONS, Limit::TurnInstructions)
     }
 
-    /// Charges memory before it is allocated. Traps if the limit is exceeded.
+    /// Counts bytes against the turn's memory limit before they are allocated. Traps if the limit is exceeded.
     #[inline]
     pub fn charge(&mut self, bytes: usize) -> Result<(), Trap> {
         self.allocated_bytes = self.allocated_bytes.saturating_add(bytes as u64);
@@ -213,7 +212,7 @@ impl<'p> Machine<'p> {
         self.memory.keep_text(text)
     }
 
-    /// Returns a string value without charging for it. Use this if it is charged elsewhere or not made by the script.
+    /// Returns a string value without counting its memory. For strings already counted or not created by the script.
     #[inline]
     pub fn text(&self, text: impl Into<Text>) -> Value<'p> {
         Value::Text(self.memory.keep_text(text.into()))

@@ -144,7 +144,7 @@ impl<'p> Machine<'p> {
         Ok(true)
     }
 
-    /// Copies the shared base of an object into it, so that its properties can be enumerated.
+    /// Copies the properties that an object shares with its immutable `base` into it, so that they can be enumerated.
     pub fn flatten_properties(&mut self, id: ObjectId) -> Result<(), Trap> {
         let shared = self.heap.object(id).base.as_ref();
         let count = shared.map_or(0, |base| base.properties().len());

@@ -1,7 +1,7 @@
-//! Metered regular expression searches, and the `lastIndex` of frozen regular expressions.
+//! Regular expression searches under the turn's limits, and the `lastIndex` of frozen regular expressions.
 //!
-//! A frozen regular expression (captured, or in state) has `lastIndex` 0 at the start of each run-stage call. The index
-//! is stored by pattern and flags, so it does not depend on which values share memory.
+//! A frozen regular expression (captured, or in state) has `lastIndex` 0 whenever a command calls a script function.
+//! The index is stored by pattern and flags, so it does not depend on which values share memory.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub(super) type LastIndices<'p> = BTreeMap<(Text, Flags), Value<'p>>;
 const SEARCH_INSTRUCTIONS: u64 = 4;
 
 impl<'p> Machine<'p> {
-    /// Resets the `lastIndex` of all frozen regular expressions. Call this before each run-stage call.
+    /// Resets the `lastIndex` of all frozen regular expressions. Call this before a command calls a script function.
     pub fn reset_last_indices(&mut self) {
         if !self.last_indices.is_empty() {
             self.last_indices.clear();

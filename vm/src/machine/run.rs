@@ -23,7 +23,6 @@ use crate::error::Trap;
 use crate::heap::Heap;
 use crate::text::number::to_int32;
 
-/// The state that the fast path works on.
 struct FastPath<'m, 'p> {
     code: &'p Code,
     cursor: Cursor<'m, 'p>,
@@ -62,8 +61,7 @@ impl<'p> Machine<'p> {
     /// Runs from `call` until the number of frames is back at `floor`.
     ///
     /// This is a separate function so that its state stays in CPU registers. `self.frame` is updated only for the slow
-    /// path. If `waiting` is set, the caller's frame has not been pushed yet; most short calls finish without needing
-    /// it.
+    /// path. If `waiting` is set, pushing the caller's frame was deferred, because most short calls never need it.
     #[inline(never)]
     fn run_calls(
         &mut self,
@@ -313,7 +311,6 @@ fn call_number(
 }
 
 impl<'p> Cursor<'_, 'p> {
-    /// Fetches the next step.
     #[inline(always)]
     fn step(&mut self) -> &'p Step {
         self.rest.next().expect("every function ends with a return")
@@ -332,7 +329,7 @@ impl<'p> Cursor<'_, 'p> {
         true
     }
 
-    /// Like `go`, but also returns false if the condition is unknown.
+    /// Jumps if `condition` equals `wanted`. Returns false if it is `None` or the instruction limit would be exceeded.
     #[inline(always)]
     fn jump_if(&mut self, condition: Option<bool>, wanted: bool, target: Target) -> bool {
         match condition {

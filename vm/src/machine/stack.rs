@@ -290,7 +290,7 @@ impl<'p> Window<'_, 'p> {
         }
     }
 
-    /// Stores whether `known` equals `wanted`. Returns false if `known` is `None`.
+    /// Writes `known == wanted` to the register `to`. Returns false, for the slow path, if `known` is `None`.
     #[inline(always)]
     pub(super) fn set_known(&mut self, to: Register, known: Option<bool>, wanted: bool) -> bool {
         match known {

@@ -222,7 +222,7 @@ impl<'p> Machine<'p> {
         })))
     }
 
-    /// Returns a capture without dereferencing a heap cell.
+    /// Returns a captured variable as it is stored, which for a mutable variable is its cell rather than its value.
     fn raw_capture(&self, at: usize) -> Value<'p> {
         match self.frame.captured {
             Captured::Closure(id) => self

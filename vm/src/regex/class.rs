@@ -13,7 +13,7 @@ pub(super) struct Class {
     pub(super) ascii: u128,
     set: Set,
     fold: Fold,
-    /// The extra steps charged for testing a non-ASCII character.
+    /// The extra regex steps counted against the turn's limit for testing a non-ASCII character.
     pub(super) weight: u64,
 }
 
@@ -161,7 +161,6 @@ impl Class {
         }
     }
 
-    /// Returns its size in memory.
     #[cfg(test)]
     pub(super) fn byte_size(&self) -> usize {
         size_of::<Class>() + self.set.inner_bytes()

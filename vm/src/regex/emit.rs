@@ -35,7 +35,7 @@ pub(super) struct Emitter {
     pub(super) program: Program,
     /// The flags in effect, which modifier groups can change.
     flags: Flags,
-    /// Whether the current part matches backwards.
+    /// Whether the current part matches backwards, because it is inside a lookbehind.
     pub(super) back: bool,
     /// The offset in the pattern and the name of each capturing group.
     groups: Vec<(u32, Option<Text>)>,
@@ -104,7 +104,6 @@ impl Emitter {
         self.program.ops.len() as u32 - 1
     }
 
-    /// Returns the index of the next instruction.
     pub(super) fn here(&self) -> u32 {
         self.program.ops.len() as u32
     }

@@ -24,7 +24,7 @@ pub(super) fn first(program: &Program) -> Option<u128> {
             Op::Jump(target) => open.push(target),
             Op::Try(target) => open.extend([target, at + 1]),
             Op::Save(_) | Op::LoopInit(_) | Op::LoopIteration(_) => open.push(at + 1),
-            // Assertions only narrow what follows.
+            // Assertions consume no input, so skip them. This can only overestimate the set.
             Op::Begin { .. } | Op::Boundary { .. } => open.push(at + 1),
             Op::LoopEnter(index) => {
                 let repeated = &program.loops[index as usize];

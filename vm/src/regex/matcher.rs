@@ -1,7 +1,7 @@
-//! A metered backtracking matcher.
+//! A backtracking matcher with a budget of steps and memory.
 //!
-//! The backtracking stack is on the heap and is charged before it grows. Each instruction, each character of a run and
-//! each undone entry costs a step, so no pattern can exceed its budget. The cost is deterministic.
+//! The backtracking stack is on the heap and counts against the budget before it grows. Each instruction, repeated
+//! character and backtracked entry costs a step, so no pattern can exceed the budget. The cost is deterministic.
 
 use smallvec::SmallVec;
 
@@ -44,19 +44,19 @@ enum Entry {
     Branch { op: u32, at: u32 },
     /// A register value to restore.
     Restore { register: u32, old: u32 },
-    /// A greedy run that can give up characters, down to position `floor`.
+    /// A greedy repetition that can backtrack one character at a time, down to position `floor`.
     Shorten { op: u32, floor: u32, at: u32 },
 }
 
 /// The largest stack or register capacity that is kept for another turn.
 const KEPT_MAX: usize = 4_096;
 
-/// Memory that the searches of a turn share. It is charged only when it grows.
+/// Working memory that the searches of a turn share. Only its growth counts against the memory limit.
 #[derive(Debug, Default)]
 pub(crate) struct Scratch {
     registers: Vec<u32>,
     stack: Vec<Entry>,
-    /// The numbers of registers and entries that have been charged.
+    /// The numbers of registers and stack entries already counted against the memory limit.
     paid: (usize, usize),
 }
 
@@ -66,7 +66,7 @@ impl Scratch {
         self.stack.capacity() == 0 && self.registers.capacity() == 0
     }
 
-    /// Prepares the memory for another turn, which is charged for it again.
+    /// Keeps the allocations for another turn, but resets the accounting so that memory use stays deterministic.
     pub(crate) fn unpaid(self) -> Scratch {
         if self.stack.capacity().max(self.registers.capacity()) > KEPT_MAX {
             return Scratch::default();
@@ -359,7 +359,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         Ok(fits.then_some(to))
     }
 
-    /// Fast path that counts the matching ASCII characters at the start of a run.
+    /// Fast path that counts the leading ASCII characters that a greedy repetition matches.
     fn ascii_run(&self, run: &Run, start: usize) -> u32 {
         let units = self.units.count();
         if run.back || start >= units {
@@ -416,7 +416,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         Ok(Some((op + 1, at)))
     }
 
-    /// `^`, `$`, `\b`
+    /// Returns whether the assertion `^`, `$`, `\b` or `\B` holds at a position.
     fn holds(&self, op: Op, at: usize) -> bool {
         let before = previous(self.units, at, false).map(|(unit, _)| unit);
         let after = next(self.units, at, false).map(|(unit, _)| unit);

@@ -179,7 +179,7 @@ impl RegExpData {
         made.as_ref()
     }
 
-    /// Returns an upper bound on its compiled size, which counts as its size as a value.
+    /// Returns an upper bound on the compiled size, which is the size that counts towards value size limits.
     pub(crate) fn byte_count(&self) -> u32 {
         (self.source.len() as u32)
             .saturating_mul(program::BYTES_PER_UNIT)

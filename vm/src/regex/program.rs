@@ -131,7 +131,6 @@ impl Program {
         &self.names
     }
 
-    /// Returns its size in memory, including all tables.
     #[cfg(test)]
     pub(super) fn byte_size(&self) -> usize {
         let each = |count: usize, bytes: usize| count * bytes;

@@ -45,7 +45,7 @@ pub struct Diagnostic {
 /// Context for deriving a fix that the source text alone does not provide.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repair {
-    /// The wait whose message a handle shorthand refers to.
+    /// The `waitFor` whose message an undeclared `…Handle` identifier refers to.
     Message(Span),
     /// The index of the list element that is not a command.
     Element(usize),
@@ -150,7 +150,7 @@ impl Diagnostic {
         })
     }
 
-    /// Renders it with the source line underlined. Ranges in other files follow below.
+    /// Renders the diagnostic with the source line underlined. Related ranges in other files follow below.
     pub fn render(&self, sources: &impl Lookup, colours: bool) -> String {
         let mut marks: Vec<Mark<'_>> = Vec::new();
         let related = self.related.iter();

@@ -106,8 +106,8 @@ impl Source {
     }
 }
 
-/// The files of a program: the entry module, then its imports. Files are one offset apart, so the end of one differs
-/// from the start of the next.
+/// The files of a program: the entry module, then its imports. Their offset ranges are separated by a gap of one, so
+/// that the end of a file is not also the start of the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Sources(Vec<Source>);

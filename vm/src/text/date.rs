@@ -13,9 +13,9 @@ pub(crate) const DAY_MS: f64 = 86_400_000.0;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Parts {
     pub(crate) year: f64,
-    /// From 0.
+    /// The month, where 0 is January.
     pub(crate) month: f64,
-    /// From 1.
+    /// The day of the month, starting at 1.
     pub(crate) day: f64,
     pub(crate) hour: f64,
     pub(crate) minute: f64,

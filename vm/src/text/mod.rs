@@ -101,7 +101,7 @@ impl Short {
         &self.0[..self.len()]
     }
 
-    /// Multiplies and folds the word.
+    /// Hashes the string by multiplying its word by a constant and folding the result to 32 bits.
     #[inline]
     fn hash32(self) -> u32 {
         let mixed = self.word().wrapping_mul(0x9e37_79b9_7f4a_7c15);

@@ -85,7 +85,7 @@ impl Unresolved {
         }
     }
 
-    /// Adds this entry to a list. Once the list is full, entries of the same kind and line are merged.
+    /// Adds this entry to a list. If the list is full or the entry has no key, it is merged by kind and line.
     pub(crate) fn add_to(self, entries: &mut Vec<Unresolved>) {
         match entries.len() < ENTRIES_MAX && self.key.is_some() {
             true if entries.iter().any(|known| known.key == self.key) => {}
@@ -211,7 +211,7 @@ impl Site<'_> {
                 .get(block.0 as usize)
                 .is_some_and(|block| (block.start..block.end).contains(&self.at))
         };
-        // Neither counts as a success: a child undoes its own steps, and `otherwise` means that a call failed.
+        // Exclude a child that is still awaited (it undoes its own steps) and a call whose `otherwise` is running.
         let has_succeeded = |instruction: &Instruction| match instruction {
             Instruction::ActorRun { block, .. } => !is_inside(*block),
             Instruction::ActorCall { timeout, .. } => !timeout

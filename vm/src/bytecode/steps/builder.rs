@@ -1,14 +1,14 @@
-//! Emits steps while simulating the operand stack.
+//! Emits steps (register instructions) while simulating the operand stack.
 //!
-//! Slots and constants are not copied to a register until they have to be: before the slot changes, and wherever
-//! control flow merges. At a merge, each operand is in the register for its stack height.
+//! A variable or constant on the stack is copied to a register only when necessary: before the variable changes, and
+//! where control flow merges. At a merge, each operand is in the register assigned to its stack height.
 
 use super::{Origin, Register, Step, Transfer};
 
 /// An entry of the simulated operand stack.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Symbol {
-    /// A value in the register for its height.
+    /// A value that is already in the register assigned to its stack height.
     Register,
     /// The current value of a slot.
     Slot(u16),
@@ -19,7 +19,6 @@ pub(super) enum Symbol {
     Constant(u32),
 }
 
-/// The state of a translation.
 pub(super) struct Builder {
     pub(super) steps: Vec<Step>,
     pub(super) origins: Vec<Origin>,
@@ -31,7 +30,7 @@ pub(super) struct Builder {
     pub(super) at: u32,
     /// The number of instructions that the emitted steps cover.
     covered: u32,
-    /// The latest jump target. Earlier steps must not be fused with later ones.
+    /// The index of the latest step that is a jump target. Steps before it must not be fused with later steps.
     barrier: usize,
     slots: u16,
 }
@@ -70,8 +69,8 @@ impl Builder {
         self.covered = self.at + 1;
     }
 
-    /// Emits a step that inlines instructions from elsewhere. It is metered up to `end`, and its errors point at
-    /// `site`.
+    /// Emits a step that was copied from a jump's target. It counts as the stack instructions up to offset `end`, and
+    /// its errors are reported at instruction `site`.
     pub(super) fn emit_inlined(&mut self, step: Step, end: u32, site: u32) {
         self.emit(step);
         if let Some(origin) = self.origins.last_mut() {
@@ -79,7 +78,7 @@ impl Builder {
         }
     }
 
-    /// Records the instruction at which the last step transfers control, and the offset of its end.
+    /// Records that the last step includes the jump or return at instruction `site`, which ends at offset `end`.
     pub(super) fn transfers_at(&mut self, end: u32, site: u32) {
         let step = self.steps.len() as u32 - 1;
         self.transfers.push(Transfer { step, end, site });
@@ -123,14 +122,13 @@ impl Builder {
         Some(origin)
     }
 
-    /// Sets the instruction that errors of the last step point at.
+    /// Sets the stack instruction at which errors of the last step are reported.
     pub(super) fn set_error_site(&mut self, site: u32) {
         if let Some(origin) = self.origins.last_mut() {
             origin.site = site;
         }
     }
 
-    /// Loads a symbol into a register.
     fn load(&mut self, to: Register, symbol: Symbol) {
         self.emit(match symbol {
             Symbol::Register => return,
@@ -154,7 +152,7 @@ impl Builder {
         (0..self.symbols.len()).for_each(|height| self.materialise(height));
     }
 
-    /// Loads the operands that refer to a slot, which is about to change.
+    /// Copies a variable into registers for the operands that still refer to it, because it is about to change.
     fn release(&mut self, slot: u16) {
         for height in 0..self.symbols.len() {
             if self.symbols[height] == Symbol::Slot(slot) {

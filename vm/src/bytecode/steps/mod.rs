@@ -19,12 +19,12 @@ pub(crate) type Register = u16;
 #[derive(Clone, Debug)]
 pub(crate) struct Steps {
     pub(crate) steps: Vec<Step>,
-    /// The instructions that each step covers.
+    /// For each step, the stack instructions from which it was translated.
     pub(crate) origins: Vec<Origin>,
-    /// The control transfers of fused steps, sorted by step.
+    /// The jumps and returns that were fused into other steps, sorted by step.
     pub(crate) transfers: Vec<Transfer>,
     pub(crate) registers: u32,
-    /// The number of registers that are slots.
+    /// The number of registers that hold local variables.
     pub(crate) slots: u16,
     /// The number of slots that arguments fill.
     pub(crate) parameters: u16,
@@ -41,12 +41,12 @@ pub(crate) struct Origin {
     pub(crate) start: u32,
     /// Exclusive.
     pub(crate) end: u32,
-    /// The instruction that an error of the step points at.
+    /// The stack instruction at which an error of the step is reported.
     pub(crate) site: u32,
 }
 
-/// The instruction at which a fused step transfers control. If the instruction limit is exceeded there, the error and
-/// the count refer to it.
+/// A jump or return that was fused into a step. If the instruction limit is exceeded at that jump or return, the error
+/// position and the instruction count come from here instead of from the step's [`Origin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Transfer {
     pub(crate) step: u32,
@@ -58,7 +58,7 @@ pub(crate) struct Transfer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) step: u32,
-    /// The offset of the end of this step minus that of the target; see `meter`.
+    /// The instruction count adjustment if the jump is taken: the jump's end offset minus the target's offset.
     pub(crate) skipped: i32,
 }
 
@@ -199,9 +199,9 @@ pub(crate) enum Step {
     Compare(Comparison, Register, Register, Register),
     /// Like `Compare`, with an integer constant on the right.
     CompareInteger(Comparison, Register, Register, i32),
-    /// The result if equal, the destination, the operand and the constant.
+    /// Strict comparison with a constant. Fields: the result if equal, the destination, the operand and the constant.
     EqualConstant(bool, Register, Register, u32),
-    /// Like `EqualConstant`, with an object and a key as the operand.
+    /// Like `EqualConstant`, but compares a property, given by an object register and a key.
     PropertyEqual(bool, Register, Register, u32, u32),
     GetProperty {
         to: Register,
@@ -221,12 +221,12 @@ pub(crate) enum Step {
     },
 
     Jump(Target),
-    // Conditional jumps: the outcome that jumps, the operands and the target.
+    // Conditional jumps. Fields: the condition value that causes the jump, the operands and the target.
     JumpIf(bool, Register, Target),
     JumpIfNullish(bool, Register, Target),
     JumpIfDefined(Register, Target),
     JumpEqualConstant(bool, Register, u32, Target),
-    // Fused comparisons. They keep the original operator because, for example, `>` is `<` with swapped operands.
+    // Comparisons fused with a jump. `a > b` runs as `b < a`, so the original operator is stored as well.
     JumpLess(bool, Comparison, Register, Register, Target),
     JumpLessOrEqual(bool, Comparison, Register, Register, Target),
     JumpEqual(bool, Comparison, Register, Register, Target),
@@ -234,9 +234,9 @@ pub(crate) enum Step {
     JumpLessOrEqualInteger(bool, Register, i32, Target),
     JumpGreaterInteger(bool, Register, i32, Target),
     JumpGreaterOrEqualInteger(bool, Register, i32, Target),
-    /// `===`
+    /// A jump on `===` with an integer constant.
     JumpEqualInteger(bool, Register, i32, Target),
-    /// Fetches the next value of an iterator, and jumps if its presence equals `when`.
+    /// Fetches the next value of an iterator. Jumps if a value exists (`when` is true) or if none does (false).
     IterateNext {
         when: bool,
         to: Register,
@@ -244,8 +244,8 @@ pub(crate) enum Step {
         target: Target,
     },
 
-    /// Calls the function in `at`, which the arguments follow and the result replaces. `counted` is the instruction
-    /// offset of its end.
+    /// Calls the function in register `at` with the arguments in the following registers, and stores the result in
+    /// `at`. `counted` is the offset after the call instruction, for instruction counting.
     Call {
         at: Register,
         arguments: u16,
@@ -304,7 +304,7 @@ pub(crate) enum Step {
         register: Register,
         target: Target,
     },
-    /// Any other instruction, with its operands in the registers for their heights.
+    /// A stack instruction that has no register form. Its operands are in the registers for their stack heights.
     Stack {
         instruction: Instruction,
         height: u16,
@@ -419,7 +419,7 @@ impl Comparison {
         matches!(self, Comparison::StrictNotEqual | Comparison::NotEqual)
     }
 
-    /// Returns whether its fused jump has swapped operands.
+    /// Returns whether the operands are swapped when this comparison is fused with a jump, as for `>`.
     pub(crate) fn is_reversed(self) -> bool {
         matches!(self, Comparison::Greater | Comparison::GreaterOrEqual)
     }
@@ -449,7 +449,7 @@ impl Comparison {
 }
 
 impl Step {
-    /// Returns its destination register, if that can be changed.
+    /// Returns the step's destination register, if it can be redirected.
     fn to_mut(&mut self) -> Option<&mut Register> {
         match self {
             Step::Undefined { to }
@@ -493,7 +493,7 @@ impl Step {
         }
     }
 
-    /// Returns the step fused with a return of its result, if there is such a step.
+    /// Returns a single step that performs this operation and returns its result, if such a step exists.
     fn returned(self, from: Register, counted: u32) -> Option<Step> {
         Some(match self {
             Step::Add { to, left, right } if to == from => Step::ReturnAdd {

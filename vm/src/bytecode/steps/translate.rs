@@ -179,7 +179,7 @@ fn property(builder: &mut Builder, key: u32) {
     let path = builder.paths.len() as u32;
     builder.paths.push(keys.into_boxed_slice());
     builder.emit_operand(Step::GetPath { to, object, path });
-    // The keys are consecutive instructions, so the first one locates the error of any key.
+    // Record the first key's instruction. The others follow it, so an error at any key can be located from there.
     builder.set_error_site(first.map_or(builder.at, |origin| origin.site));
 }
 
@@ -261,7 +261,7 @@ fn return_step(builder: &mut Builder, counted: u32, site: u32) {
     let from = builder.pop_register();
     let last = builder.last().filter(|_| from == builder.next_register());
     match last.and_then(|step| step.returned(from, counted)) {
-        // Errors point at the operation, and are metered up to it.
+        // If the fused operation fails, the error position and the instruction count exclude the return.
         Some(step) => {
             builder.replace_last(step);
             builder.transfers_at(counted, site);
@@ -287,7 +287,7 @@ fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
         builder.emit(Step::Jump(Target::instruction(to)));
         return;
     };
-    // Meter the copies as if they followed the jump.
+    // Count the copied steps towards the instruction limit as if the jump had been executed.
     for (step, origin) in steps {
         let end = at + 1 + origin.end - to;
         let mut again = step;
@@ -305,7 +305,7 @@ fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
     }
 }
 
-/// Returns the steps from `from` up to a conditional jump, if they are few and simple.
+/// Returns the steps of the loop condition that starts at `from`, if it is short and simple enough to duplicate.
 fn condition(builder: &Builder, from: u32, to: u32) -> Option<Vec<(Step, Origin)>> {
     let mut steps = Vec::new();
     for at in from..from + CONDITION_MAX {

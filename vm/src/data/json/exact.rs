@@ -38,7 +38,7 @@ fn reject_rounded(reader: &Reader<'_, BuildData>) -> Result<(), JsonError> {
     let offset = range.start;
     let number = &reader.text[range];
     let nearest = number_to_text(number.parse().unwrap_or(f64::NAN));
-    // The whole body could be one number.
+    // Truncate the number in the message, because it could be as long as the whole input.
     let number = match number.get(..DIGITS_SHOWN) {
         Some(first) => format!("{first}…"),
         None => number.to_owned(),
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn foreign_json_keeps_the_digits_of_long_ids_and_its_dollar_keys() {
-        // The third is a double, but would be written as 4611686018427388000.
+        // The third number is exactly representable, but JavaScript would print it as 4611686018427388000.
         let text = r#"{"$type":[9007199254740993,-9007199254740993,4611686018427387904,9007199254740991,1e30]}"#;
         let read = crate::data::parse_foreign_json(text, &Limits::default(), true).unwrap();
         assert_eq!(

@@ -110,7 +110,7 @@ pub(super) struct Reader<'a, M> {
     size: usize,
     /// The first integer that was rounded.
     pub(super) rounded: Option<Range<usize>>,
-    /// Whether such integers become strings.
+    /// Whether integers that would be rounded become strings instead.
     keeps_digits: bool,
     semantics: u32,
 }

@@ -1,7 +1,7 @@
-//! Freezes closures and their captured variables at the end of the build stage.
+//! Converts closures and their captured variables to immutable program data at the end of the build stage.
 //!
-//! Captured variables and objects become cells in a table of the program, so functions can be mutually recursive and
-//! share captures. A function that assigns to a captured variable is rejected.
+//! Captured variables and objects become entries (*cells*) in a table of the program, so functions can be mutually
+//! recursive and share captures. A function that assigns to a captured variable is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -144,7 +144,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Rejects a run-stage function if it, or a function nested in it, assigns to a variable that it captured.
+    /// Rejects a function that will run in turns if it, or a function nested in it, assigns to a variable it captured.
     fn check_assignments(&mut self, function: FunctionIndex) -> Result<(), Trap> {
         if !self.cells.table().checked.insert(function) {
             return Ok(());

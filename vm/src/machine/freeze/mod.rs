@@ -31,7 +31,6 @@ pub enum Purpose {
     Capture,
 }
 
-/// The state of one `freeze` call.
 struct Freezing {
     purpose: Purpose,
     /// The kinds and indices of the enclosing arrays and objects, for cycle detection.
