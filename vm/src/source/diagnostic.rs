@@ -45,7 +45,7 @@ pub struct Diagnostic {
 /// Context for deriving a fix that the source text alone does not provide.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repair {
-    /// The `waitFor` whose message an undeclared `…Handle` identifier refers to.
+    /// The wait whose message a `…Handle` shorthand or a curried updater implicitly refers to.
     Message(Span),
     /// The index of the list element that is not a command.
     Element(usize),
