@@ -157,7 +157,7 @@ fn show_to<'p>(machine: &Machine<'p>, value: &Value<'p>, levels: usize) -> Strin
     }
 }
 
-/// Returns the valid programs in `tests/lang`, each with the messages of its page. Together they use every command.
+/// Returns the valid programs in `tests/lang`, each with its file's sample messages. Together they use every command.
 pub(crate) fn manual() -> Vec<(Program, Vec<Data>)> {
     let mut examples = Vec::new();
     for text in pages() {

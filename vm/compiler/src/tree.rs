@@ -12,8 +12,8 @@ use vm::text::Text;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Label(pub(crate) u32);
 
-/// An index into the function table that accompanies the trees. Functions are frozen only after all trees are built,
-/// because they see the final values of their captures.
+/// An index into the table of functions that workers call at run time. Trees hold indices because a function is frozen
+/// only after all trees are built, when its captured variables have their final values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FunctionId(pub(crate) u32);
 
@@ -28,7 +28,6 @@ pub(crate) struct Command {
 /// A command's operation and operands.
 #[derive(Clone, Debug)]
 pub(crate) enum CommandKind {
-    /// A command that does nothing.
     Noop,
     /// Runs commands in order. `exit` is set if a `done()` refers to this sequence.
     Sequence {
@@ -39,7 +38,6 @@ pub(crate) enum CommandKind {
     Break { label: Label },
     /// Starts the next iteration of the labelled loop.
     Continue { label: Label },
-    /// Sends a message.
     Send { target: Operand, message: Operand },
     /// Consumes messages until one matches.
     WaitFor(WaitFor),
@@ -47,7 +45,7 @@ pub(crate) enum CommandKind {
     Call(Call),
     /// Waits until the value of a source matches.
     WaitForValue(WaitForValue),
-    /// Recomputes a function whenever its sources change. This is the whole body of a reactive function.
+    /// Reruns a function whenever a value that it read changes. This is the whole body of a reactive function.
     React { function: FunctionId },
     /// Replies to the sender of a message.
     Reply { handle: Handle, message: Operand },
@@ -73,9 +71,8 @@ pub(crate) enum CommandKind {
         updater: Operand,
         message: Option<Handle>,
     },
-    /// Replaces the message in `handle` with the one in `by`, for debouncing.
+    /// Overwrites the message in `handle` with the newer message in `by`. Debouncing uses this to keep the latest.
     Replace { handle: Handle, by: Handle },
-    /// Repeats the body.
     While { label: Label, body: Box<Command> },
     /// Runs the body, and retries it or runs `otherwise` if it fails.
     Attempt(Attempt),
@@ -89,11 +86,11 @@ pub(crate) enum CommandKind {
     },
     /// Runs a command for each item of an array, with concurrency or results.
     ConcurrentEach(ConcurrentEach),
-    /// Finishes the labelled item with a result.
+    /// Finishes the current item of the `forEach` with this label, and sets that item's result.
     ItemDone { label: Label, result: Operand },
-    /// Runs the body and, if it fails, the recorded undos.
+    /// Runs the body. If it fails, runs the undo commands that its completed `Compensate` steps registered.
     Saga { handle: Handle, body: Box<Command> },
-    /// Runs the body and then records its undo.
+    /// Runs the body, then registers an undo command that runs if the enclosing saga fails.
     Compensate {
         body: Box<Command>,
         undo: Box<Command>,
@@ -115,7 +112,7 @@ pub(crate) enum CommandKind {
     Fail { error: Operand },
 }
 
-/// A command and the handle of the value that it receives.
+/// The command to run next, and the handle through which it reads a value such as the received message.
 #[derive(Clone, Debug)]
 pub(crate) struct Continuation {
     pub(crate) handle: Handle,
@@ -126,7 +123,7 @@ pub(crate) struct Continuation {
 #[derive(Clone, Debug)]
 pub(crate) struct WaitFor {
     pub(crate) predicate: Operand,
-    /// The debounce loop, which runs before the continuation.
+    /// A loop that waits for matching messages to stop arriving. It runs between the first match and `then`.
     pub(crate) debounce: Option<Box<Command>>,
     pub(crate) then: Continuation,
     pub(crate) timeout: Option<Timeout>,
@@ -168,7 +165,7 @@ pub(crate) struct Prologue {
     pub(crate) labels: Option<FunctionId>,
     /// The default config for runs that are started without one.
     pub(crate) config: Option<Data>,
-    /// The handle of the limiter's reply, and the rule sent to the limiter at the start of a run.
+    /// For the `limit` option: the handle for the limiter's reply, and the limits that each run sends to the limiter.
     pub(crate) limit: Option<(Handle, Data)>,
 }
 
@@ -180,7 +177,7 @@ pub(crate) struct RetryPolicy {
     pub(crate) unless: Option<FunctionId>,
 }
 
-/// A wait for a matching value of a source.
+/// A wait until a changing value, such as the result of a reactive function, satisfies a predicate.
 #[derive(Clone, Debug)]
 pub(crate) struct WaitForValue {
     pub(crate) source: Operand,
@@ -207,7 +204,7 @@ pub(crate) struct Attempt {
     pub(crate) otherwise: Option<Continuation>,
 }
 
-/// The start of a child.
+/// A command that starts a child worker.
 #[derive(Clone, Debug)]
 pub(crate) struct Spawn {
     pub(crate) worker: WorkerIndex,
@@ -233,7 +230,7 @@ pub(crate) struct ChildEnd {
 #[derive(Clone, Debug)]
 pub(crate) struct ConcurrentEach {
     pub(crate) items: Operand,
-    /// The handle of the block that encloses all items.
+    /// The handle of the block that spans the whole loop, as opposed to a single item.
     pub(crate) all: Handle,
     pub(crate) at_most: u32,
     /// The label that `done` refers to.
@@ -256,7 +253,6 @@ pub(crate) struct Timeout {
 /// A command operand: a constant, a run-time value, or a literal that contains run-time values.
 #[derive(Clone, Debug)]
 pub(crate) enum Operand {
-    /// A constant.
     Value(Data),
     /// An entry of the function table.
     Function(FunctionId),
@@ -264,7 +260,7 @@ pub(crate) enum Operand {
     Myself,
     /// The address that receives the worker's output.
     Outbox,
-    /// The limiter that admits the worker's runs.
+    /// The address of the limiter, which enforces the worker's `limit` option by admitting its runs.
     Limiter,
     /// A spawned child.
     Child(Handle),
@@ -276,12 +272,12 @@ pub(crate) enum Operand {
     Handle(Handle),
     /// The config that the run was started with.
     Config,
-    /// A function of one operand.
+    /// The result of applying a function to one operand (`readState`).
     Read {
         source: Box<Operand>,
         selector: FunctionId,
     },
-    /// A function of several operands.
+    /// The result of applying a function to several operands (`computeState`).
     Compute {
         sources: Vec<Operand>,
         combiner: FunctionId,
@@ -292,20 +288,20 @@ pub(crate) enum Operand {
     Object(Vec<(Text, Operand)>),
     /// A duration from a ref, which may be a string such as `"30s"`.
     Duration(Box<Operand>),
-    /// A message with the `key` option of its command.
+    /// A message paired with the `key` option of `call` or `send`, from which its idempotency key is derived.
     Step {
         message: Box<Operand>,
         key: Box<Operand>,
     },
-    /// A message with the `as` option of its command.
+    /// A message paired with the `as` option of `call` or `send`, which names the command for migrations.
     Named { message: Box<Operand>, name: String },
 }
 
 /// The version of a state, used when migrating instances from another script.
 #[derive(Clone, Debug)]
 pub(crate) struct Version {
-    /// Starts at 1.
+    /// The version number, starting at 1.
     pub(crate) number: u32,
-    /// Converts a value of another version. Without it, old values are used unchanged.
+    /// A function that converts a state saved under another version. If absent, the old state is used unchanged.
     pub(crate) migrate: Option<Operand>,
 }

@@ -74,7 +74,7 @@ pub(crate) fn print() {
     print_some(&FUNCTIONS);
 }
 
-/// Prints the results for the functions in `names`, if any match.
+/// Prints the results for only the functions listed in `names`.
 pub(crate) fn print_named(names: &[String]) {
     let known = FUNCTIONS.into_iter();
     let named: Vec<_> = known
@@ -138,12 +138,12 @@ fn print_some(functions: &[(&str, &str)]) {
     table.print();
 }
 
-/// A compiled function, frozen with its captures as in a deployed program.
+/// A compiled function, frozen (made immutable) with its captured variables, as in a deployed program.
 pub(crate) struct Function {
     module: Module,
     function: Data,
     limits: Limits,
-    /// Memory reused by successive `call_and_freeze` calls, as it is by turns.
+    /// VM memory that `call_and_freeze` reuses between calls, as the runtime does between turns.
     memory: RefCell<Memory>,
 }
 

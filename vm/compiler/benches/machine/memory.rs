@@ -45,7 +45,7 @@ pub(crate) fn allocations() -> u64 {
 
 const WORKERS: usize = 100_000;
 
-/// Prints the size of an idle worker of each kind.
+/// Prints the memory that an idle worker uses, for each benchmark script.
 pub(crate) fn print() {
     let mut table = Table::new(
         "Size of an idle worker (mean of 100,000)",

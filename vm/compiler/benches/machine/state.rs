@@ -7,7 +7,7 @@ use crate::measure::nanoseconds;
 use crate::table::{Table, count};
 use crate::workers::{ACCOUNT, COUNTER, Runner, TRANSFER};
 
-/// The updaters to measure, with their labels.
+/// The state update functions to measure, each with its label in the table.
 const CHANGES: [(&str, &str); 5] = [
     ("{ ...s, n: s.n + 1 }", "s => ({ ...s, n: s.n + 1 })"),
     ("{ ...s, [new key]: 1 }", "s => ({ ...s, ['x' + s.n]: 1 })"),
@@ -27,7 +27,6 @@ const CHANGES: [(&str, &str); 5] = [
 
 const SIZES: [usize; 3] = [10, 1_000, 10_000];
 
-/// Prints the state update and snapshot tables.
 pub(crate) fn print() {
     let columns = ["updater", "10", "1,000", "10,000"];
     let title = "Updating and freezing a state, by number of properties, items or entries (ns)";

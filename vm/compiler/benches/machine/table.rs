@@ -17,7 +17,6 @@ impl Table {
         self.rows.push(cells.to_vec());
     }
 
-    /// Prints the table to standard output.
     pub(crate) fn print(&self) {
         let columns = 0..self.rows[0].len();
         let widths: Vec<usize> = columns

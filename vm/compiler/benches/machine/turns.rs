@@ -85,7 +85,7 @@ fn key(table: &mut Table) {
     let message = runner.message();
     let key_of = || runner.program.key_of("Account", &message, &runner.limits);
     assert_eq!(key_of().unwrap(), "a-4711");
-    // The call above has warmed up the memory.
+    // Count allocations only now, after the call above has allocated the VM's reusable memory.
     let before = allocations();
     key_of().unwrap();
     let allocated = allocations() - before;

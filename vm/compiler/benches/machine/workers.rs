@@ -105,7 +105,7 @@ impl Runner {
         worker
     }
 
-    /// Returns a worker that has processed three separately allocated messages.
+    /// Returns a worker that has processed three messages. Each is parsed separately, so workers share no data.
     pub(crate) fn idle_worker(&self, key: &str) -> Worker {
         let mut worker = self.worker(key);
         for _ in 0..3 {
@@ -115,12 +115,10 @@ impl Runner {
         worker
     }
 
-    /// Returns the script's sample message.
     pub(crate) fn message(&self) -> Data {
         self.message.clone()
     }
 
-    /// Runs one turn with a message.
     pub(crate) fn deliver(&self, worker: &mut Worker, body: Data) -> Turn {
         let (sender, call) = (Some(vm::Address::keyed("Sender", "one")), None);
         let turn = self.turn(worker, Input::Message { body, sender, call });

@@ -18,7 +18,7 @@ pub(super) enum Name {
     Global(&'static str),
     /// A helper from the second parameter of `act`: `complete` or `fail`.
     Helper(&'static str),
-    /// A method of an enclosing loop, or `done` of an enclosing sequence.
+    /// `loop.break`, `loop.continue` or `done`, with the variable number of the loop or sequence that it applies to.
     Jump(u32, &'static str),
 }
 
@@ -26,7 +26,7 @@ pub(super) enum Name {
 pub(super) enum Argument {
     Operand(Operand),
     Command(Command),
-    /// A function from a handle to a command. An unused parameter is not printed.
+    /// A callback that takes a handle, such as the received message, and returns the command to run next.
     Continuation(u32, Command),
     /// A function that executes at run time.
     Function(Vec<u32>, Expr),
@@ -34,7 +34,6 @@ pub(super) enum Argument {
     ComputedFunction(Vec<Operand>, Vec<u32>, Vec<u32>, Expr),
     /// The body of a sequence: `() => […]`, with a `done` parameter if it is used.
     Body(Option<u32>, Vec<Command>),
-    /// Concurrent branches.
     Branches(Vec<Command>),
     /// The name of a worker of the module.
     Worker(String),
@@ -80,7 +79,7 @@ impl Command {
         self.option("as", Argument::Operand(name.into()))
     }
 
-    /// Notifies the parent when the child ends.
+    /// Makes a `spawn` command send the parent an `exit` message when the child ends.
     #[must_use]
     pub fn watched(self) -> Command {
         self.option("watch", Argument::Operand(true.into()))

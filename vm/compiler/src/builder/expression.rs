@@ -14,7 +14,6 @@ pub struct Expr(pub(super) Rc<Node>);
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Node {
-    /// JSON.
     Literal(Value),
     /// `undefined`, or a number that JSON cannot represent.
     Name(&'static str),
@@ -30,7 +29,7 @@ pub(super) enum Node {
     List(Vec<Expr>),
     Object(Vec<Part>),
     Call(Expr, Vec<Expr>),
-    /// The parameter of an `Arrow`, identified by the address of its allocation.
+    /// The parameter of an `Arrow`. It has no number, so parameters are told apart by their `Rc` pointers.
     Local,
     /// A function of one parameter, inside an expression.
     Arrow(Expr, Expr),
@@ -105,7 +104,7 @@ impl Expr {
         Expr(Rc::new(node))
     }
 
-    /// `undefined`
+    /// Returns the JavaScript value `undefined`.
     pub fn undefined() -> Expr {
         Expr::of(Node::Name("undefined"))
     }
@@ -141,7 +140,7 @@ impl Expr {
         or_else = "??";
     }
 
-    /// `this ? yes : no`
+    /// Builds the conditional expression `self ? yes : no`.
     pub fn choose(&self, yes: impl Into<Expr>, no: impl Into<Expr>) -> Expr {
         Expr::of(Node::Choose(self.clone(), yes.into(), no.into()))
     }

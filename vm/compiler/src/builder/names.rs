@@ -1,6 +1,6 @@
 //! Decides which names can be printed as identifiers or as bare worker addresses.
 
-/// Capitalized globals, which are not worker addresses.
+/// JavaScript globals that start with a capital letter. In a script, any other free capitalized name is an address.
 const GLOBALS: [&str; 22] = [
     "Array",
     "BigInt",

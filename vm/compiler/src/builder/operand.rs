@@ -1,4 +1,4 @@
-//! Command operands: constants, handles, addresses and refs.
+//! The arguments of commands: constants, handles, addresses, and refs (values that are known only at run time).
 
 use serde_json::Value;
 
@@ -32,11 +32,11 @@ pub(super) enum Kind {
     Service(String),
     Instance(String, Box<Operand>),
     Sender(u32),
-    /// The result of a reactive function, as a source.
+    /// The result of a reactive function, which a worker can wait for.
     Value(String, Vec<Operand>),
-    /// A named state, as a source.
+    /// A named state of a worker, which another worker can wait for.
     StateOf(Box<Operand>, String),
-    /// A source, a parameter and the expression computed from it.
+    /// `readState`: the operand to read, and the selector function's parameter number and body.
     Read(Box<Operand>, u32, Expr),
     Compute(Vec<Operand>, Vec<u32>, Expr),
     /// An object literal whose values are operands.

@@ -34,7 +34,7 @@ struct Printer {
 }
 
 impl Module {
-    /// Returns the script that this module compiles as.
+    /// Returns the JavaScript source that is generated and compiled for this module.
     pub fn script(&self) -> String {
         module(self)
     }
@@ -148,7 +148,7 @@ impl Printer {
         format!("[\n{}{}]", lines.collect::<String>(), "  ".repeat(depth))
     }
 
-    /// Prints a parameter list without its unused trailing parameters. Print the body first, to record the uses.
+    /// Prints a parameter list, omitting unused trailing ones. Call it after printing the body, which records uses.
     fn parameters(&self, numbers: &[u32]) -> String {
         let last = numbers
             .iter()
@@ -283,7 +283,7 @@ impl Printer {
             ),
             Node::Binary(operator, left, right) => {
                 let own = precedence(operator);
-                // `??` does not mix with `&&` and `||`.
+                // JavaScript requires parentheses around `&&` or `||` when it is an operand of `??`.
                 let left_precedence = if *operator == "??" { own + 2 } else { own };
                 let (left, right) = (
                     self.expression(left, left_precedence),

@@ -4,7 +4,7 @@ use super::expression::{Expr, Node, global};
 use super::names::is_worker_name;
 use super::operand::{Kind, Operand};
 
-/// A function that is recomputed whenever one of its sources changes.
+/// A function that is recomputed whenever a value that it read (a source, such as a worker's state) changes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reactive {
     pub(super) name: String,
@@ -12,11 +12,11 @@ pub struct Reactive {
     pub(super) body: Expr,
 }
 
-/// Gives a reactive function access to its sources.
+/// Lets a reactive function read worker states, other reactive functions, service responses and the clock.
 #[derive(Debug)]
 pub struct Reader(());
 
-/// A source that a worker waits for: see [`Worker::wait_for_value`](super::Worker::wait_for_value).
+/// A changing value that a worker can wait for with [`Worker::wait_for_value`](super::Worker::wait_for_value).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Source(pub(super) Operand);
 
@@ -70,13 +70,13 @@ impl Reader {
         get("effect", vec![named(service), request.into()])
     }
 
-    /// Reads the time in steps of `milliseconds` (at least 100).
+    /// Reads the current time, which is updated once every `milliseconds` (at least 100).
     pub fn clock(&self, milliseconds: u32) -> Expr {
         get("clock", vec![milliseconds.into()])
     }
 }
 
-/// `get(source(…))`
+/// Builds the expression `get(source(…arguments))`, with which a reactive function reads a value.
 fn get(source: &str, arguments: Vec<Expr>) -> Expr {
     call(global("get"), vec![call(global(source), arguments)])
 }

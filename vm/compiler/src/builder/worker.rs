@@ -130,7 +130,7 @@ impl Worker {
         Operand(Kind::Sender(message.0))
     }
 
-    /// Derives a ref from a state, message or other ref: `readState`.
+    /// Applies a function to a state, message or other run-time value, like `readState` in a script.
     pub fn read<T: Into<Expr>>(
         &self,
         source: impl Into<Operand>,
@@ -141,7 +141,7 @@ impl Worker {
         Operand(Kind::Read(Box::new(source.into()), number, body))
     }
 
-    /// Derives a ref from several refs: `computeState`.
+    /// Applies a function to several run-time values, like `computeState` in a script.
     pub fn compute<const N: usize, T: Into<Expr>>(
         &self,
         sources: [impl Into<Operand>; N],
@@ -184,7 +184,7 @@ impl Worker {
         Command::new("send", operands.map(Argument::Operand).to_vec())
     }
 
-    /// Consumes messages until one matches, then continues with it.
+    /// Consumes messages until one satisfies the predicate, then runs the callback's command with that message.
     pub fn wait_for(
         &self,
         predicate: impl FnOnce(Expr) -> Expr,
@@ -208,8 +208,8 @@ impl Worker {
         Command::new("waitFor", arguments)
     }
 
-    /// Waits until the value of a source matches, then continues with it. Messages stay in the mailbox meanwhile. The
-    /// command fails if the source has an error.
+    /// Waits until a changing value (`Source`) satisfies the predicate, then runs the callback's command with it.
+    /// Messages stay in the mailbox meanwhile. The command fails if computing the value fails.
     pub fn wait_for_value(
         &self,
         source: Source,
@@ -245,7 +245,7 @@ impl Worker {
         Command::new("whenState", [vec![condition], branches.to_vec()].concat())
     }
 
-    /// Runs a block with its own state.
+    /// Declares a state variable with an initial value, and runs a block that can read and modify it.
     pub fn with_state(
         &self,
         initial: impl Into<Expr>,
@@ -255,7 +255,7 @@ impl Worker {
         Command::new("withState", vec![initial, self.continuation(body)])
     }
 
-    /// Like [`Worker::with_state`], but computes the initial state from a ref such as the config.
+    /// Like [`Worker::with_state`], but computes the initial state from a run-time value such as the config.
     pub fn with_state_from(
         &self,
         source: impl Into<Operand>,
@@ -309,7 +309,7 @@ impl Worker {
         jump(repeated.0, "continue")
     }
 
-    /// Starts a worker of the same module as a child, then continues with its address.
+    /// Starts a worker of this module as a child, then runs the callback's command with the child's address.
     pub fn spawn(
         &self,
         worker: &str,

@@ -19,7 +19,6 @@ pub struct FixedFile {
     pub applied: Vec<AppliedFix>,
 }
 
-/// A fix that was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedFix {
     /// The code of the fixed diagnostic.
@@ -41,7 +40,7 @@ pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<FixedFi
             continue;
         };
         let (accepted, applied) = edits.entry(base).or_default();
-        // Several diagnostics can carry the same fix.
+        // Several diagnostics can carry the same fix, so the overlap check also removes duplicates.
         let touches = |(edit, _): &(Span, String)| {
             accepted.iter().any(|(other, _)| spans_touch(*edit, *other))
         };
@@ -69,7 +68,6 @@ pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<FixedFi
     changed.collect()
 }
 
-/// Returns whether two spans overlap or adjoin.
 fn spans_touch(one: Span, other: Span) -> bool {
     one.start <= other.end && other.start <= one.end
 }

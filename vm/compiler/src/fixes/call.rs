@@ -10,7 +10,7 @@ use vm::source::Span;
 use super::Edits;
 use crate::syntax::parsed::{File, point};
 
-/// Appends `()` to an element of a call's array argument. Also returns the element's span.
+/// Appends `()` to element `index` of the array passed to `call`. Returns the element's span and the edit.
 pub(super) fn add_call(file: &File<'_, '_>, call: Span, index: usize) -> Option<(Span, Edits)> {
     let (_, call) = file.find(call, |kind| match kind {
         AstKind::CallExpression(call) => Some(call),

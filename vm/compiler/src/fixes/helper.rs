@@ -1,4 +1,4 @@
-//! Fixes the use of a helper such as `complete` that was not destructured from the factory's second parameter.
+//! Fixes a use of a helper such as `complete` that is missing from `act((self, { complete }) => …)`.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{BindingPattern, CallExpression, Expression, FormalParameters};

@@ -21,9 +21,9 @@ use super::Edits;
 use crate::syntax::parsed::{File, contains, point};
 
 enum ShorthandUse {
-    /// A handle name. `is_key` is set for a shorthand property: `{ orderHandle }`.
+    /// A use of an undeclared name such as `orderHandle`. `is_key` is set if it is written as `{ orderHandle }`.
     Name { span: Span, is_key: bool },
-    /// The updater, with the name of its first parameter.
+    /// A state updater of the form `message => state => next`, with the name of its message parameter.
     Updater { span: Span, parameter: String },
 }
 
@@ -98,7 +98,7 @@ impl ShorthandUse {
     }
 }
 
-/// Returns the message parameter of the continuation that contains all `uses`.
+/// Returns the name of the message parameter of the callback of `call` whose body contains all `uses`.
 fn parameter_around(call: &CallExpression<'_>, uses: &[Span]) -> Option<String> {
     let arguments = call.arguments.iter().filter_map(Argument::as_expression);
     let mut around = arguments.filter_map(|argument| match argument {
@@ -120,7 +120,7 @@ fn parameter_around(call: &CallExpression<'_>, uses: &[Span]) -> Option<String> 
 
 /// The commands that follow a wait in its sequence.
 struct SequenceTail {
-    /// From the end of the predicate to the end of the wait.
+    /// The span from the end of the wait's predicate to the end of the wait call.
     opening: Span,
     comma: Span,
     /// The elements after the wait.

@@ -85,7 +85,7 @@ fn compute_fix(
                     || other.code != diagnostic.code
                     || other.repair == diagnostic.repair
             };
-            // A reused command value may follow a different wait elsewhere.
+            // A command stored in a variable can be used after several different waits. No single fix suits them all.
             if !diagnostics.iter().all(is_consistent) {
                 return None;
             }

@@ -1,4 +1,4 @@
-//! Fixes property access on a ref, such as `config.ms`, whose value exists only at run time.
+//! Fixes property access such as `config.ms` on a ref, which is a placeholder for a value known only at run time.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{Expression, StaticMemberExpression};
@@ -9,7 +9,7 @@ use super::Edits;
 use crate::syntax::parameter_for;
 use crate::syntax::parsed::File;
 
-/// Rewrites the access as `readState` if a ref is allowed there: as an argument or inside a literal.
+/// Rewrites the property access as a `readState` call, if it is a call argument or is inside a literal.
 pub(super) fn read_property(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     let (node, member) = file.find(span, |kind| match kind {
         AstKind::StaticMemberExpression(member) => Some(member),

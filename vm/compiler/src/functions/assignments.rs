@@ -14,7 +14,7 @@ use super::operators::{binary_instruction, keep_jump};
 use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
-    /// `→ value`
+    /// Compiles an assignment and leaves the assigned value on the stack.
     pub(super) fn assignment(&mut self, assignment: &AssignmentExpression<'a>) {
         let operator = assignment.operator;
         match &assignment.left {
@@ -95,7 +95,7 @@ impl<'a> Compiler<'a> {
         true
     }
 
-    /// `(x as T) = value`
+    /// Compiles an assignment whose target has a TypeScript assertion, as in `(x as T) = value`.
     fn assign_through_types(
         &mut self,
         assignment: &AssignmentExpression<'a>,
@@ -117,7 +117,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `left right → result` of a compound assignment.
+    /// Emits the operator of a compound assignment such as `+=`, which replaces the top two values with the result.
     fn compound(&mut self, assignment: &AssignmentExpression<'a>) {
         self.set_span(assignment.span);
         if let Some(operator) = assignment.operator.to_binary_operator() {
@@ -183,7 +183,7 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::SetElement);
             let end = self.jump(Instruction::Jump);
             self.patch_jump(keep);
-            // object key value → value
+            // The stack goes from `object key value` to just `value`.
             self.emit(Instruction::Swap);
             self.emit(Instruction::Pop);
             self.emit(Instruction::Swap);
@@ -196,7 +196,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::SetElement);
     }
 
-    /// `→ value`; the postfix form yields the old value.
+    /// Compiles `++` or `--` and pushes the result, which is the old value for the postfix form.
     pub(super) fn update(&mut self, update: &UpdateExpression<'a>) {
         self.with_slots(|compiler| compiler.update_with_slot(update));
     }
@@ -242,7 +242,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value → value ± 1`
+    /// Emits code that adds 1 to the value on top of the stack, or subtracts 1 from it.
     fn step(&mut self, update: &UpdateExpression<'a>, step: Instruction, old: Option<u16>) {
         self.set_span(update.span);
         if let Some(old) = old {

@@ -18,14 +18,14 @@ use super::unsupported::Construct;
 /// Maximum number of arguments in a call. All of them are on the stack at once.
 const ARGUMENTS_MAX: usize = 10_000;
 
-/// The values below the arguments on the stack.
+/// How the called function is represented on the stack, below the arguments.
 #[derive(Clone, Copy)]
 enum Callee {
     Function,
     ReceiverAndFunction,
-    /// The receiver. The method is identified by its key.
+    /// Only the receiver is on the stack. The number identifies the method's name.
     Method(u32),
-    /// No value. The built-in is identified by its table index.
+    /// Nothing is on the stack. The number is the index of a built-in function.
     Native(u32),
 }
 
@@ -41,7 +41,7 @@ impl<'a> Compiler<'a> {
             self.set_span(call.callee.span());
             match callee {
                 Callee::ReceiverAndFunction => self.skip_with_receiver(skips),
-                // A built-in always exists and is not on the stack.
+                // `?.()` needs no check here, because a built-in is never `undefined`.
                 Callee::Native(_) => {}
                 _ => {
                     let skip = self.jump(Instruction::JumpIfNullish);
@@ -94,7 +94,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `receiver function → receiver function`, or drops both and skips the chain.
+    /// Emits the check for `object.method?.()`: if the method is nullish, skips the rest of the optional chain.
     fn skip_with_receiver(&mut self, skips: &mut ChainExits) {
         let proceed = self.jump(Instruction::JumpIfNotNullishKeep);
         self.emit(Instruction::Pop);
@@ -131,7 +131,7 @@ impl<'a> Compiler<'a> {
                 }
                 self.object_link(&member.object, member.optional, skips);
                 let key = self.key(name);
-                // The method is read before the arguments, which is observable if an argument has side effects.
+                // JavaScript reads the method first. Reading it later is safe only if no argument has side effects.
                 if call.optional || !call.arguments.iter().all(is_side_effect_free_argument) {
                     self.set_span(member.span);
                     self.emit(Instruction::GetMethod(key));
@@ -167,7 +167,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `callee → result`
+    /// Compiles the arguments and the call, which replaces the callee on the stack with the result.
     fn arguments(&mut self, arguments: &[Argument<'a>], callee: Callee, span: Span) {
         if arguments.iter().any(Argument::is_spread) {
             return self.spread_arguments(arguments, callee, span);

@@ -17,7 +17,6 @@ use super::unsupported::Construct;
 use super::{Compiler, OpenFunction};
 
 impl<'a> Compiler<'a> {
-    /// `→ closure`
     pub(super) fn arrow(&mut self, arrow: &ArrowFunctionExpression<'a>, name: &str) {
         if arrow.r#async {
             return self.reject_value(Construct::Async, arrow.span);
@@ -38,13 +37,12 @@ impl<'a> Compiler<'a> {
         self.end_function();
     }
 
-    /// `→ closure`
     pub(super) fn function_expression(&mut self, function: &Function<'a>, name: &str) {
         let own_name = function.id.as_ref().map_or(name, |id| id.name.as_str());
         self.function(function, own_name);
     }
 
-    /// `→ closure`
+    /// Compiles a function and emits code that pushes its closure.
     pub(super) fn function(&mut self, function: &Function<'a>, name: &str) {
         if function.r#async {
             return self.reject_value(Construct::Async, function.span);
@@ -96,7 +94,7 @@ impl<'a> Compiler<'a> {
         self.open.push(OpenFunction::new(function, scope));
     }
 
-    /// Binds the parameters. `own` is set if the function may have a name, which defaults can refer to.
+    /// Binds the parameters. `own` is the function itself, if default values may refer to it by name.
     fn parameters(&mut self, parameters: &FormalParameters<'a>, own: Option<&Function<'a>>) {
         let count = parameters.items.len();
         let slots: Vec<u16> = parameters.items.iter().map(|_| self.new_slot()).collect();
@@ -156,7 +154,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Applies the default, destructures a pattern, and creates the cell of a captured parameter.
+    /// Binds one parameter: applies its default, destructures it, and moves it to a shared cell if closures need one.
     fn parameter(
         &mut self,
         pattern: &BindingPattern<'a>,

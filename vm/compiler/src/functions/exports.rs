@@ -17,10 +17,10 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::{Compiler, Export, ExportKind};
 
-/// The target of an export.
+/// The thing that an exported name refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Binding {
-    /// A variable of function 0. `cell` is set if closures share it, `changes` if it is reassigned.
+    /// A top-level variable. `cell` is set if closures share it, and `changes` if it is reassigned.
     Slot {
         slot: u16,
         cell: bool,
@@ -129,7 +129,6 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `export { a, b as c }`
     pub(super) fn export_names(&mut self, export: &ExportNamedDeclaration<'a>) {
         let all_types = export.export_kind == ImportOrExportKind::Type;
         for specifier in &export.specifiers {
@@ -181,7 +180,7 @@ impl<'a> Compiler<'a> {
         self.export(ExportKind::Default, span, slot);
     }
 
-    /// `value →`; stores the value in a slot that lives for the whole build.
+    /// Emits code that pops a value into a new top-level variable slot, and returns the binding for that slot.
     pub(super) fn keep_in_slot(&mut self) -> Binding {
         let slot = self.new_slot();
         self.emit(Instruction::SetSlot(slot));
@@ -192,7 +191,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `export { a } from './x.js'`
+    /// Compiles a re-export such as `export { a } from './x.js'`.
     pub(super) fn export_from(&mut self, export: &ExportFromDeclaration<'a>) {
         let all_types = export.export_kind == ImportOrExportKind::Type;
         for specifier in &export.specifiers {
@@ -209,7 +208,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `export * from './x.js'`, `export * as x from './x.js'`
+    /// Compiles `export * from './x.js'` and `export * as x from './x.js'`.
     pub(super) fn export_all(&mut self, export: &ExportAllDeclaration<'a>) {
         let span: Span = export.span.into();
         if export.export_kind == ImportOrExportKind::Type {

@@ -10,7 +10,7 @@ use super::Compiler;
 use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
-    /// `→ value`
+    /// Emits code that evaluates an expression and pushes its value.
     pub(super) fn expression(&mut self, expression: &Expression<'a>) {
         self.set_span(expression.span());
         match expression {
@@ -88,7 +88,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `→ value`; an anonymous function is given `name`.
+    /// Like `expression`, but if the expression is an anonymous function, names that function `name`.
     pub(super) fn named_expression(&mut self, expression: &Expression<'a>, name: &str) {
         match expression {
             Expression::ArrowFunctionExpression(arrow) => self.arrow(arrow, name),

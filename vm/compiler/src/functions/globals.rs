@@ -129,7 +129,7 @@ fn member_hint(name: &str) -> Option<&'static str> {
 }
 
 impl Compiler<'_> {
-    /// `→ value` of a global. Returns false if `name` is not a global.
+    /// Emits code that pushes the value of a global. Returns false if `name` is not a global.
     pub(super) fn read_global(&mut self, name: &str, span: Span) -> bool {
         match name {
             "undefined" => {
@@ -217,7 +217,7 @@ impl Compiler<'_> {
         });
     }
 
-    /// `→ value` of a member of a global, such as `Math.PI` or `Math.max`.
+    /// Emits code that pushes a member of a global, such as `Math.PI` or `Math.max`.
     pub(super) fn read_global_member(&mut self, global: &str, member: &str, span: Span) {
         let name = format!("{global}.{member}");
         if let Some(number) = builtins::NATIVES.constant(&name) {

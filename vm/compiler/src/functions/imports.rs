@@ -184,7 +184,7 @@ impl<'a> Compiler<'a> {
         spans.next()
     }
 
-    /// `→ object`: a frozen object with all exports of a file, sorted by name.
+    /// Emits code that pushes the object for `import * as ns`: all exports of a file, frozen and sorted by name.
     fn namespace_object(&mut self, target: usize, span: Span) {
         let exports = self
             .linker
@@ -218,7 +218,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::CallNative { arguments, native });
     }
 
-    /// `→ value` of an export of any file.
+    /// Emits code that pushes the value of an export of any file.
     pub(super) fn read_binding(&mut self, binding: &Binding, name: &str, span: Span) {
         match binding {
             Binding::Slot { slot, cell, .. } => self.read_root_slot(*slot, *cell, name, span),
@@ -230,7 +230,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Returns the file that a namespace expression refers to.
+    /// Returns the index of the imported file if the expression is a namespace, like `ns` in `import * as ns`.
     pub(super) fn namespace_of(&self, expression: &Expression<'a>) -> Option<usize> {
         match expression {
             Expression::Identifier(identifier) => {
@@ -249,7 +249,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `→ value` of a member of a namespace.
+    /// Emits code that pushes `ns.name`, where `ns` is the namespace import of file `target`.
     pub(super) fn namespace_member(&mut self, target: usize, name: &str, span: Span) {
         let binding = self.export_of(target, name, span);
         self.set_span(oxc_span::Span::new(span.start, span.end));

@@ -38,12 +38,12 @@ pub(super) enum Context {
 /// The state of a `try … finally`.
 #[derive(Debug)]
 pub(super) struct Finally {
-    /// Slot for the completion type: 0 for normal, 1 for a throw, otherwise 2 + the index in `exits`.
+    /// The slot that records why `finally` runs: 0 for normal completion, 1 for a throw, or 2 + an index into `exits`.
     pub(super) kind: u16,
     /// Slot of the thrown or returned value.
     pub(super) value: u16,
     pub(super) exits: Vec<Exit>,
-    /// Jumps to the `finally` block.
+    /// The jump instructions that must be pointed at the `finally` block once its position is known.
     pub(super) jumps: Vec<usize>,
 }
 

@@ -29,7 +29,7 @@ pub(super) struct Linker {
     pub(super) ignores: Vec<Span>,
     /// The exports of the entry file, with their bindings.
     pub(super) exported: Vec<(Export, Binding)>,
-    /// Function 0, which evaluates all files in order so that they can share variables.
+    /// The module body (function 0). It runs the top-level code of all files in order, so they can share variables.
     pub(super) root: Option<OpenFunction>,
     /// The exports of the files compiled so far.
     pub(super) finished: BTreeMap<usize, Exports>,
@@ -41,7 +41,7 @@ pub(super) struct Linker {
     ambients: BTreeMap<String, u32>,
 }
 
-/// Table lengths before a file is compiled.
+/// The lengths of the code tables before a file is compiled, used to find the entries that the file added.
 #[derive(Clone, Copy)]
 pub(super) struct Mark {
     functions: usize,
@@ -81,7 +81,6 @@ impl Linker {
         self
     }
 
-    /// Returns the current table lengths.
     pub(super) fn mark(&self) -> Mark {
         let root = self.root.as_ref();
         Mark {
@@ -94,7 +93,7 @@ impl Linker {
         }
     }
 
-    /// Shifts all spans added after `since` by the file's base offset.
+    /// Converts the spans added after `since` from file offsets to program-wide offsets by adding `base`.
     pub(super) fn shift(&mut self, since: Mark, base: u32) {
         let shift = |span: &mut Span| *span = span.shifted(base);
         for function in &mut self.code.functions[since.functions..] {
@@ -147,7 +146,7 @@ impl Linker {
         })
     }
 
-    /// Adds a built-in that other built-ins of the program need but that scripts never name.
+    /// Adds the internal `REMOVE_PROTOTYPE` built-in if the program uses one that creates objects without a prototype.
     fn add_implicit_built_ins(&mut self) {
         let named = |maker: &&str| {
             self.keys.contains_key(&Text::from(*maker)) || self.natives.contains_key(*maker)

@@ -139,7 +139,7 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn object(&mut self, object: &ObjectExpression<'a>) {
         let plain: Option<Vec<Text>> = object.properties.iter().map(plain_key).collect();
-        // Template keys must be distinct, so that there is one value for each property.
+        // An object can be built by a single instruction only if its keys are distinct and number at most 1,000.
         let is_template = |keys: &Vec<Text>| {
             let mut sorted = keys.clone();
             sorted.sort();

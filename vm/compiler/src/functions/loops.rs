@@ -99,7 +99,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// Returns the slots of the declared `let` variables that are stored in cells.
+    /// Returns the slots of the declared `let` variables that closures share through a heap cell.
     fn cells_of(&mut self, declaration: &VariableDeclaration<'a>) -> Vec<u16> {
         if declaration.kind.is_var() {
             return Vec::new();
@@ -185,7 +185,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value →` into the variable or target of the loop.
+    /// Emits code that pops a value into the variable or target on the left of `for…in` or `for…of`.
     fn bind_left(&mut self, left: &ForStatementLeft<'a>) {
         match left {
             ForStatementLeft::VariableDeclaration(declaration) => {

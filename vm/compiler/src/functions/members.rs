@@ -14,7 +14,6 @@ use super::unsupported::Construct;
 pub(super) struct ChainExits(pub(super) Vec<usize>);
 
 impl<'a> Compiler<'a> {
-    /// `→ value`
     pub(super) fn member(&mut self, expression: &Expression<'a>) {
         // Outside a chain nothing is optional, so nothing is skipped.
         self.link(expression, &mut ChainExits::default());
@@ -51,7 +50,7 @@ impl<'a> Compiler<'a> {
         self.skip_to(Instruction::Undefined, &skips);
     }
 
-    /// Ends a chain. If it short-circuited, `otherwise` pushes the result.
+    /// Ends an optional chain (`a?.b.c`). If the chain short-circuited, the instruction `otherwise` pushes its result.
     fn skip_to(&mut self, otherwise: Instruction, skips: &ChainExits) {
         if skips.0.is_empty() {
             return;
@@ -62,7 +61,7 @@ impl<'a> Compiler<'a> {
         self.patch_jump(end);
     }
 
-    /// `→ value` of one link of a chain.
+    /// Compiles one access or call in an optional chain and pushes its value. Adds short-circuit jumps to `skips`.
     pub(super) fn link(&mut self, expression: &Expression<'a>, skips: &mut ChainExits) {
         match expression {
             Expression::StaticMemberExpression(member) => {
@@ -132,7 +131,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::GetElement);
     }
 
-    /// `→ object`, or short-circuits if the link is optional and the object is nullish.
+    /// Pushes the object of a member access. For `?.`, skips the rest of the chain if the object is nullish.
     pub(super) fn object_link(
         &mut self,
         object: &Expression<'a>,

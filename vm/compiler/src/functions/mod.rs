@@ -51,22 +51,22 @@ pub trait Names {
     /// `Host::ambient` on each read.
     fn is_ambient(&self, name: &str) -> bool;
 
-    /// Returns a specific hint for an unknown name, such as `complete`. It replaces the spelling suggestion.
+    /// Returns a hint to show instead of a spelling suggestion if an undeclared name such as `complete` is used.
     fn hint(&self, name: &str) -> Option<String>;
 
-    /// Returns all ambient names, for spelling suggestions.
+    /// Returns all names of the script API, for spelling suggestions.
     fn all(&self) -> &[&str] {
         &[]
     }
 }
 
-/// The compiled files of a program. Function 0 takes no arguments and returns an array with one element for each of
-/// `exports`.
+/// The compiled files of a program. Function 0 is the module body: it takes no arguments, runs the top-level code, and
+/// returns an array of the values of `exports`.
 #[derive(Debug)]
 pub struct Module {
     /// The linked code.
     pub code: Code,
-    /// The entry file's exports, in the order in which function 0 returns them.
+    /// The entry file's exports, in the order in which the module body returns their values.
     pub exports: Vec<Export>,
     /// Capitalized names used as addresses, each with the span of its first use.
     pub names_used: Vec<(String, Span)>,
@@ -76,7 +76,7 @@ pub struct Module {
     pub ignores: Vec<Span>,
 }
 
-/// One element of a module's result.
+/// A value that the entry file exports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Export {
     /// How the value is exported.
@@ -149,13 +149,13 @@ struct OpenFunction {
     function: Function,
     scope: ScopeId,
     next_slot: u32,
-    /// Slot of each variable, and whether it holds a cell.
+    /// The slot of each variable, and whether the slot holds a cell (a heap box shared with closures).
     slots: BTreeMap<SymbolId, (u16, bool)>,
     captured: BTreeMap<SymbolId, u16>,
     /// Enclosing loops, labels and `try` blocks, the innermost last.
     contexts: Vec<Context>,
     span: Span,
-    /// Index of the latest jump target. Instructions are not fused across it.
+    /// The index of the latest jump target. Instructions on opposite sides of it must not be merged into one.
     last_jump_target: usize,
 }
 
@@ -185,7 +185,7 @@ impl OpenFunction {
         self.function.span = span;
     }
 
-    /// Fuses `next` with the preceding instructions, unless there is a jump target between them.
+    /// Merges `next` with the preceding instructions into one if possible. Never merges across a jump target.
     fn fuse(&mut self, next: Instruction) -> Instruction {
         let instructions = &self.function.instructions;
         let free = instructions.len().saturating_sub(self.last_jump_target);

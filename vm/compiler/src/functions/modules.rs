@@ -1,4 +1,4 @@
-//! Compiles the top level of a file into function 0.
+//! Compiles the top-level code of a file into the module body (function 0).
 //!
 //! All files run in that one function, each once and after the files it imports, so an import is the exporting file's
 //! variable itself. The entry file's exports are read after the whole program has been evaluated.
@@ -33,7 +33,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Continues function 0 with only this file's variables in scope.
+    /// Starts appending a file to the module body, with only that file's variables in scope.
     fn start_module(&mut self, program: &Program<'a>) {
         let scope = self.variables.semantic.scoping().root_scope_id();
         let mut root = self
@@ -43,7 +43,7 @@ impl<'a> Compiler<'a> {
             .unwrap_or_else(|| OpenFunction::new(Function::default(), scope));
         root.start_file(scope, program.span.into());
         self.open.push(root);
-        // Prevent fusing with the last instruction of the previous file.
+        // Mark a jump target so that this file's first instruction is not merged with the previous file's last.
         self.jump_target();
     }
 

@@ -1,6 +1,7 @@
-//! Compiles variable declarations, reads and writes, and resolves free identifiers.
+//! Compiles variable declarations, reads and writes, and resolves undeclared identifiers.
 //!
-//! A free identifier must be a script API name, a global, a worker address or a handle shorthand.
+//! An undeclared identifier must be a script API name, a global, a worker address, or a name such as `orderHandle`,
+//! which is shorthand for the most recently received message.
 
 use oxc_ast::ast::IdentifierReference;
 use oxc_semantic::{ScopeId, SymbolFlags, SymbolId};
@@ -30,7 +31,7 @@ impl<'a> Compiler<'a> {
         symbol.filter(|symbol| !self.variables.flags(*symbol).contains(SymbolFlags::Ambient))
     }
 
-    /// `→ value`
+    /// Emits code that pushes the value of an identifier.
     pub(super) fn read(&mut self, identifier: &IdentifierReference<'_>) {
         self.set_span(identifier.span);
         match self.symbol_of(identifier) {
@@ -64,7 +65,7 @@ impl<'a> Compiler<'a> {
         self.emit(instruction);
     }
 
-    /// Reached only for writes: member reads never load the namespace itself.
+    /// Reports an assignment to a member of an imported namespace. Reads of `ns.name` are resolved earlier.
     fn reject_namespace_write(&mut self, symbol: SymbolId, offset: u32) {
         let name = self.variables.name(symbol);
         let span = Span::new(offset, offset + name.len() as u32);
@@ -76,9 +77,9 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::Undefined);
     }
 
-    /// `→ value` of a slot of function 0 that belongs to another file.
+    /// Emits code that pushes a top-level variable of another file, given its slot in the module body.
     pub(super) fn read_root_slot(&mut self, slot: u16, cell: bool, name: &str, span: Span) {
-        // This file has no symbol for the slot, so use an id beyond the existing ones.
+        // The variable has no symbol in this file, so make up a symbol id that cannot collide with a real one.
         let known = self.variables.semantic.scoping().symbols_len();
         let symbol = SymbolId::from_usize(known + usize::from(slot));
         if let Some(root) = self.open.first_mut() {
@@ -94,7 +95,7 @@ impl<'a> Compiler<'a> {
         self.emit(instruction);
     }
 
-    /// `value →`
+    /// Emits code that pops a value and assigns it to an identifier.
     pub(super) fn write(&mut self, identifier: &IdentifierReference<'_>) {
         let span: Span = identifier.span.into();
         let Some(symbol) = self.symbol_of(identifier) else {
@@ -229,7 +230,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value →`; initializes a declared variable.
+    /// Emits code that pops a value and initializes a declared variable with it.
     pub(super) fn initialise(&mut self, symbol: Option<SymbolId>) {
         let slot = symbol.and_then(|symbol| self.current().slots.get(&symbol).copied());
         let Some((slot, cell)) = slot else {
@@ -243,7 +244,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// `→ value` of a free identifier.
+    /// Emits code that pushes the value of an identifier that the script does not declare.
     pub(super) fn read_free(&mut self, name: &str, span: Span) {
         if self.names.is_ambient(name) {
             let ambient = self.ambient(name);

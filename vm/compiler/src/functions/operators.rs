@@ -77,7 +77,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn instance_of(&mut self, binary: &BinaryExpression<'a>) {
-        // The last three never match, because there are no wrapper objects for primitives.
+        // `instanceof String`, `Number` or `Boolean` is always false, because primitives have no wrapper objects.
         let known = [
             "Object", "Array", "Map", "Set", "Date", "Function", "RegExp", "String", "Number",
             "Boolean",

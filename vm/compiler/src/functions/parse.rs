@@ -94,7 +94,7 @@ fn compile_file(
     linked
 }
 
-/// Converts a parser error, replacing it if it concerns a construct that is unsupported everywhere.
+/// Converts a parser error to a diagnostic. If it is about unsupported syntax, reports that instead.
 fn parser_diagnostic(error: &OxcDiagnostic, text: &str) -> Diagnostic {
     let diagnostic = syntax_error(error, text);
     match Construct::of_message(&diagnostic.message) {

@@ -16,7 +16,7 @@ use super::literals::Key;
 use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
-    /// `value →` into the variables of a declared pattern.
+    /// Emits code that pops a value and destructures it into the variables that `pattern` declares.
     pub(super) fn bind(&mut self, pattern: &BindingPattern<'a>) {
         match pattern {
             BindingPattern::BindingIdentifier(identifier) => {
@@ -39,7 +39,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value → value`, or the default if the value is `undefined`.
+    /// Emits code that replaces the value on top of the stack with `default` if the value is `undefined`.
     pub(super) fn default_value(&mut self, default: &Expression<'a>, name: &str) {
         let is_defined = self.jump(Instruction::JumpIfDefinedKeep);
         self.named_expression(default, name);
@@ -86,7 +86,7 @@ impl<'a> Compiler<'a> {
         key
     }
 
-    /// `→ value` of a property of the source.
+    /// Emits code that pushes a property of the object being destructured, which is in slot `source`.
     fn take_property(&mut self, key: PatternKey, source: u16, span: oxc_span::Span) {
         match key {
             PatternKey::Plain(plain) => {
@@ -104,7 +104,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `→ object` with the remaining properties.
+    /// Emits code that pushes the object for `...rest`: the properties of `source` that are not in `excluded`.
     fn rest_of_object(&mut self, source: u16, excluded: &ExcludedKeys) {
         self.emit(Instruction::GetSlot(source));
         for key in &excluded.keys {
@@ -137,7 +137,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `iterable →`; stores an iterator in a new slot and returns the slot.
+    /// Emits code that pops an iterable and stores its iterator in a new slot. Returns that slot.
     pub(super) fn start_iteration(&mut self, span: oxc_span::Span) -> u16 {
         self.set_span(span);
         self.emit(Instruction::Iterate);
@@ -146,7 +146,7 @@ impl<'a> Compiler<'a> {
         iterator
     }
 
-    /// `value →` into the target of an assignment.
+    /// Emits code that pops a value and assigns it to `target`.
     pub(super) fn assign_target(&mut self, target: &AssignmentTarget<'a>) {
         self.with_slots(|compiler| {
             let member = compiler.member_of(target);
@@ -154,7 +154,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// Evaluates the object and key of a member target.
+    /// If the assignment target is `object.name` or `object[key]`, evaluates the object and key into slots.
     fn member_of(&mut self, target: &AssignmentTarget<'a>) -> Option<Member> {
         let (object, key) = match target {
             AssignmentTarget::StaticMemberExpression(member) => (&member.object, None),
@@ -175,7 +175,7 @@ impl<'a> Compiler<'a> {
         })
     }
 
-    /// `value →` into a target whose member has been evaluated.
+    /// Emits code that pops a value and assigns it to `target`. `member` is the result of `member_of` for that target.
     fn put(&mut self, target: &AssignmentTarget<'a>, member: Option<Member>) {
         match (target, member) {
             (AssignmentTarget::AssignmentTargetIdentifier(identifier), _) => self.write(identifier),
@@ -301,7 +301,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// Slots for the object of a member target and for its computed key.
+/// The slots that hold `object` and `key` for an assignment to `object.name` or `object[key]`.
 struct Member {
     object: u16,
     key: Option<u16>,

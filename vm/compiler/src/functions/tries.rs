@@ -118,7 +118,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Emits `then`, to run after the `finally` block if the completion type is `number`.
+    /// Calls `then` to emit code that runs after a `finally` block only if the slot `kind` holds `number`.
     fn on_completion(&mut self, number: i32, kind: u16, then: impl FnOnce(&mut Self)) {
         self.emit(Instruction::GetSlot(kind));
         self.emit(Instruction::Integer(number));

@@ -182,7 +182,7 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
 ];
 
-/// Parser messages about misplaced constructs that are unsupported in any position.
+/// Parser errors that say a construct is in the wrong place, for constructs that scripts cannot use anywhere.
 const MISPLACED: &[(&str, Construct)] = &[
     ("'with' statements", Construct::With),
     ("`await`", Construct::Await),
@@ -194,7 +194,6 @@ const MISPLACED: &[(&str, Construct)] = &[
 ];
 
 impl Construct {
-    /// Returns the construct's name and hint.
     fn texts(self) -> (&'static str, &'static str) {
         let found = TEXTS.iter().find(|(construct, ..)| *construct == self);
         found.map_or(
@@ -225,7 +224,6 @@ impl Construct {
 }
 
 impl Compiler<'_> {
-    /// Reports an unsupported construct.
     pub(super) fn reject(&mut self, construct: Construct, span: Span) {
         self.report(construct.diagnostic(span.into()));
     }

@@ -11,11 +11,11 @@ use oxc_span::GetSpan;
 /// How a variable is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Storage {
-    /// The variable is in a cell.
+    /// Whether the variable is stored in a cell, a heap box that its function shares with closures.
     pub(super) cell: bool,
-    /// Its function may read it before its declaration, so the slot starts out marked as uninitialized.
+    /// Whether the variable may be read before its declaration runs, so its slot must start out as uninitialized.
     pub(super) marked: bool,
-    /// It has a value from the start of its scope: `var`, a parameter, a function.
+    /// Whether the variable has a value from the start of its scope, as a `var`, parameter or function does.
     pub(super) hoisted: bool,
 }
 
@@ -220,8 +220,8 @@ impl<'a> Variables<'a> {
         !(is_var && matches!(self.kind(node), AstKind::VariableDeclarator(_)))
     }
 
-    /// Returns whether the closure in `owner` that contains `scope` is created after `offset`. Hoisted function
-    /// declarations are not.
+    /// Returns whether the closure that contains `scope` is created after the function `owner` reaches source position
+    /// `offset`. Returns false for function declarations, because they are hoisted.
     fn is_created_after(&self, scope: ScopeId, owner: ScopeId, offset: u32) -> bool {
         let scoping = self.semantic.scoping();
         let mut function = self.function_of(scope);

@@ -1,4 +1,4 @@
-//! Fuzzes compiled programs by mutating those from the manual.
+//! Fuzzes the VM with random mutations of the compiled example scripts in `tests/lang`.
 //!
 //! The VM must be able to run any program that the verifiers accept, within its limits.
 
@@ -135,9 +135,9 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
         for step in 0..4 {
             let context = turn_context(step * 10, &limits);
             let done = turn(program, &mut worker, input, &context);
-            // The instructions that would exceed the limit are counted but not executed.
+            // The count exceeds the limit only if the turn was aborted: it includes instructions that did not run.
             let is_within = done.used.instructions <= limits.turn_instructions;
-            // A reactive function is not rolled back: the error becomes its result.
+            // A reactive function that exceeds the limit does not report `Trapped`. The error becomes its result.
             let is_reactive = worker
                 .reactive_result()
                 .is_some_and(|shown| shown.property("error").is_some());

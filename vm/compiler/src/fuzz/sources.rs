@@ -1,4 +1,4 @@
-//! Fuzzes the compiler by mutating the tokens of the manual's scripts, including the invalid ones.
+//! Fuzzes the compiler by mutating the tokens of the example scripts in `tests/lang`, including the invalid ones.
 //!
 //! The compiler must not panic or report an internal error (`E0110`), and every diagnostic span must lie within the
 //! source, on character boundaries.

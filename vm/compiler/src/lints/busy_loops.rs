@@ -59,7 +59,7 @@ fn target(command: &Command) -> Option<Label> {
     }
 }
 
-/// Returns whether a loop without an exit must repeat forever once an iteration completes without waiting.
+/// Returns whether a loop body never waits, or has a path without waits that the loop would then take forever.
 fn spins(body: &Command) -> bool {
     let inside = all(body);
     if !inside.iter().any(|command| waits(command)) {

@@ -1,4 +1,4 @@
-//! Collects the functions passed to commands, with their roles and frozen arguments.
+//! Collects the functions passed to commands, with the purpose of each and which of its arguments are immutable.
 //!
 //! A function that a command uses twice in the same role is listed once.
 
@@ -10,7 +10,6 @@ use super::Trees;
 use super::walk::all;
 use crate::tree::{Command, CommandKind, FunctionId, Operand};
 
-/// The purpose of a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
     /// Tests whether a message or value matches.
@@ -25,15 +24,14 @@ pub(super) enum Role {
     Reactive,
 }
 
-/// A function with its role.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Callback {
     /// The span of the function's source.
     pub(super) span: Span,
     pub(super) role: Role,
-    /// Whether `role` applies to the function that this one returns.
+    /// Whether this function is curried, so that `role` describes the function that it returns.
     pub(super) returned: bool,
-    /// Whether each argument is frozen.
+    /// Whether each argument is frozen (immutable), as states and messages are.
     pub(super) frozen: Vec<bool>,
     pub(super) command: Span,
 }
@@ -52,7 +50,7 @@ pub(super) fn functions(trees: &Trees<'_>) -> BTreeSet<Callback> {
             }));
         };
         if let CommandKind::React { function } = command.kind {
-            // The first argument is `get`; the others are frozen values.
+            // A reactive function's first argument is the `get` function. All its other arguments are immutable.
             add(function, Role::Reactive, false, vec![false]);
         }
         for (operand, role) in operands(command) {
@@ -111,8 +109,8 @@ fn operands(command: &Command) -> Vec<(&Operand, Option<Role>)> {
     }
 }
 
-/// Returns all selectors and combiners in an operand, with their frozen arguments. The result of another selector or
-/// combiner may be a new, mutable value.
+/// Returns the functions passed to `readState` and `computeState` in an operand, and which of their arguments are
+/// immutable. An argument computed by another such function may be a new, mutable value.
 fn readers(operand: &Operand) -> Vec<(FunctionId, Vec<bool>)> {
     let mut found = Vec::new();
     let mut open = vec![operand];

@@ -1,4 +1,4 @@
-//! Builds hints that replace a mutation of a frozen value with a copy.
+//! Builds hints that show how to copy an immutable value, such as a state or message, instead of mutating it.
 
 use vm::source::Span;
 

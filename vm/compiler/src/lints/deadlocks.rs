@@ -15,7 +15,7 @@ use super::walk::all;
 use super::{Trees, Worker};
 use crate::tree::{CommandKind, Operand};
 
-/// A wait: the index of the awaited worker and the span of the command.
+/// An edge of the wait-for graph: the index of the awaited worker and the span of the waiting command.
 type Edge = (usize, Span);
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
@@ -70,7 +70,7 @@ fn edges(workers: &[Worker<'_>], from: usize) -> Vec<Edge> {
         let to = match &command.kind {
             CommandKind::Call(call) if call.timeout.is_none() => callee(&call.target)?,
             CommandKind::Spawn(spawn) if spawn.end.as_ref()?.timeout.is_none() => {
-                // A child is a separate instance, so it does not wait for the daemon's single instance.
+                // Spawning creates a new instance, so the parent does not depend on a busy daemon of the same name.
                 let child = spawn.worker.0 as usize;
                 Some(child).filter(|_| workers.get(child).is_some_and(|child| !is_serial(child)))?
             }

@@ -1,7 +1,7 @@
-//! Lints a wait that drops messages which a later wait accepts.
+//! Warns if a `waitFor` would drop a message that arrives early and that a later `waitFor` needs.
 //!
-//! The search follows the wait's continuation and the commands after it. It stops at a command that may cause the
-//! message, because a response cannot arrive early, and at the end of a loop body, because the loop may repeat.
+//! The search for later waits covers the wait's callback and the commands after it. It stops at a command that the
+//! message may be a response to, since a response cannot arrive early, and at the end of a loop body, which may repeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +55,7 @@ impl Search<'_, '_> {
                 }
             }
             CommandKind::Parallel { branches, .. } => {
-                // Messages stay in the mailbox while another branch is in a delay or call.
+                // Skip the check if a branch has a delay or call: messages stay in the mailbox during those.
                 let keeps = |command: &&Command| {
                     waits(command) && !matches!(command.kind, CommandKind::WaitFor(_))
                 };
@@ -79,7 +79,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Compares a wait with the waits that follow it.
+    /// Warns if `wait` drops a kind of message that one of the waits after it accepts.
     fn compare(&mut self, span: Span, wait: &WaitFor, following: Option<&FollowingCommands<'_>>) {
         if wait.others != UnmatchedPolicy::Unspecified || self.found.contains_key(&span) {
             return;
@@ -130,7 +130,7 @@ impl<'s, 't> LaterWaits<'s, 't> {
         }
     }
 
-    /// Visits a command. Returns false if the search must stop after it.
+    /// Collects the kinds of messages that the waits in `command` accept. Returns false if the search must stop here.
     pub(super) fn follow(&mut self, command: &Command) -> bool {
         if self.budget == 0 || self.may_cause_response(command) {
             return false;
@@ -169,9 +169,9 @@ impl<'s, 't> LaterWaits<'s, 't> {
         }
     }
 
-    /// Returns whether a later message may be a response to this command, such as a payment after an invoice. The
-    /// late-message lint ignores external requests of keyed workers and daemons, because clients can send to those at
-    /// any time.
+    /// Returns whether a later message may be a response to this command, such as a payment after an invoice. For the
+    /// late-message lint (`in_conditions`), calls, replies and sends to other programs do not count if the worker is
+    /// keyed or a daemon, because clients can send to such a worker at any time.
     fn may_cause_response(&self, command: &Command) -> bool {
         let is_known = self.in_conditions && (self.worker.keyed || self.worker.options.daemon);
         match &command.kind {

@@ -175,7 +175,7 @@ fn changes_of(body: &Expression<'_>, state: &str) -> Option<Vec<(String, Change)
     Some(changes)
 }
 
-/// Returns how an expression extends the part of the state that `is_part` matches, if it does.
+/// Returns how `expression` adds to an array or object in the state, if it does. `is_part` recognizes the old value.
 fn growth(
     expression: &Expression<'_>,
     is_part: &dyn Fn(&Expression<'_>) -> bool,

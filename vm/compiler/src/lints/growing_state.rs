@@ -14,7 +14,7 @@ use crate::tree::{Command, CommandKind, Operand};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut found: BTreeMap<Span, Diagnostic> = BTreeMap::new();
-    // Other workers end, which frees their state.
+    // Check only daemons. Other workers eventually end, which frees their state.
     for worker in trees.workers.iter().filter(|worker| worker.options.daemon) {
         for updates in updates(trees, worker).values() {
             for (span, part, change) in growing(updates) {
@@ -109,7 +109,7 @@ fn growing(updates: &[Update]) -> Vec<(Span, String, Change)> {
     }
     let only_grows = |part: &str| {
         all.iter().all(|(_, other, change)| {
-            // Replacing any property counts as shrinking the state as a whole.
+            // If the whole state grows (`part` is empty), an update that replaces any property may shrink it again.
             let touches = other.as_str() == part || part.is_empty();
             !touches || *change != Change::Sets
         })

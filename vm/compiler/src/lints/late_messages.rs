@@ -1,4 +1,4 @@
-//! Lints keyed workers that a late message would restart, repeating their side effects or hiding their result.
+//! Warns if a message sent to a finished keyed worker would start a new run that repeats effects or hides the result.
 
 use vm::codes;
 use vm::data::Data;
@@ -93,8 +93,8 @@ fn first_step(tree: &Command) -> Option<FirstStep<'_>> {
     None
 }
 
-/// Describes a message that a later wait accepts but the first wait does not, so that the new run would block. Returns
-/// `None` if the worker has no result to hide.
+/// Describes a message that only a later wait accepts. If it arrives after the run has ended, it starts a new run that
+/// blocks at the first wait and hides the old result. Returns `None` if the worker returns no result.
 fn blocking_message(trees: &Trees<'_>, worker: &Worker<'_>, wait: &WaitFor) -> Option<String> {
     let has_result = all(worker.tree).into_iter().any(|command| {
         let result = match &command.kind {

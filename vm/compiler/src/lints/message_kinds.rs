@@ -11,7 +11,7 @@ use oxc_syntax::operator::{BinaryOperator, LogicalOperator, UnaryOperator};
 
 use super::function_analysis::with_function;
 
-/// The properties that a message must have, each with its value if only one value is accepted.
+/// A class of messages, described by the properties that they must have and, if fixed, each property's value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MessageKind(BTreeMap<String, Option<String>>);
 

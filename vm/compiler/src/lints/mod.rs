@@ -29,7 +29,7 @@ use vm::source::{Sources, Span};
 
 use crate::tree::{Command, FunctionId};
 
-/// The workers of a program before lowering.
+/// The command trees of a program's workers, before they are converted to instructions.
 pub(crate) struct Trees<'a> {
     pub(crate) workers: Vec<Worker<'a>>,
     /// The source span of each run-time function that is a literal.
@@ -37,7 +37,6 @@ pub(crate) struct Trees<'a> {
     pub(crate) sources: &'a Sources,
 }
 
-/// A worker and the options that lints need.
 pub(crate) struct Worker<'a> {
     pub(crate) name: &'a str,
     pub(crate) options: &'a WorkerOptions,
@@ -48,7 +47,6 @@ pub(crate) struct Worker<'a> {
     pub(crate) queried: bool,
     /// Whether the worker has a `labels` function.
     pub(crate) labelled: bool,
-    /// The `limit` option.
     pub(crate) limit: Option<&'a vm::data::Data>,
     /// The span of the `act` call.
     pub(crate) span: Span,

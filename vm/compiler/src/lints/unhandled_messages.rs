@@ -40,7 +40,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
             }
         }
     }
-    // A command value can be used more than once. Report it only if no use is accepted.
+    // One `send` can be reused in several places. Report it only if its message is unhandled in all of them.
     let lost = uses.into_iter().filter_map(|((span, kind), targets)| {
         let targets: Option<Vec<usize>> = targets.into_iter().collect();
         let first = *targets?.first()?;
@@ -66,8 +66,8 @@ fn lint(span: Span, kind: &str, worker: &str, types: &Types) -> Diagnostic {
     diagnostic.with_hint(hint)
 }
 
-/// Returns all types that a worker waits for. Returns `None` if it may accept others, or if any message has an effect
-/// by starting a run.
+/// Returns all message types that a worker waits for. Returns `None` if it may accept other types, or if an unhandled
+/// message still has an effect because it starts a run that acts before its first wait.
 fn awaited_types(trees: &Trees<'_>, worker: &Worker<'_>) -> Option<Types> {
     let mut types = Types::new();
     let mut waits = 0;

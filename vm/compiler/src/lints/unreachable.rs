@@ -1,4 +1,4 @@
-//! Lints commands that follow a diverging command in a sequence.
+//! Warns about commands that never run because an earlier command in the sequence ends the run, jumps or loops forever.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
         unreached,
         first,
     } = found;
-    // A command value can be used more than once. Report it only if no use is reachable.
+    // One command can be reused in several places. Report it only if it is unreachable in all of them.
     let never = first
         .into_iter()
         .filter(|(span, _)| unreached.contains(span) && !reached.contains(span));
@@ -39,7 +39,7 @@ fn lint(span: Span, diverging: Span) -> Diagnostic {
 struct Reachability {
     reached: BTreeSet<Span>,
     unreached: BTreeSet<Span>,
-    /// Maps the first unreachable command of a sequence to the diverging command before it.
+    /// Maps the first unreachable command of a sequence to the preceding command, which execution never gets past.
     first: BTreeMap<Span, Span>,
 }
 
@@ -72,7 +72,7 @@ pub(super) fn diverges(command: &Command) -> bool {
         CommandKind::Break { .. } | CommandKind::Continue { .. } | CommandKind::ItemDone { .. } => {
             true
         }
-        // A `done()` inside continues after the sequence.
+        // If the sequence has an `exit` label, a `done()` inside it can jump to the command after the sequence.
         CommandKind::Sequence { exit, body } => exit.is_none() && body.iter().any(diverges),
         CommandKind::WaitFor(wait) => {
             diverges(&wait.then.command) && timeout_diverges(wait.timeout.as_ref())
@@ -106,7 +106,7 @@ pub(super) fn diverges(command: &Command) -> bool {
     }
 }
 
-/// Returns whether a wait's timeout path diverges. Without `otherwise`, the wait fails.
+/// Returns whether execution cannot continue past a wait that times out. Without `otherwise`, a timeout is a failure.
 fn timeout_diverges(timeout: Option<&Timeout>) -> bool {
     let otherwise = timeout.and_then(|timeout| timeout.otherwise.as_deref());
     otherwise.is_none_or(diverges)

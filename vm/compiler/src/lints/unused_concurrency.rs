@@ -1,4 +1,4 @@
-//! Lints a `concurrency` option that has no effect because the items never wait.
+//! Warns about a `forEach` whose `concurrency` option has no effect because its body never waits.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
-//! Collects instructions, blocks and operands, and tracks the open blocks.
+//! Accumulates a worker's instructions, operands and blocks (nested instruction ranges, such as a loop body).
 //!
-//! Blocks are numbered in the order in which they start. Their ends and exits are filled in when they close.
+//! Blocks are numbered in start order. A block's end and its exit (where execution continues) are set when it closes.
 
 use vm::commands::code::ControlCode;
 use vm::commands::instruction::{Block, BlockIndex, BlockKind, Handle, Instruction};
@@ -110,7 +110,7 @@ impl<'a> Assembler<'a> {
         self.code.blocks[block.0 as usize].exit = at;
     }
 
-    /// Returns the open block with `label`. Fails if there is none, or if the jump would exit an undo.
+    /// Returns the enclosing block with `label`. Fails if there is none, or if jumping to it would leave a saga's undo.
     pub(super) fn labelled(&self, label: Label, span: Span) -> Result<BlockIndex, LowerError> {
         for (block, known) in self.open.iter().rev() {
             if *known == Some(label) {
@@ -123,7 +123,7 @@ impl<'a> Assembler<'a> {
         Err(LowerError::LabelOutside { span, label })
     }
 
-    /// Returns the innermost open saga, without looking past an enclosing undo.
+    /// Returns the innermost enclosing saga. Fails if there is none, or if this point is inside that saga's undo code.
     pub(super) fn saga(&self, span: Span) -> Result<BlockIndex, LowerError> {
         let mut open = self.open.iter().rev();
         let kind = |block: &BlockIndex| &self.code.blocks[block.0 as usize].kind;
@@ -140,7 +140,7 @@ impl<'a> Assembler<'a> {
         self.code.blocks[block.0 as usize].kind == BlockKind::Loop
     }
 
-    /// Fails if the handle's block is not open.
+    /// Fails if a handle (such as a state or received message) is used outside the block that declares it.
     pub(super) fn check_handle(&self, handle: Handle, span: Span) -> Result<(), LowerError> {
         let mut open = self
             .open

@@ -1,6 +1,6 @@
-//! Lowers `attempt`.
+//! Generates the instructions for `attempt`.
 //!
-//! The error handler is placed after the body. Both exit to the end of the handler.
+//! The error handler is placed after the body. After either one finishes, execution continues behind the handler.
 
 use vm::commands::instruction::{BlockKind, Instruction};
 use vm::source::Span;
@@ -9,7 +9,7 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{Attempt, Operand, RetryPolicy};
 
-/// Emits the `unless` predicate of a retry policy, if any. It precedes the retried command.
+/// Emits the `unless` predicate, which identifies non-retryable errors. Call this before emitting the command.
 pub(super) fn unless(
     assembler: &mut Assembler<'_>,
     policy: Option<RetryPolicy>,
@@ -22,7 +22,6 @@ pub(super) fn unless(
     Ok(())
 }
 
-/// Lowers the body and the `otherwise` handler.
 pub(super) fn attempt(
     assembler: &mut Assembler<'_>,
     attempt: &Attempt,

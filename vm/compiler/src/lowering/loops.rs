@@ -7,7 +7,6 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{Command, ConcurrentEach, Label, Operand};
 
-/// Lowers `whileLoop`.
 pub(super) fn while_loop(
     assembler: &mut Assembler<'_>,
     label: Label,
@@ -22,7 +21,7 @@ pub(super) fn while_loop(
     Ok(())
 }
 
-/// Lowers a plain `forEach`.
+/// Lowers a sequential `forEach` that collects no results.
 pub(super) fn for_each(
     assembler: &mut Assembler<'_>,
     items: &Operand,
@@ -85,7 +84,7 @@ pub(super) fn concurrent_each(
     Ok(())
 }
 
-/// Lowers `done(value)` in a `forEach`.
+/// Lowers `done(value)`, which finishes the current item of a `forEach` with a result.
 pub(super) fn item_done(
     assembler: &mut Assembler<'_>,
     label: Label,
@@ -115,7 +114,6 @@ pub(super) fn break_block(
     Ok(())
 }
 
-/// Lowers `loop.continue()`.
 pub(super) fn continue_loop(
     assembler: &mut Assembler<'_>,
     label: Label,

@@ -1,4 +1,4 @@
-//! Lowers a command tree to control instructions.
+//! Lowers (converts) a worker's command tree to the control instructions that the VM runs.
 //!
 //! Block nesting determines the position of each handle on the value stack. Handles and labels used outside their
 //! blocks are rejected here.
@@ -31,20 +31,17 @@ pub(crate) enum LowerError {
     /// `done()`, `loop.break()` or `loop.continue()` outside its sequence or loop.
     #[error("the command refers to a sequence or loop that does not enclose it")]
     LabelOutside {
-        /// The command.
         span: Span,
         label: Label,
     },
     /// `compensate` outside a saga.
     #[error("`compensate` is used outside a saga")]
     SagaOutside {
-        /// The command.
         span: Span,
     },
-    /// An undo jumps to a sequence or loop outside itself.
+    /// The undo command of a saga step jumps to a sequence or loop outside that undo command.
     #[error("an undo cannot jump to an enclosing sequence or loop")]
     LeavesUndo {
-        /// The command.
         span: Span,
     },
 }
@@ -82,7 +79,7 @@ pub(crate) fn lower(
     Ok(assembler.finish())
 }
 
-/// Builds the call that starts each run of a worker with `limit`. The limiter replies when the run may proceed.
+/// Builds the call with which each run of a worker that has a `limit` option waits for the limiter to admit it.
 fn limiter_call(handle: Handle, rule: &Data, span: Span) -> Call {
     let kind = CommandKind::Noop;
     let command = Box::new(Command { kind, span });

@@ -1,6 +1,6 @@
 //! Flattens nested operands into a table in which children precede their parents.
 //!
-//! Equal constants are not shared. Program size is limited elsewhere, and the build stage limits the depth.
+//! Equal constants are not deduplicated. No limits are checked here: the build stage has already limited the depth.
 
 use vm::commands::instruction::{Operand as Flat, OperandIndex};
 use vm::source::Span;

@@ -9,7 +9,7 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{ChildEnd, Command, Operand, Spawn, Version};
 
-/// Emits the version of a state, if the script declares one. It precedes the state's block.
+/// Emits the version number of a state, if the script declares one. Call this before opening the state's block.
 pub(super) fn version(
     assembler: &mut Assembler<'_>,
     version: Option<&Version>,

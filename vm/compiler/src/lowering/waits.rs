@@ -1,7 +1,7 @@
 //! Lowers `waitFor`, `call`, `waitForValue` and `when`, whose blocks hold a received message.
 //!
-//! The second branch of `when` is placed after the first, and a timeout handler after the continuation. In both cases
-//! the two blocks exit to the end of the second.
+//! The second branch of `when` is placed after the first, and a timeout handler after the success handler. Whichever of
+//! the two blocks runs, execution then continues after the second.
 
 use vm::commands::instruction::{BlockIndex, BlockKind, Instruction, Timeout as Flat};
 use vm::source::Span;
@@ -115,7 +115,7 @@ fn timeout_operand(
     }))
 }
 
-/// Lowers the timeout handler of the wait instruction at `at` and links the two.
+/// Lowers a timeout handler and records it in the wait instruction at index `at`.
 fn timeout_handler(
     assembler: &mut Assembler<'_>,
     at: usize,

@@ -26,7 +26,7 @@ pub(super) fn bare(request: &ModuleRequest, from: &str, files: &dyn Files) -> Di
     }
 }
 
-/// Returns the error for an import outside the root.
+/// Returns the error for an import of a file outside the root directory.
 pub(super) fn outside(request: &ModuleRequest) -> Diagnostic {
     let message = format!("`{}` is outside the script directory", request.specifier);
     Diagnostic::error(codes::IMPORT_OUTSIDE, request.span, message)

@@ -169,7 +169,7 @@ impl Loader<'_> {
         self.numbers.get(path).copied()
     }
 
-    /// Reads `path`, or the first existing fallback if `path` does not exist.
+    /// Reads `path`. If it is missing, tries the alternatives from `fallbacks`, such as the path with an extension.
     fn read(&self, path: &str) -> Result<(String, String), FileError> {
         let error = match self.files.read(path) {
             Ok(text) => return Ok((path.to_owned(), text)),
@@ -203,7 +203,7 @@ impl Loader<'_> {
         Err(Some(Box::new(errors::cycle(request, &cycle))))
     }
 
-    /// Fails if another file would exceed a limit. The diagnostic is produced only once.
+    /// Fails if loading one more file would exceed a build limit. Only the first failure carries a diagnostic.
     fn check_limits(
         &mut self,
         bytes: usize,

@@ -1,6 +1,7 @@
 //! Reads and validates the arguments of script API calls.
 //!
-//! Heap objects and arrays are read once, at the time of the call. Refs may appear at any depth of a literal.
+//! Objects and arrays are read at the time of the call, so later mutations have no effect. They may contain refs
+//! (placeholders for run-time values) at any depth.
 
 use vm::codes;
 use vm::data::Data;
@@ -75,7 +76,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         }
     }
 
-    /// Reads a run-time function, or a ref that resolves to one.
+    /// Reads an argument that is a function for the worker to call at run time, or a ref that evaluates to one.
     pub(super) fn function(&mut self, index: usize, expected: &str) -> Result<OperandSpec, Trap> {
         let value = self.required(index, expected)?;
         match &value {

@@ -7,7 +7,6 @@ use vm::source::diagnostic::Diagnostic;
 /// Number of errors at which the build is aborted.
 const ERRORS_MAX: usize = 20;
 
-/// The errors reported so far.
 #[derive(Debug, Default)]
 pub(super) struct BuildErrors(Vec<Diagnostic>);
 
@@ -33,7 +32,7 @@ impl BuildErrors {
         Ok(())
     }
 
-    /// Adds a final error.
+    /// Adds the error that ended the build.
     pub(super) fn and(mut self, last: Diagnostic) -> BuildErrors {
         self.add(last);
         self

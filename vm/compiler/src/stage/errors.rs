@@ -1,4 +1,4 @@
-//! Converts build-stage traps to diagnostics.
+//! Converts the VM errors (traps) raised while a script is evaluated at deploy time to diagnostics.
 //!
 //! A validation error keeps its span and hint. A thrown error points to the line that threw and to its callers.
 
@@ -11,7 +11,7 @@ use vm::source::diagnostic::Diagnostic;
 /// Maximum number of callers shown.
 const CALLERS_MAX: usize = 3;
 
-/// Adapts a VM limit message, which refers to turns, to the build stage and its own settings.
+/// Rewords a VM limit error so that it names the build stage and its settings instead of a turn and the turn limits.
 fn for_build_stage(message: &str) -> String {
     message
         .replace("setting `limits.", "setting `build.run.")

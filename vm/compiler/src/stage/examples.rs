@@ -91,12 +91,10 @@ fn of(table: &[(&str, &'static str)], name: &str) -> Option<String> {
         .map(|(_, example)| format!("for example `{example}`"))
 }
 
-/// Returns the example hint for a command.
 pub(super) fn command(name: &str) -> Option<String> {
     of(COMMANDS, name)
 }
 
-/// Returns the example hint for an option.
 pub(super) fn option(name: &str) -> Option<String> {
     of(OPTIONS, name)
 }

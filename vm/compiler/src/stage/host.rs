@@ -32,7 +32,7 @@ impl<'p> Stage<'_, 'p> {
                 tables.reference(RefSpec::Config)
             }
             "worker" | "sender" => tables.address(AddressSpec::Myself),
-            // Keep the message in scope for the following commands.
+            // Substitute a wait, not a no-op, so that later uses of its message do not cause more errors.
             "waitFor" => {
                 let predicate = OperandSpec::Constant(Data::Null);
                 let wait = Action::WaitFor(WaitSpec {

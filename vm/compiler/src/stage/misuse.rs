@@ -1,4 +1,4 @@
-//! Diagnostics for a command, ref or address that is used as an ordinary value.
+//! Diagnostics for scripts that treat a command, address or ref (a placeholder for a run-time value) as plain data.
 //!
 //! Hints reuse the script's own variable names if the expression is simple.
 

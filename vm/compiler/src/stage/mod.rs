@@ -294,7 +294,7 @@ fn expand_all<'p>(
     Ok((specs, trees))
 }
 
-/// Freezes the run-time functions with the final values of their captured variables.
+/// Converts the functions that workers will call to immutable data, with the final values of their captured variables.
 fn freeze_functions<'p>(
     machine: &mut Machine<'p>,
     stage: &Stage<'_, 'p>,
@@ -400,7 +400,7 @@ fn program_diagnostic(error: ProgramError, everything: Span, limits: &BuildLimit
     Diagnostic::error(codes::LIMIT_PROGRAM, everything, message)
 }
 
-/// Returns a lint for each command that is not part of any tree.
+/// Returns a warning for each command that the script creates but that no worker runs.
 fn unused_commands<'p>(tables: &Tables<'p>) -> Vec<Diagnostic> {
     let mut spans: Vec<(Span, bool)> = tables
         .commands

@@ -12,7 +12,6 @@ use vm::text::closest;
 use super::arguments::Arguments;
 use super::{examples, spans};
 
-/// Option names and their values.
 pub(super) type OptionList<'p> = Vec<(String, Value<'p>)>;
 
 impl<'p> Arguments<'_, '_, '_, 'p> {
@@ -78,7 +77,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         }
     }
 
-    /// Returns the properties of an option whose names are chosen by the script.
+    /// Returns all properties of an option such as `query`, whose property names are chosen by the script.
     pub(super) fn named(
         &mut self,
         option: &str,

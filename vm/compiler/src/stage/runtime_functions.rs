@@ -1,4 +1,4 @@
-//! Checks at deploy time that run-time functions use no build-stage features.
+//! Checks that functions which a running worker calls use no features that exist only at deploy time.
 //!
 //! Predicates and updaters cannot create commands or use the `…Handle` shorthand, and reactive functions cannot use
 //! time or randomness. Only functions passed to commands and those nested in them are checked. Violations in captured

@@ -1,6 +1,6 @@
-//! The build stage's tables of commands, refs, addresses, workers and labels.
+//! The tables of commands, refs, addresses, workers and labels that a script creates when evaluated at deploy time.
 //!
-//! Scripts hold indices into these tables. Factories are stored as heap functions and called during expansion.
+//! The script's values are indices into these tables. Callbacks that return commands are stored for `expand` to call.
 
 use vm::commands::instruction::Handle;
 use vm::commands::options::WorkerOptions;
@@ -23,11 +23,11 @@ pub(super) enum Kind {
     Address = 3,
     /// The result of `act` or `reactive`.
     Worker = 4,
-    /// The parameter of a `whileLoop` factory.
+    /// The `loop` in `whileLoop(loop => …)`.
     Loop = 5,
     /// `done`, `loop.break` or `loop.continue`.
     Jump = 6,
-    /// A helper from the second parameter of a worker's factory.
+    /// A helper function such as `complete`, from `act((self, helpers) => …)`.
     Helper = 7,
     /// The second parameter of a `forEach` callback.
     Item = 8,
@@ -51,7 +51,7 @@ impl Kind {
     }
 }
 
-/// Creates a build-stage value.
+/// Creates the opaque script value that refers to entry `index` of the table for `kind`.
 pub(super) fn host<'p>(kind: Kind, index: usize) -> Value<'p> {
     Value::Host(HostRef::new(kind as u8, index as u32))
 }
@@ -69,7 +69,7 @@ pub(super) struct Tables<'p> {
     pub(super) labels: u32,
 }
 
-/// A run-time function. It stays on the heap until its captured variables have their final values.
+/// A function that a worker calls at run time. It is frozen only later, once its captured variables are final.
 #[derive(Debug)]
 pub(super) struct FunctionSpec<'p> {
     pub(super) value: Value<'p>,
@@ -86,7 +86,7 @@ pub(super) struct CommandSpec<'p> {
     pub(super) used: bool,
 }
 
-/// A command and its arguments, before its factories are called.
+/// A command and its arguments, before the callbacks that return its nested commands have been called.
 #[derive(Clone, Debug)]
 pub(super) enum Action<'p> {
     Noop,
@@ -172,7 +172,6 @@ pub(super) enum Action<'p> {
     },
 }
 
-/// The arguments of `call`.
 #[derive(Clone, Debug)]
 pub(super) struct CallSpec<'p> {
     pub(super) target: OperandSpec,
@@ -183,7 +182,6 @@ pub(super) struct CallSpec<'p> {
     pub(super) progress: Option<Value<'p>>,
 }
 
-/// The arguments of `waitFor`.
 #[derive(Clone, Debug)]
 pub(super) struct WaitSpec<'p> {
     pub(super) predicate: OperandSpec,
@@ -201,7 +199,6 @@ pub(super) struct Debounce {
     pub(super) max_ms: Option<u64>,
 }
 
-/// The arguments of `waitForValue`.
 #[derive(Clone, Debug)]
 pub(super) struct ValueSpec<'p> {
     pub(super) source: OperandSpec,
@@ -210,7 +207,6 @@ pub(super) struct ValueSpec<'p> {
     pub(super) timeout: Option<TimeoutSpec<'p>>,
 }
 
-/// The arguments of `attempt`.
 #[derive(Clone, Debug)]
 pub(super) struct AttemptSpec<'p> {
     pub(super) body: Value<'p>,
@@ -218,7 +214,6 @@ pub(super) struct AttemptSpec<'p> {
     pub(super) otherwise: Option<Value<'p>>,
 }
 
-/// The arguments of `spawn`.
 #[derive(Clone, Debug)]
 pub(super) struct SpawnSpec<'p> {
     pub(super) worker: u32,
@@ -251,12 +246,11 @@ pub(super) struct TimeoutSpec<'p> {
     pub(super) otherwise: Option<Value<'p>>,
 }
 
-/// A jump out of a sequence, loop or item.
+/// A jump that exits a sequence or loop, or ends the current iteration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Jump {
-    /// `done()` of a sequence, `loop.break()`.
+    /// Exits a sequence (`done()`) or a loop (`loop.break()`).
     Break(Label),
-    /// `loop.continue()`
     Continue(Label),
     /// `done(value)` of a `forEach`.
     ItemDone(Label),
@@ -270,9 +264,9 @@ pub(super) enum OperandSpec {
     Host(HostRef),
     Array(Vec<OperandSpec>),
     Object(Vec<(Text, OperandSpec)>),
-    /// A message with the `key` option of its command.
+    /// A message paired with the `key` option of `call` or `send`, from which its idempotency key is derived.
     Step(Box<(OperandSpec, OperandSpec)>),
-    /// A message with the `as` option of its command.
+    /// A message paired with the `as` option of `call` or `send`, which names the command for migrations.
     Named(Box<OperandSpec>, String),
 }
 
@@ -336,15 +330,14 @@ pub(super) struct WorkerSpec<'p> {
     /// The body of a reactive function, which has no factory.
     pub(super) computes: Option<FunctionId>,
     pub(super) options: WorkerOptions,
-    /// The `key` function.
     pub(super) key: Option<FunctionId>,
-    /// The options that are compiled into the worker's prologue.
+    /// The options that are compiled to instructions placed before the worker's body.
     pub(super) prologue: Prologue,
     pub(super) span: Span,
-    /// Set after the module has been evaluated.
+    /// The worker's name. It depends on the exports, so it is set only after the module has been evaluated.
     pub(super) name: String,
     pub(super) exported: bool,
-    /// The default `others` policy of the worker's waits.
+    /// Whether the worker's waits drop or keep non-matching messages by default.
     pub(super) others: UnmatchedPolicy,
     /// Whether the `reuse` option is set explicitly.
     pub(super) has_explicit_reuse: bool,

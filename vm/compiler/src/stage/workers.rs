@@ -51,7 +51,7 @@ pub(super) fn name_workers<'p>(
     let mut tables = stage.tables.borrow_mut();
     let entry = stage.sources.iter().next();
     let stem = entry.map_or("", |entry| entry.stem());
-    // macOS stores the `é` of a file name as `e` and a combining accent, which is not a letter.
+    // Try other Unicode forms of the name: macOS stores `é` as `e` plus an accent, which is invalid in a worker name.
     let mut spellings = [stem.to_owned()].into_iter().chain(spellings(stem));
     let valid = spellings.find(|name| check_name(name, Span::default()).is_ok());
     let stem = valid.unwrap_or_else(|| stem.to_owned());

@@ -1,11 +1,11 @@
-//! Bounds the nesting of a source file before it is parsed.
+//! Limits how deeply a source file may nest, before it is parsed.
 //!
-//! The parser, scope analysis and compiler all recurse on the node's stack. This check limits their recursion to about
+//! The parser, scope analysis and compiler all recurse on the native stack. This check limits their recursion to about
 //! twice the nesting limit for any input; ordinary programs stay far below it.
 //!
-//! The scanner skips strings, templates, comments and regular expressions. It counts brackets and, within each pair,
-//! the operators and statement heads since the parser would last have returned to that bracket's level. It does not
-//! need the full grammar, as long as it never undercounts.
+//! The scanner skips strings, templates, comments and regular expressions. It estimates the parser's depth from the
+//! open brackets and, inside each, the operators and nested statement prefixes (such as `if (…)`) of the current
+//! statement. It does not need the full grammar, as long as it never underestimates.
 
 use vm::codes;
 use vm::limits::{BuildLimit, BuildLimits};
@@ -40,9 +40,9 @@ enum Bracket {
 #[derive(Clone, Copy, Debug)]
 struct Level {
     bracket: Bracket,
-    /// Statement heads since the last end of a statement.
+    /// The number of prefixes that nest another statement, such as `if (…)`, since the last statement ended.
     heads: u32,
-    /// Operators since the last end of a statement or comma.
+    /// The number of operators since the last comma or end of a statement.
     operators: u32,
     /// Set after a semicolon: `else` continues the statement, and anything else starts a new one.
     ended: bool,
@@ -180,7 +180,7 @@ impl Scanner<'_> {
         }
     }
 
-    /// Scans one token. Returns false for an ambiguous slash.
+    /// Scans one token. Returns false at a `/` that could be either a division or the start of a regular expression.
     fn token(&mut self) -> bool {
         match self.peek(0) {
             b'\n' | b'\r' => {

@@ -1,6 +1,6 @@
 //! Parameter names used in diagnostics and fixes.
 
-/// The properties of the second parameter of a worker's factory.
+/// The properties of `helpers` in `act((self, helpers) => …)`.
 pub(crate) const HELPERS: &[&str] = &["complete", "fail", "outbox", "config"];
 
 /// Returns a short parameter name for a handle, such as `payment` for `paymentHandle`.

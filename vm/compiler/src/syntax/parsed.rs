@@ -55,12 +55,10 @@ impl<'a> File<'_, 'a> {
     }
 }
 
-/// Returns an empty span.
 pub(crate) fn point(offset: u32) -> Span {
     Span::new(offset, offset)
 }
 
-/// Returns whether `outer` contains `inner`.
 pub(crate) fn contains(outer: Span, inner: Span) -> bool {
     outer.start <= inner.start && inner.end <= outer.end
 }

@@ -503,18 +503,18 @@ fn used(module: &Module) -> u64 {
     machine.used().instructions
 }
 
-/// A fused step is metered as the instructions that it replaces.
+/// When the VM merges several instructions into one step, each still counts against the instruction limit.
 #[test]
 fn steps_count_as_their_instructions() {
     let used = |text: &str| used(&compile(text).unwrap());
-    // Ten iterations: comparison (3), jump, body (4), increment, jump back.
+    // Each of the ten iterations costs 10: comparison (3), jump, body (4), increment, jump back.
     let round = "let n = 0; for (let i = 0; i < 10; i++) n = n + i; export default n";
     let no_round = "let n = 0; for (let i = 0; i < 0; i++) n = n + i; export default n";
     assert_eq!(used(round) - used(no_round), 100);
-    // One extra jump, which is fused with the return.
+    // The true branch costs one more instruction, a jump, even though the VM merges that jump with the return.
     let (yes, no) = ("(n => n ? 1 : 2)(1)", "(n => n ? 1 : 2)(0)");
     assert_eq!(used(&default(yes)) - used(&default(no)), 1);
-    // One extra write and one extra read of a variable.
+    // Storing the result in a variable costs two more instructions: one write and one read.
     for operator in ["+", "-", "*"] {
         let kept = default(&format!(
             "((a, b) => {{ const c = a {operator} b; return c }})(1, 2)"
@@ -528,7 +528,7 @@ fn default(text: &str) -> String {
     format!("export default {text}")
 }
 
-/// A loop condition is duplicated in the register steps, but metered as in the stack instructions.
+/// The VM duplicates loop conditions as an optimization, which must not change the instruction count.
 #[test]
 fn loop_iterations_count_as_their_instructions() {
     for (text, rounds) in [
@@ -565,7 +565,7 @@ fn loop_iterations_count_as_their_instructions() {
         let (exit, _) = targets()
             .find(|(_, target)| *target == Some(back + 1))
             .unwrap();
-        // The loop variable is written in the same step that fetches its value.
+        // `for…of` exits one instruction later, because the VM merges fetching an item with storing it.
         let iterates = matches!(instructions[exit], Instruction::IterateNext { .. });
         let exit = exit as u32 + u32::from(iterates);
         let (round, last) = (back + 1 - start, exit + 1 - start);
@@ -578,7 +578,7 @@ fn loop_iterations_count_as_their_instructions() {
     }
 }
 
-/// A function with more registers than fit in a window uses the general path and computes the same results.
+/// A function that needs more than 64 registers runs on the VM's slow path, which must compute the same results.
 #[test]
 fn functions_of_many_variables() {
     let body = "const m = { a: 7, b: { c: 'x', d: [1, 2, 3] }, n: null }, log = []; let i = 0, s = '', u;

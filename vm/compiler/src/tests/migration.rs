@@ -17,7 +17,7 @@ pub(super) struct TestRun {
     /// Messages sent since the last call to `sent`, as `Name message`.
     sent: Vec<String>,
     pub(super) timers: Vec<(u64, u64)>,
-    /// The step keys of the requests sent to services.
+    /// The idempotency keys of the requests sent to services.
     pub(super) keys: Vec<StepKey>,
     pub(super) now_ms: u64,
 }
@@ -131,7 +131,7 @@ impl TestRun {
         self.migrated_with_mappings(script, accepted, &[])
     }
 
-    /// Migrates with explicit `--place` mappings.
+    /// Migrates to `script` with explicit mappings from old to new positions, in the format of `--place`.
     pub(super) fn migrated_with_mappings(
         mut self,
         script: &str,
@@ -575,7 +575,7 @@ fn a_state_of_another_version_is_converted_once() {
     assert!(why.contains("`migrate` returned `undefined`"), "{why}");
 }
 
-/// Builds a sequence in which `?a` waits for `"a"` and any other step is sent.
+/// Builds a `sequence` script. The step `?a` waits for the message `"a"`; any other step sends its own text.
 fn steps(steps: &[&str]) -> String {
     let steps = steps.iter().map(|step| match step.strip_prefix('?') {
         Some(message) => format!("waitFor(m => m === \"{message}\")"),

@@ -160,7 +160,7 @@ fn a_changed_wait_does_not_block_runs_that_have_passed_it() {
         moved.send_messages(&[r#"{"paid":1}"#]).sent(),
         ["outbox 2", "Log 1"]
     );
-    // A run that is waiting at the changed wait has no certain position.
+    // A run that is blocked at the edited wait has no matching position in the new script.
     assert_eq!(rejection(TestRun::start(&old), &new), Blocker::NoMatch);
 }
 

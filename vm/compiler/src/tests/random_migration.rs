@@ -79,7 +79,7 @@ fn random_workers_migrate_soundly_or_not_at_all() {
                     let expected = turn(&script, &mut unmigrated, input.clone(), &context);
                     let actual = turn(&alike, &mut moved, input.clone(), &context);
                     let text = &script.source().text;
-                    // A wait for a value subscribes again, so it ignores updates for the old subscription.
+                    // Skip workers in `waitForValue`: migration resubscribes them, so they ignore the old subscription.
                     if worker.watches().next().is_none() {
                         assert_eq!(expected.effects, actual.effects, "{text}");
                         assert_eq!(unmigrated.open_states(), moved.open_states(), "{text}");
@@ -101,7 +101,7 @@ fn random_workers_migrate_soundly_or_not_at_all() {
     assert!(same > 9 * stayed, "{same} migrated, {stayed} rejected");
 }
 
-/// Builds a worker that waits for steps `A` to `C` and `w…`, appends steps `u…` to a state, and sends all others.
+/// Builds a worker with one command per step: `A` to `C` and `w…` wait, `u…` updates the state, and the rest send.
 fn steps(steps: &[String]) -> String {
     let steps = steps.iter().map(|step| match step.chars().next() {
         Some('A'..='C' | 'w') => format!("waitFor(m => m === '{step}')"),

@@ -106,7 +106,7 @@ fn compare(random: &mut Random, program: &Program, name: &str, messages: &[Data]
         ) {
             break;
         }
-        // The whole worker is encoded between turns.
+        // Between turns, also encode and decode the entire worker.
         let stored = Worker::decode(&pieces.encode(program), program, &limits);
         pieces = stored.unwrap_or_else(|error| panic!("{error}\n{source}"));
         input = next_input(random, &whole, messages);

@@ -35,7 +35,7 @@ impl Eraser<'_> {
         }
     }
 
-    /// Erases a type after an expression. Inserts a semicolon if the next line would otherwise continue the expression.
+    /// Erases a suffix such as `as T`. Inserts a semicolon if the next line would otherwise continue the expression.
     pub(super) fn blank_suffix(&mut self, start: u32, end: u32) {
         let rest = self.text.get(end as usize..).unwrap_or_default();
         let next = rest.trim_start();

@@ -166,7 +166,7 @@ impl<'a> Visit<'a> for Eraser<'_> {
             let lines = self.text[start as usize..end as usize]
                 .matches('\n')
                 .count();
-            // A line break is not allowed before `=>`, so move the breaks after it.
+            // JavaScript forbids a line break before `=>`, so move the line breaks of the erased type behind the arrow.
             if let (1.., Some(at)) = (lines, self.find("=>", end, arrow.body.span().start)) {
                 let breaks = "\n".repeat(lines);
                 self.edits.replace(start, at + 2, format!(" =>{breaks}"));

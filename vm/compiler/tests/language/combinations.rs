@@ -15,7 +15,7 @@ use vm::{
 
 use crate::commands::{Random, worker_script};
 
-/// A host of one worker.
+/// A minimal stand-in for the runtime that runs a single worker.
 struct Host<'p> {
     program: &'p Program,
     worker: Worker,

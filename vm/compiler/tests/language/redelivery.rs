@@ -1,4 +1,4 @@
-//! Tests that the host is asked to offer retained messages again only if the worker may now accept or drop them.
+//! Tests that a worker asks for messages left in its mailbox to be redelivered only if it may now accept or drop them.
 
 use compiler::compile;
 use vm::{

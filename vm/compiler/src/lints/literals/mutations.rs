@@ -64,14 +64,14 @@ struct Search<'s, 'f, 'a> {
     file: &'s File<'f, 'a>,
     function: NodeId,
     role: Role,
-    /// Frozen variables that have not been examined yet.
+    /// Variables that hold immutable values and whose uses have not been checked yet.
     open: Vec<SymbolId>,
     seen: BTreeSet<SymbolId>,
     found: Vec<Diagnostic>,
 }
 
 impl<'a> Search<'_, '_, 'a> {
-    /// Queues the variables of a pattern that is bound to a frozen value.
+    /// Queues the variables of a pattern that destructures an immutable value, so that their uses get checked.
     fn bind(&mut self, pattern: &BindingPattern<'_>) {
         match pattern {
             BindingPattern::BindingIdentifier(name) => {
@@ -79,7 +79,7 @@ impl<'a> Search<'_, '_, 'a> {
                 self.open
                     .extend(symbol.filter(|symbol| self.seen.insert(*symbol)));
             }
-            // A rest element is a new value, and a default may be one.
+            // Skip rest elements and defaults: they can hold new values, which may be mutated.
             BindingPattern::ObjectPattern(object) => {
                 for property in &object.properties {
                     self.bind(&property.value);
@@ -94,7 +94,7 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// Examines the results of a reactive function's `get`, which are frozen.
+    /// Checks for mutations of the values that a reactive function reads with `get`, which are immutable.
     fn reads(&mut self, pattern: &BindingPattern<'_>) {
         let BindingPattern::BindingIdentifier(name) = pattern else {
             return;
@@ -130,8 +130,8 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// Walks up from a frozen value to find how it and its properties are used. `is_part` is set if `from` is the
-    /// result of `get`.
+    /// Walks up the syntax tree from the immutable value `from` and reports mutations of it or its properties.
+    /// `is_part` is set if `from` is the result of a reactive function's `get`.
     fn trace_use(&mut self, from: NodeId, is_part: bool) {
         let nodes = self.file.semantic.nodes();
         let (mut at, mut depth) = (from, u32::from(is_part));

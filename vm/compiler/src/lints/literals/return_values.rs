@@ -1,4 +1,4 @@
-//! Reports combiners that must return a predicate, updater or initializer but certainly return something else.
+//! Reports a `computeState` function that must return a predicate, updater or initializer but returns a non-function.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::Expression;

@@ -1,6 +1,6 @@
 //! Implements `act`, which records a worker and its options.
 //!
-//! The factory is called after the whole module has been evaluated.
+//! The function passed to `act` (the worker's factory) is not called until the whole module has been evaluated.
 
 use vm::commands::options::{Restart, RestartFrom, RestartPolicy, Reuse, WorkerOptions};
 use vm::data::value::Value;
@@ -70,7 +70,6 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
     Ok(host(Kind::Worker, tables.workers.len() - 1))
 }
 
-/// The parsed options of `act`.
 struct ActOptions {
     options: WorkerOptions,
     key: Option<FunctionId>,

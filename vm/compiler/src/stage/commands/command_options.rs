@@ -25,13 +25,13 @@ const DEFAULT_CALL_TIMEOUT_MS: f64 = 86_400_000.0;
 pub(super) struct CommandOptions<'p> {
     pub(super) timeout: Option<TimeoutSpec<'p>>,
     pub(super) retry: Option<RetryPolicy>,
-    /// The key that identifies the step to a service.
+    /// The `key` option, from which the request's idempotency key is derived.
     pub(super) key: Option<OperandSpec>,
-    /// The name that identifies the step in a migration.
+    /// The `as` option: a name by which a migration recognizes the command after the script is edited.
     pub(super) name: Option<String>,
-    /// The policy for messages that do not match.
+    /// Whether a wait drops the messages that do not match its predicate, or leaves them in the mailbox.
     pub(super) others: UnmatchedPolicy,
-    /// The quiet period that must pass before the wait completes.
+    /// How long no further matching message must arrive before the wait completes.
     pub(super) debounce: Option<Debounce>,
     /// The handler for a service's progress reports.
     pub(super) progress: Option<Value<'p>>,
@@ -127,7 +127,7 @@ fn debounce<'p>(
     }
 }
 
-/// Reads the `others` option of a wait, or a worker's default for it.
+/// Reads the `others` option of a wait or of `act`, which specifies whether non-matching messages are dropped or kept.
 pub(super) fn others<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -139,7 +139,7 @@ pub(super) fn others<'p>(
     }
 }
 
-/// Reads the `key` option of `call` and `send`, which identifies the step to a service even if the message changes.
+/// Reads the `key` option of `call` and `send`, which keeps the idempotency key the same even if the message changes.
 fn step_key<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -168,7 +168,6 @@ fn step_name<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Re
     }
 }
 
-/// Reads the `retry` option.
 pub(super) fn retry_policy<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -207,7 +206,7 @@ pub(super) fn unless_predicate<'p>(
     Ok(tables.function(*value, arguments.span))
 }
 
-/// Applies the `most` option. The backoff then grows up to that limit, even if it was given as a fixed duration.
+/// Sets the maximum backoff (the `most` option). The delay then grows up to it, even if `backoff` was a fixed duration.
 pub(super) fn with_max(backoff: Backoff, most_ms: Option<u64>) -> Backoff {
     let Some(max_ms) = most_ms else {
         return backoff;
@@ -246,7 +245,6 @@ pub(super) fn expected(more: &str) -> String {
     format!("a number of milliseconds or a duration such as {DURATION_FORMS}{more}")
 }
 
-/// Reads the `attempts` option.
 pub(super) fn attempts<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -259,7 +257,6 @@ pub(super) fn attempts<'p>(
     }
 }
 
-/// Reads the `backoff` option.
 pub(super) fn backoff<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,

@@ -1,6 +1,6 @@
 //! Implements `sequence`, `whenState`, `whileLoop`, `forEach`, `delay`, `complete` and `fail`.
 //!
-//! Factories are stored and called later, during expansion.
+//! Callbacks that return commands are only stored here. They are called later, when `expand` builds the command tree.
 
 use std::ops::RangeInclusive;
 
@@ -19,8 +19,8 @@ use crate::tree::Label;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
-/// Allowed values of `concurrency`. It is bounded because every running item is offered every message and stored in the
-/// snapshot.
+/// The allowed range of `concurrency`. It is bounded because each incoming message is checked against every item in
+/// progress, and all of those items are stored in the worker's snapshot.
 const CONCURRENCY: RangeInclusive<f64> = 1.0..=1000.0;
 
 pub(super) fn sequence<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {

@@ -7,13 +7,13 @@ use vm::error::Trap;
 use super::super::arguments::Arguments;
 use super::command_options;
 
-/// Maximum value of `runs`.
+/// The maximum value of `limit.runs`, the number of concurrent runs.
 const RUNS_MAX: f64 = 1000.0;
 
-/// Maximum value of `starts`.
+/// The maximum value of `limit.starts`, the number of runs that may start in each `every` interval.
 const STARTS_MAX: f64 = 1_000_000.0;
 
-/// Returns the rule that each run sends to the worker's limiter.
+/// Validates the `limit` option and returns it as the object that each run sends to the limiter to be admitted.
 pub(super) fn limit<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,

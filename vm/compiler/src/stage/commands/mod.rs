@@ -1,5 +1,5 @@
-//! Implements the script API. Each function records a command, ref, address or worker, which expansion later assembles
-//! into trees.
+//! Implements the script API. Each function only records a command, ref, address or worker in a table; `expand` later
+//! assembles those records into a command tree for each worker.
 
 mod act;
 mod calls;
@@ -28,7 +28,7 @@ use super::tables::{Action, Jump, Kind};
 use crate::stage::Stage;
 use crate::tree::Label;
 
-/// The helper functions passed to a worker's factory, indexed by `HostRef::index`.
+/// The helper functions in `act((self, helpers) => …)`, indexed by `HostRef::index`.
 pub(super) const HELPERS: [&str; 3] = ["complete", "fail", "self"];
 
 /// Calls a script API function.
@@ -87,7 +87,7 @@ pub(super) fn call<'p>(
     }
 }
 
-/// Calls a helper from the factory's second parameter.
+/// Calls one of `HELPERS`, such as `complete`.
 pub(super) fn call_helper<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
@@ -153,7 +153,7 @@ pub(super) fn jump<'p>(
     }
 }
 
-/// Reads `loop.break` or `loop.continue`. The loop's index is its label.
+/// Evaluates the property access `loop.break` or `loop.continue`. The index in the loop value is the jump's label.
 pub(super) fn loop_property<'p>(
     stage: &Stage<'_, 'p>,
     label: u32,
@@ -167,7 +167,7 @@ pub(super) fn loop_property<'p>(
     Some(stage.tables.borrow_mut().jump(jump))
 }
 
-/// Reads `done` from the second parameter of a `forEach` callback. The loop's index is its label.
+/// Evaluates `.done` on the second parameter of a `forEach` callback. The index in that value is the jump's label.
 pub(super) fn item_property<'p>(
     stage: &Stage<'_, 'p>,
     label: u32,
@@ -197,7 +197,7 @@ fn has_function(recipe: &super::tables::OperandSpec) -> bool {
     }
 }
 
-/// Reads an optional continuation and the optional options object after it.
+/// Reads the optional callback that receives a command's result, and the optional options object after it.
 fn continuation_and_options<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     at: usize,

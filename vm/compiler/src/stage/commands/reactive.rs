@@ -1,7 +1,7 @@
 //! Implements `reactive`, `stateOf`, `effect`, `clock` and `waitForValue`.
 //!
-//! A reactive function is recorded as a worker that is read rather than sent messages. A source is an object whose
-//! fields may be refs; it is resolved when the command runs.
+//! A reactive function is recorded as a worker that is read rather than sent messages. A source (a changing value that
+//! can be read or awaited) is described by an object whose fields are evaluated when the command runs.
 
 use vm::codes;
 use vm::commands::options::WorkerOptions;
@@ -66,7 +66,7 @@ pub(super) fn reactive<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     Ok(host(Kind::Worker, tables.workers.len() - 1))
 }
 
-/// Returns the source for a call such as `Exposure(user)` to a reactive function of this module.
+/// Evaluates a call such as `Exposure(user)` to a reactive function of this module. Returns a source to wait for.
 pub(in super::super) fn apply<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
@@ -90,7 +90,7 @@ pub(in super::super) fn apply<'p>(
     )))
 }
 
-/// Returns the source for a call such as `RiskOf(user)` to a reactive function of another program.
+/// Evaluates a call such as `RiskOf(user)` to a reactive function of another program. Returns a source to wait for.
 pub(in super::super) fn apply_name<'p>(
     machine: &mut Machine<'p>,
     name: &Address,

@@ -1,6 +1,6 @@
 //! Implements `withState`, `modifyState`, `readState` and `computeState`.
 //!
-//! The last two create refs, which can be nested.
+//! `readState` and `computeState` return refs (placeholders for run-time values), and also accept refs as input.
 
 use vm::data::value::{HostRef, Value};
 use vm::error::Trap;
@@ -124,7 +124,7 @@ fn state_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) ->
     (is_ref && is_state).then_some(*host)
 }
 
-/// Returns whether the updater is a curried function literal written inside this call.
+/// Returns whether the updater has the form `message => state => next` and is written inline in this call.
 fn is_two_step_literal<'p>(arguments: &Arguments<'_, '_, '_, 'p>, updater: &Value<'p>) -> bool {
     let Value::Closure(id) = updater else {
         return false;

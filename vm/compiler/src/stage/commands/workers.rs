@@ -190,7 +190,7 @@ pub(super) fn message_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Resul
     ))
 }
 
-/// `helpers.self()`
+/// Implements the `self()` helper, which returns the worker's own address.
 pub(super) fn myself<'p>(stage: &Stage<'_, 'p>) -> Value<'p> {
     stage.tables.borrow_mut().address(AddressSpec::Myself)
 }

@@ -1,6 +1,6 @@
-//! Expands `forEach`, either as a plain loop or with concurrency and results.
+//! Builds the command tree for `forEach`, either as a sequential loop or with concurrency and collected results.
 //!
-//! The callback receives a ref to the item, and `{ done }` unless the loop is a plain one.
+//! The callback receives a ref to the current item. In the second form it also receives `{ done }`.
 
 use vm::codes;
 use vm::data::value::Value;

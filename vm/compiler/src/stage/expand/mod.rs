@@ -1,4 +1,4 @@
-//! Builds each worker's command tree by calling the command factories in source order.
+//! Builds each worker's command tree by calling the factories (script callbacks that return commands) in source order.
 //!
 //! Expansion runs after module evaluation and before lowering. A command value can be expanded more than once; each
 //! expansion calls its factories again with new handles.
@@ -31,7 +31,6 @@ use crate::tree::{Command, CommandKind, Continuation, Label, UnmatchedPolicy};
 /// The hint for a function used where a command is expected.
 const CALL_IT: &str = "add `()` to call it";
 
-/// The result of an expansion step.
 pub(super) type Expanded<T> = Result<T, Box<Diagnostic>>;
 
 /// Expands the trees of a module.
@@ -44,9 +43,10 @@ pub(super) struct Expander<'e, 's, 'p> {
     depth: u64,
     /// Nesting depth of the current operand.
     operand_depth: u32,
-    /// The messages in scope, outermost first, each with the span of the command that received it. Used by shorthands.
+    /// The received messages in scope, outermost first, each with the span of the command that received it. A shorthand
+    /// such as `orderHandle` refers to the last one.
     messages: Vec<(Handle, Span)>,
-    /// Messages that a shorthand refers to.
+    /// The messages that the script refers to through a shorthand such as `orderHandle`.
     used_messages: BTreeSet<Handle>,
     used_labels: BTreeSet<Label>,
     /// The current worker's default for the `others` option.
@@ -93,7 +93,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         })
     }
 
-    /// Calls a factory and expands the command that it returns. A command is accepted in place of a factory.
+    /// Calls a script callback and builds the tree of the command that it returns. Also accepts a command directly.
     fn command_of_factory(
         &mut self,
         factory: &Value<'p>,
@@ -128,7 +128,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         }
     }
 
-    /// Allocates a handle and expands a factory that receives a ref to it.
+    /// Expands a callback that receives a run-time value, such as a message. Allocates the handle for that value.
     fn with_value(
         &mut self,
         factory: &Value<'p>,
@@ -145,8 +145,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         })
     }
 
-    /// Returns whether `factory` is `complete`, `fail` or the `done` of a `forEach`, which can serve directly as
-    /// continuations.
+    /// Returns whether `factory` is `complete`, `fail` or a `forEach`'s `done`, which may be passed as a callback.
     fn is_value_continuation(&self, factory: &Value<'p>) -> bool {
         let Value::Host(found) = factory else {
             return false;
@@ -369,7 +368,6 @@ fn value_text<'p>(value: &Value<'p>) -> String {
     }
 }
 
-/// A ref to a handle.
 fn handle_value<'p>(stage: &Stage<'_, 'p>, spec: RefSpec) -> Value<'p> {
     stage.tables.borrow_mut().reference(spec)
 }

@@ -1,6 +1,6 @@
-//! Converts script arguments to tree operands.
+//! Converts script arguments to the operands of the command tree.
 //!
-//! Also resolves the `…Handle` shorthand to its message and reports a lint that shows the explicit form.
+//! Also resolves shorthands such as `orderHandle` to the last received message, and warns about them.
 
 use vm::codes;
 use vm::commands::instruction::Handle;
@@ -15,10 +15,10 @@ use super::super::tables::{AddressSpec, Kind, OperandSpec, RefSpec};
 use super::{Expanded, Expander};
 use crate::tree::Operand;
 
-/// Maximum combined nesting of refs and literals. Lower than the limit of the control code verifier.
+/// The maximum nesting depth of an operand. It is below the VM verifier's limit, so this error is reported first.
 const OPERAND_DEPTH: u32 = 120;
 
-/// Memory charged for each operand.
+/// The number of bytes that each operand counts against the build's memory limit.
 const OPERAND_BYTES: usize = 96;
 
 impl<'p> Expander<'_, '_, 'p> {

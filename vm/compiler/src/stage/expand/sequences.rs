@@ -1,7 +1,7 @@
-//! Expands `sequence` and `when`, and tracks the messages in scope.
+//! Builds the command trees for `sequence` and `when`, and tracks which received messages are in scope.
 //!
-//! If a `…Handle` shorthand refers to the message of a `waitFor` without a continuation, the rest of the sequence
-//! becomes its continuation.
+//! If a shorthand such as `orderHandle` refers to the message of a `waitFor` that has no callback, the rest of the
+//! sequence becomes that callback.
 
 use vm::codes;
 use vm::commands::instruction::Handle;
@@ -57,7 +57,7 @@ impl<'p> Expander<'_, '_, 'p> {
         }
     }
 
-    /// Expands elements in order. A wait whose message is used later takes the remaining elements as its continuation.
+    /// Expands a sequence's elements. If a wait's message is used later, nests the remaining elements under that wait.
     fn rest(&mut self, elements: &[Value<'p>], span: Span) -> Expanded<Vec<Command>> {
         let mut commands: Vec<Command> = Vec::with_capacity(elements.len());
         let mut waits: Vec<(usize, Handle)> = Vec::new();
@@ -98,7 +98,7 @@ impl<'p> Expander<'_, '_, 'p> {
         Ok(commands)
     }
 
-    /// Expands one element. `at` identifies the element for the automatic fix.
+    /// Expands one element of a command list. `at` is its index, which the automatic fix for a missing `()` needs.
     pub(super) fn element(
         &mut self,
         element: &Value<'p>,
@@ -120,7 +120,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let command = tables.commands.get(found.index() as usize);
         matches!(
             command.map(|command| &command.action),
-            // After `otherwise`, execution continues without a message, so later commands cannot refer to one.
+            // A wait with an `otherwise` handler can finish without a message, so later commands cannot use one.
             Some(Action::WaitFor(WaitSpec {
                 then: None,
                 timeout: None

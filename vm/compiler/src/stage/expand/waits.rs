@@ -1,7 +1,7 @@
-//! Expands `waitFor`, `call` and `waitForValue`, with their timeouts.
+//! Builds the command trees for `waitFor`, `call` and `waitForValue`, with their timeouts.
 //!
-//! `otherwise` gets an error handle only if it is a function with a parameter. Other forms hold no value, as in
-//! programs that are already stored, so a worker waiting inside one still matches the recompiled script.
+//! The timeout error is stored only if `otherwise` is a function with a parameter. Other handlers store no value, as in
+//! previously deployed programs, so a worker waiting inside one can still migrate to the recompiled script.
 
 use vm::codes;
 use vm::data::Data;

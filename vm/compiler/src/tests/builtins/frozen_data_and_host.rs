@@ -372,7 +372,7 @@ fn frozen_map_copies_have_a_valid_index() {
             assert_eq!(made(&lookup, map).to_json(), expected);
         }
     }
-    // An object key changes its identity when it is frozen.
+    // Freezing changes the identity of an object used as a map key, but lookups must still find it.
     let map = made(
         "n => new Map(Array.from({ length: n }, (_, i) => [[i], i]))",
         Data::from(20.0),
@@ -381,7 +381,7 @@ fn frozen_map_copies_have_a_valid_index() {
     assert_eq!(made("([m, key]) => m.get(key)", pair), Data::from(7.0));
 }
 
-/// Frozen data has a fast path to JSON. It must be metered like the general path, so that limits are the same.
+/// Immutable data is serialized by a fast path, which must count the same work against the limits as the normal path.
 #[test]
 fn frozen_data_has_the_same_json_and_cost_as_a_copy() {
     let text = r#"{"a":[1,-2.5,null,true,[],{}],"b":{"c":"say \"hi\"\n\u0001","12":"x","3":[{"d":{}}]},

@@ -162,7 +162,7 @@ fn string_methods_accept_regexps() {
     check(STRING_METHODS);
 }
 
-/// Nested built-in calls and the pattern parser share the native stack.
+/// Nested built-in calls and the pattern parser share the native stack, which must fit both at their depth limits.
 #[test]
 fn the_deepest_pattern_compiles_inside_the_deepest_built_ins() {
     check(&[(

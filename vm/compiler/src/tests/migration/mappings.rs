@@ -1,4 +1,4 @@
-//! Explicit mappings with `--place`, and the remedies that suggest them.
+//! Tests migrations that map old script positions to new ones with `--place`, and the hints that suggest doing so.
 
 use super::*;
 
