@@ -49,7 +49,6 @@ export const Account = act(() => withState(() => ({ owner: { name: 'Ada', countr
     send(worker('Audit'), computeState([account, m], (a, m) => ({ type: 'BOOKED', id: m.id, balance: a.balance })))])))),
   { daemon: true, key: m => m.account });
 ";
-/// The incarnation of all shards.
 const INCARNATION: Incarnation = Incarnation(1);
 /// Rounds between two acknowledgements of a channel.
 const ACKNOWLEDGE_EVERY: u64 = 100;

@@ -8,7 +8,7 @@ pub const UNKNOWN_WORKER: &str = "E-unknown-worker";
 pub const UNKNOWN_INSTANCE: &str = "E-unknown-instance";
 /// The instance is already running.
 pub const RUNNING: &str = "E-running";
-/// The instance has ended, and a message does not restart its worker.
+/// The instance has ended, and its worker is not configured to start a new run when a message arrives.
 pub const ENDED: &str = "E-ended";
 /// The run ended while the message was in its mailbox.
 pub const MAILBOX_LEFT: &str = "E-mailbox-left";
@@ -26,7 +26,7 @@ pub const SERVICE_SILENT: &str = "E-service-silent";
 pub const SERVICE_ERROR: &str = "E-service-error";
 /// The external service sent an invalid reply.
 pub const SERVICE_ANSWER: &str = "E-service-answer";
-/// The source has too many readers.
+/// The instance has reached the maximum number of subscribers to its states or result.
 pub const SOURCE_FULL: &str = "E-source-full";
 /// A reactive function was used as a worker, or a worker as a reactive function.
 pub const REACTIVE: &str = "E-reactive";
@@ -40,7 +40,7 @@ pub const KEY_REUSED: &str = "E-idempotency-reused";
 pub const OUTCOME_UNKNOWN: &str = "E-outcome-unknown";
 /// The request was sent to a shard that does not own its target.
 pub const WRONG_SHARD: &str = "E-wrong-shard";
-/// The channel belongs to another incarnation of this shard.
+/// Messages from another shard were addressed to a different incarnation (recovery generation) of this shard.
 pub const WRONG_INCARNATION: &str = "E-wrong-incarnation";
 /// The bytes are not a program that this version can run.
 pub const BAD_PROGRAM: &str = "E-bad-program";
@@ -78,7 +78,7 @@ pub const HAS_QUORUM: &str = "E-has-quorum";
 pub const RECOVER_SOURCE: &str = "E-recover-source";
 /// The backup failed because the cluster kept changing while it started.
 pub const BACKUP_FAILED: &str = "E-backup-failed";
-/// The backup can no longer be continued.
+/// The backup is no longer available on the cluster, so its download cannot be resumed.
 pub const BACKUP_GONE: &str = "E-backup-gone";
 /// The semantics version is not supported by a member, or is older than the active one.
 pub const SEMANTICS: &str = "E-semantics";

@@ -18,7 +18,7 @@ pub use search::{Deadlock, Search, Step};
 pub enum Node {
     /// The current run of an instance.
     Instance(Address),
-    /// The limiter of a worker, for one key group.
+    /// The limiter that enforces a worker's `limit` option, and the hash of the key group that it counts.
     Limiter(Address, u64),
 }
 
@@ -37,19 +37,19 @@ impl Node {
 pub struct Blocked {
     /// The run's step, which shows whether it advanced between two reads.
     step: u64,
-    /// The story of the last input of a run.
+    /// The story (the id of the originating request) of the run's last input; `None` for a limiter.
     story: Option<MessageId>,
-    /// The node can continue if any of these can.
+    /// The things that the node waits for. The node is unblocked as soon as any one of them can make progress.
     waits: Vec<Wait>,
     /// The calls that a run has received and not answered.
     unanswered: Vec<CallId>,
-    /// Nodes that may have received a call from a blocked run. Runs queued at a limiter come with their story.
+    /// Nodes to search for the receiver of a call. A run queued at a limiter is listed with its story id.
     neighbours: Vec<(Node, Option<MessageId>)>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Wait {
     For(Node),
-    /// A caller does not store its callee, so the callee is found by its unanswered calls.
+    /// A reply to this call. Callers do not store the callee, so the search looks for a run that holds the call.
     Call(CallId),
 }

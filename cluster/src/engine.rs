@@ -85,8 +85,8 @@ pub trait Program: Send + Sync {
 
 /// A migration from one program to another.
 pub trait Migration: Send {
-    /// Migrates a run. If the run left the target program with its last step, `unconverted` is its snapshot from before
-    /// that step.
+    /// Migrates a run. If the run's last step was a migration away from the target program, `unconverted` is the
+    /// snapshot from before that step, which allows a rollback to restore the unconverted state.
     fn migrate(
         &self,
         run: &dyn Run,
@@ -99,9 +99,9 @@ pub trait Migration: Send {
 pub struct MigratedRun {
     /// The run.
     pub run: Box<dyn Run>,
-    /// The effects that its waits require in the new program.
+    /// The effects, such as timers, that the run needs in order to keep waiting in the new program.
     pub effects: Vec<Effect>,
-    /// Whether a state was converted to another version.
+    /// Whether the migration converted a `withState` value to another version.
     pub is_converted: bool,
     /// Instructions executed.
     pub instructions: u64,
@@ -110,23 +110,23 @@ pub struct MigratedRun {
 /// The properties of a worker that the shard needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkerFacts {
-    /// Whether it can be addressed by its name.
+    /// Whether the worker is exported, so that clients and other workers can address it by name.
     pub exported: bool,
-    /// Whether it starts on deploy, or on the first message to a key.
+    /// Whether the worker starts automatically: on deploy, or on the first message to a key.
     pub daemon: bool,
-    /// Whether messages to the bare name are routed to instances by key.
+    /// Whether a message addressed without a key is routed to an instance by the worker's `key` function.
     pub keyed: bool,
     /// Whether a message to an ended instance starts a new run.
     pub reused: bool,
     /// Whether a failed run restarts after a backoff.
     pub restarts: bool,
-    /// Whether it restarts from the beginning, instead of from the wait before the failed turn.
+    /// Whether a failed run restarts from the beginning, instead of from the wait before the failed turn.
     pub restarts_from_start: bool,
     /// The `idle` option: milliseconds without messages after which a run ends.
     pub idle_ms: Option<u64>,
     /// The `retention` option: milliseconds for which an ended run is retained.
     pub retention_ms: Option<u64>,
-    /// Whether it is a reactive function, which its readers start and which accepts no messages.
+    /// Whether this is a reactive function, which starts when it is read and accepts no messages.
     pub reactive: bool,
     /// Whether its instances have labels.
     pub labelled: bool,
@@ -184,16 +184,16 @@ pub trait Run: Send {
     /// Encodes the run.
     fn snapshot(&self) -> Bytes;
 
-    /// Returns a copy to roll back to after a failure whose effects remain.
+    /// Returns a copy of the run. It is needed to roll back after `fail`, which does not undo the turn itself.
     fn copy(&self) -> Box<dyn Run>;
 
     /// Rolls back to `before`, except for the counters that ids derive from, which must never repeat.
     fn roll_back_to(&mut self, before: &dyn Run);
 
-    /// Returns the values of the open states, which the next run inherits after a failure.
+    /// Returns the values of the open `withState` blocks, which the next run inherits after a failure.
     fn kept_states(&self) -> Vec<KeptState>;
 
-    /// Returns the value that readers of `part` receive, or `None` if the run is not readable.
+    /// Returns the value to send to subscribers of `part` (a state or the result), or `None` if there is none.
     fn read_part(
         &self,
         _part: &Part,
@@ -220,14 +220,14 @@ pub enum Input<'a> {
     Start {
         /// The run's configuration.
         config: &'a Body,
-        /// The destination of its outbox.
+        /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
         outbox: Option<&'a Address>,
     },
     /// The first input of a run that inherits the states of the previous run.
     Restart {
         /// The run's configuration.
         config: &'a Body,
-        /// The destination of its outbox.
+        /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
         outbox: Option<&'a Address>,
         /// The result of [`Run::kept_states`].
         states: &'a [KeptState],
@@ -344,7 +344,7 @@ pub struct Context<'a> {
     pub seed: [u8; 16],
     /// The resource limits of the turn.
     pub limits: &'a vm::limits::Limits,
-    /// The input's id, from which step keys derive; `None` under semantics without step keys.
+    /// The input's id, from which idempotency keys of steps derive; `None` under semantics version 1.
     pub input: Option<[u8; 16]>,
     /// The shard's semantics version (`vm::semantics`).
     pub semantics: u32,
@@ -361,7 +361,7 @@ pub struct TurnResult {
     pub dropped: bool,
     /// Whether the reply arrived after its call had ended.
     pub late: bool,
-    /// Whether deferred mailbox messages must be offered again, to be accepted or dropped.
+    /// Whether the shard must offer the mailbox messages that the run deferred earlier to the run again.
     pub offers_again: bool,
     /// Lines of `console.log`.
     pub console: Vec<String>,
@@ -374,7 +374,7 @@ pub struct TurnResult {
 /// The data that history records for a turn, in addition to its effects and console output.
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
-    /// The side effects that the turn left unresolved.
+    /// Descriptions of the side effects whose outcome is unknown or that were not undone.
     pub unresolved: Vec<String>,
     /// Whether semantics before version 4 would have produced a different state.
     pub needs_version_4: bool,
@@ -482,7 +482,7 @@ pub enum Effect {
         worker: String,
         /// Its configuration.
         config: Body,
-        /// The destination of its outbox.
+        /// The recipient of messages that the child sends to `outbox`.
         outbox: Option<Target>,
         /// Whether the parent is notified when the child ends.
         watch: bool,

@@ -21,7 +21,7 @@ use crate::store::VALUE_BYTES_MAX;
 pub use reading::QueryError;
 pub(crate) use reading::{decode, number_of, step};
 
-/// The first byte of the raft adapter's own keys (applied id, membership), which share units with the state.
+/// The first byte of the raft adapter's own keys (applied id, membership), committed atomically with the state.
 pub const ADAPTER_PREFIX: u8 = 0;
 
 pub(crate) const META: u8 = b'M';
@@ -101,7 +101,7 @@ pub(crate) fn decode_record<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Deco
 }
 
 /// Encodes a history step, followed by the delay between its input and its execution if that is known. Such a step
-/// omits the client's call id ([`TurnInput::omit_client_call`](crate::record::TurnInput::leave_client_out)).
+/// omits the client's call id (`TurnInput::omit_client_call`).
 pub(crate) fn encode_step(step: &HistoryRecord, executed: Option<HybridTime>) -> Bytes {
     match executed {
         Some(executed) => {
@@ -127,7 +127,6 @@ pub(crate) fn decode_step(
     Ok((step, Some(HybridTime::from_packed(executed))))
 }
 
-/// A key builder.
 struct Key(Vec<u8>);
 
 impl Key {
@@ -227,18 +226,18 @@ pub(crate) fn all_instance_counts() -> Vec<u8> {
     Key::new(INSTANCE_COUNTS).bytes(&[0]).0
 }
 
-/// The end of the range of instance counts. No status has the number 0.
+/// The end of the key range of instance counts. The index by status follows it, because statuses start at 1.
 pub(crate) fn instance_counts_end() -> Vec<u8> {
     Key::new(INSTANCE_COUNTS).bytes(&[1]).0
 }
 
-/// The key of the number of mailbox messages for a name.
+/// The key of the total number of messages in the mailboxes of a worker's instances.
 pub(crate) fn backlog(address: &Address) -> Vec<u8> {
     let key = Key(backlogs()).namespace(address.namespace());
     key.text(address.name()).0
 }
 
-/// The prefix of all mailbox counts. No status has this number.
+/// The prefix of all mailbox counts. Its second byte cannot collide with the index by status.
 pub(crate) fn backlogs() -> Vec<u8> {
     Key::new(INSTANCE_COUNTS).bytes(&[u8::MAX]).0
 }
@@ -255,12 +254,12 @@ pub(crate) fn by_status_in(status: DisplayStatus, namespace: &Namespace) -> Vec<
     key.namespace(namespace).0
 }
 
-/// A piece of a record that is too large for one value.
+/// The key of one piece of a record that is too large for a single store value.
 pub(crate) fn piece(key: &[u8], number: u32) -> Vec<u8> {
     Key::new(PIECE).bytes(key).short(number).0
 }
 
-/// The reply to the client of a message.
+/// The key of a worker's reply to the client that sent `message`.
 pub(crate) fn reply(message: MessageId) -> Vec<u8> {
     Key::new(REPLY).bytes(&message.0).0
 }
@@ -281,12 +280,12 @@ pub(crate) fn limiter_queue(address: &Address, group: u64, number: u64) -> Vec<u
     key.number(group).number(number).0
 }
 
-/// The recent starts of a rate limit, for a group of keys.
+/// The key of the recent start times that a rate limit tracks for one key group.
 pub(crate) fn limiter_starts(address: &Address, group: u64) -> Vec<u8> {
     Key::new(LIMITER_STARTS).address(address).number(group).0
 }
 
-/// The address of a run that holds a slot of a limit.
+/// The key that stores the address of a run that holds a slot of a concurrency limit.
 pub(crate) fn slot_holder(run: &[u8; 16]) -> Vec<u8> {
     Key::new(SLOT_HOLDER).bytes(run).0
 }
@@ -297,12 +296,12 @@ pub(crate) fn due_run(run: &Address, time_ms: u64) -> Vec<u8> {
     key.number(time_ms).0
 }
 
-/// The times of a schedule that started no run.
+/// The key of the scheduled times at which a worker started no run.
 pub(crate) fn missed_times(name: &Address) -> Vec<u8> {
     Key::new(MISSED_TIMES).address(name).0
 }
 
-/// A reply of an instance to a client, ordered by time.
+/// The key of an index entry that orders an instance's replies to clients by time.
 pub(crate) fn reply_index(slot: u64, time_ms: u64, message: MessageId) -> Vec<u8> {
     let key = Key::new(REPLY_INDEX).number(slot).number(time_ms);
     key.bytes(&message.0).0
@@ -329,12 +328,11 @@ pub(crate) fn webhook_secret() -> Vec<u8> {
     Key::new(WEBHOOK_SECRET).0
 }
 
-/// The labels of an instance.
 pub(crate) fn labels(slot: u64) -> Vec<u8> {
     Key::new(LABELS).number(slot).0
 }
 
-/// An instance with a label; without a key, the prefix of all of that name.
+/// The index key of an instance with this label. For an address without a key, the prefix for the whole worker.
 pub(crate) fn labelled(label: (&String, &String), address: &Address) -> Vec<u8> {
     let key = Key::new(LABELLED).namespace(address.namespace());
     let key = key.text(label.0).text(label.1).text(address.name());
@@ -362,12 +360,12 @@ pub(crate) fn queue(number: u64) -> Vec<u8> {
     Key::new(QUEUE).number(number).0
 }
 
-/// A deferred job.
+/// The key of a job in a lane, the per-worker queue of deferred jobs.
 pub(crate) fn lane_job(lane: u64, number: u64) -> Vec<u8> {
     Key(LANE_JOBS.to_vec()).number(lane).number(number).0
 }
 
-/// A row of a small table. Rows are in no meaningful order.
+/// The key of a row in a small table. The key order of rows has no meaning.
 pub(crate) fn row<K: Serialize>(table: [u8; 2], key: &K) -> Vec<u8> {
     Key(table.to_vec()).bytes(&encode_record(key)).0
 }
@@ -411,7 +409,7 @@ pub(crate) fn message(id: MessageId) -> Vec<u8> {
     Key::new(MESSAGE).bytes(&id.0).0
 }
 
-/// The key that orders a message record outside history by its age.
+/// The key of an index entry that orders the records of messages that caused no turn by age.
 pub(crate) fn message_age(number: u64) -> Vec<u8> {
     Key::new(MESSAGE_AGE).number(number).0
 }
@@ -442,7 +440,7 @@ pub(crate) fn dispatcher(service: &Address) -> Vec<u8> {
     Key::new(DISPATCHER).address(service).0
 }
 
-/// A request to a service, by the id of its message.
+/// The key of a service request, by the id of its message.
 pub(crate) fn request(id: MessageId) -> Vec<u8> {
     Key::new(REQUEST).bytes(&id.0).0
 }
@@ -457,7 +455,7 @@ pub(crate) enum RequestSection {
     Timed = 2,
     /// Requests that wait for an earlier request of the same sender, by sender.
     Held = 3,
-    /// For each sender, the request that blocks the others.
+    /// For each sender, the request that blocks the sender's later requests.
     Holder = 4,
 }
 
@@ -478,13 +476,13 @@ pub(crate) fn request_ready(slot: u64, number: u64) -> Vec<u8> {
     Key(requests(slot, RequestSection::Ready)).number(number).0
 }
 
-/// A request that waits for a time.
+/// The index key of a service request that is not due until `due_ms`.
 pub(crate) fn request_timed(slot: u64, due_ms: u64, number: u64) -> Vec<u8> {
     let key = Key(requests(slot, RequestSection::Timed));
     key.number(due_ms).number(number).0
 }
 
-/// The requests that wait for another one of their sender.
+/// The index prefix of a sender's requests that are blocked by an earlier request from the same sender.
 pub(crate) fn requests_held(slot: u64, sender: &Address) -> Vec<u8> {
     Key(requests(slot, RequestSection::Held)).address(sender).0
 }
@@ -494,30 +492,30 @@ pub(crate) fn request_held(slot: u64, sender: &Address, number: u64) -> Vec<u8> 
     Key(requests_held(slot, sender)).number(number).0
 }
 
-/// The request that others of its sender wait for.
+/// The index key of the request that blocks later requests from the same sender.
 pub(crate) fn request_holder(slot: u64, sender: &Address) -> Vec<u8> {
     Key(requests(slot, RequestSection::Holder))
         .address(sender)
         .0
 }
 
-/// The request that a call has made. No service has the slot 0.
+/// The key that maps a call to its service request. It uses slot 0, which no service has.
 pub(crate) fn request_of_call(call: &vm::CallId) -> Vec<u8> {
     let key = Key::new(REQUEST_INDEX).number(0).bytes(&call.run);
     key.number(call.number).0
 }
 
-/// Marks a call whose withdrawal waits in the run queue.
+/// The key that marks a call as abandoned while the job that removes its request is still in the run queue.
 pub(crate) fn call_withdrawn(call: &vm::CallId) -> Vec<u8> {
     Key(request_of_call(call)).bytes(&[1]).0
 }
 
-/// The error of the latest attempt of a call.
+/// The key of the error from a call's latest failed attempt.
 pub(crate) fn call_error(call: &vm::CallId) -> Vec<u8> {
     Key(request_of_call(call)).bytes(&[2]).0
 }
 
-/// The key of an observed part of an instance (number 0) or of one of its readers.
+/// The key of a subscribed state or result of an instance (number 0), or of one of its subscribers.
 pub(crate) fn watched(source: &Address, part: &Part, number: u64) -> Vec<u8> {
     let key = Key::new(WATCHED).address(source);
     let key = match part {

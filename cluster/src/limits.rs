@@ -33,10 +33,10 @@ pub struct ShardLimits {
     pub output_age_ms: u64,
     /// The number of history steps that an instance retains.
     pub history_steps: u64,
-    /// The number of records for messages that are not history steps: routed, queued, emitted, sent to a service, late
-    /// or abandoned. The oldest is removed first.
+    /// The number of records retained for messages that are not history steps: routed, queued, emitted, sent to a
+    /// service, late or abandoned. The oldest is removed first.
     pub message_records: u64,
-    /// How long such a record is kept, in milliseconds.
+    /// How long the record of a message that is not a history step is retained, in milliseconds.
     pub message_ms: u64,
     /// How long an ended run without the `retention` option is retained, in milliseconds: a week.
     pub ended_ms: u64,
@@ -58,7 +58,7 @@ pub struct ShardLimits {
     pub service_backoff_min_ms: u64,
     /// The maximum backoff, in milliseconds. The backoff doubles until it reaches this value.
     pub service_backoff_max_ms: u64,
-    /// The number of subscriptions to the states or the result of one instance. All are notified within one turn.
+    /// The maximum number of subscriptions to one instance's states or result. All are notified within one turn.
     pub source_readers: u64,
     /// How long a reactive function runs without a reader, in milliseconds of shard time: a minute.
     pub unread_ms: u64,
@@ -110,7 +110,7 @@ impl Default for ShardLimits {
     }
 }
 
-/// The maximum concurrency that the window of one service can grow to.
+/// The upper bound for the adaptive limit on concurrent requests to one service.
 pub const SERVICE_CONCURRENCY_MAX: u64 = 256;
 
 /// The maximum size of an encoded entry (20 MiB), which fits a start with the largest configuration and message.
@@ -159,7 +159,7 @@ const _: () = assert!(BODY_BYTES_MAX < INPUT_BYTES_MAX);
 /// The maximum number of parcels in a channel batch.
 pub const CHANNEL_BATCH_PARCELS: usize = 1024;
 
-/// The maximum number of replica hashes in a verdict, far more than a shard has replicas.
+/// The maximum number of replica hashes in a checkpoint comparison, far more than a shard has replicas.
 pub const VERDICT_REPLICAS_MAX: usize = 64;
 
 /// The default memory budget for a shard's cache of decoded instances: 16 MiB, or about ten thousand small workers. It

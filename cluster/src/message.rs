@@ -110,7 +110,7 @@ pub struct Message {
     pub from: Option<Address>,
     /// The target: an instance, or a bare name, which its home shard routes to an instance.
     pub to: Address,
-    /// The program that the name's home shard chose for the run that this message may start.
+    /// The program to use if this message starts a run, as chosen by the shard that owns the worker name.
     pub program: Option<ProgramId>,
     /// The length of the chain of messages since the last external input.
     pub hops: u32,
@@ -123,7 +123,7 @@ pub struct Message {
 /// A request to start a run: a spawned child, or a start whose key the home shard generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spawn {
-    /// The stamp of the start, cause of the run's first turn.
+    /// The id, cause and time of the start request, which is the cause of the run's first turn.
     pub stamp: Stamp,
     /// The new instance.
     pub child: Address,
@@ -133,7 +133,7 @@ pub struct Spawn {
     pub worker: String,
     /// Its configuration.
     pub config: Body,
-    /// The destination of its `outbox`; `None` for its own output, as for a root instance.
+    /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
     pub outbox: Option<Address>,
     /// The instance to notify when the run ends.
     pub watcher: Option<Address>,
@@ -144,7 +144,7 @@ pub struct Spawn {
 /// A request to start a child whose result is the reply to its parent's call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChildCall {
-    /// The start. Its watcher is the parent.
+    /// The request to start the child. Its `watcher` is the parent.
     pub spawn: Spawn,
     /// The call.
     pub call: CallId,

@@ -73,26 +73,26 @@ impl std::fmt::Display for Move {
 pub enum Health {
     /// The node is healthy.
     Alive,
-    /// Its disk is full. It keeps its replicas, gets no new ones, and transfers leadership away.
+    /// The node's disk is full. It keeps its replicas, gets no new ones, and transfers leadership away.
     Full,
-    /// Its replicas and leaderships are moving to other nodes.
+    /// The node's replicas and leaderships are moving to other nodes.
     Draining,
-    /// It is unreachable, but not yet due for replacement. Nothing moves to or from it.
+    /// The node is unreachable, but not yet due for replacement. Nothing moves to or from it.
     Unreachable,
-    /// It has been unreachable long enough to be replaced, or is unreachable while draining.
+    /// The node has been unreachable long enough to be replaced, or is unreachable while draining.
     Gone,
 }
 
 /// The observations and operator requests that determine a node's health.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HealthSignals {
-    /// It has missed its heartbeats.
+    /// Whether the node has missed its heartbeats.
     pub is_unreachable: bool,
-    /// It has missed its heartbeats for long enough to be replaced.
+    /// Whether the node has missed its heartbeats for long enough to be replaced.
     pub is_lost: bool,
-    /// It was asked to drain.
+    /// Whether an operator asked the node to drain.
     pub is_draining: bool,
-    /// Its disk is full.
+    /// Whether the node's disk is full.
     pub is_full: bool,
 }
 
@@ -130,7 +130,7 @@ impl Health {
 pub struct ShardView {
     /// The shard.
     pub shard: ShardId,
-    /// The nodes that hold it.
+    /// The nodes that hold a replica of the shard.
     pub replicas: Vec<NodeId>,
     /// The current leader, if any.
     pub leader: Option<NodeId>,
@@ -170,7 +170,7 @@ pub fn initial(nodes: &[NodeId], shard_count: u32, replicas: usize) -> Vec<(Shar
         return Vec::new();
     }
     let wanted = replicas.clamp(1, nodes.len());
-    // Count the leaders first, so that the followers balance them.
+    // Count the leaders' replicas first, so that followers can be placed to even out the totals.
     let mut held = vec![0_usize; nodes.len()];
     (0..shard_count as usize).for_each(|shard| held[shard % nodes.len()] += 1);
     (0..shard_count)
@@ -270,8 +270,8 @@ impl<'v> Planner<'v> {
         planner
     }
 
-    /// Returns the target number of replicas per shard. Unreachable nodes count, or a short outage would cost a live
-    /// replica.
+    /// Returns the target number of replicas per shard. Unreachable nodes are counted, because otherwise a short outage
+    /// would lower the target and remove a live replica.
     fn wanted(&self) -> usize {
         let nodes = self.view.nodes.values().filter(|health| health.stays());
         let nodes = nodes.count();
@@ -450,7 +450,7 @@ impl<'v> Planner<'v> {
     /// surplus.
     fn balance_replicas(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
-            // A shard with an unreachable replica has none to spare.
+            // Do not move replicas of a shard that is already degraded by an unreachable node.
             let unreachable = |node: &NodeId| self.health(*node) == Health::Unreachable;
             if self.requested_replicas(shard).is_some() || shard.replicas.iter().any(unreachable) {
                 continue;
@@ -522,7 +522,7 @@ impl<'v> Planner<'v> {
             .map(|(node, count)| (*node, *count))
             .collect();
         nodes.sort_by_key(|(node, count)| (std::cmp::Reverse(*count), *node));
-        // Requested leaders stay, so the most loaded node may have nothing to transfer.
+        // Explicitly requested leaders are not moved, so the most loaded node may have nothing to transfer.
         let free = self
             .free()
             .filter(|shard| self.requested_leader(shard).is_none());
@@ -532,7 +532,7 @@ impl<'v> Planner<'v> {
             .find_map(|(full, most)| self.path_from(full, most, &free))
     }
 
-    /// Searches breadth-first from a node with `most` leaderships.
+    /// Searches breadth-first for leadership transfers that relieve `full`, which leads `most` shards.
     fn path_from(
         &self,
         full: NodeId,

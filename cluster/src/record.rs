@@ -38,9 +38,9 @@ pub enum InstanceStatus {
     Running,
     /// The run completed.
     Completed,
-    /// It failed, and no restart applies.
+    /// The run failed and will not restart.
     Failed,
-    /// It was killed or cancelled.
+    /// The run was killed or cancelled.
     Killed,
 }
 
@@ -79,7 +79,7 @@ pub enum TurnInput {
         worker: String,
         /// The run's configuration.
         config: Body,
-        /// The destination of its `outbox`.
+        /// The recipient of messages that the run sends to `outbox`.
         outbox: Option<Address>,
     },
     /// A message.
@@ -88,7 +88,7 @@ pub enum TurnInput {
         from: Option<Address>,
         /// The message body.
         body: Body,
-        /// The call that waits for a reply to it.
+        /// The call that waits for a reply to this message.
         call: Option<CallId>,
     },
     /// The reply to a call.
@@ -102,7 +102,7 @@ pub enum TurnInput {
     },
     /// A timer of the worker.
     Timer {
-        /// The worker's number for it.
+        /// The timer's number within the run.
         timer: u64,
     },
     /// The `idle` timeout ended the run. No script ran.
@@ -131,7 +131,7 @@ pub enum TurnInput {
         worker: String,
         /// The run's configuration.
         config: Body,
-        /// The destination of its `outbox`.
+        /// The recipient of messages that the run sends to `outbox`.
         outbox: Option<Address>,
         /// The inherited states; `None` in history if they were too large to record.
         states: Option<Vec<KeptState>>,
@@ -152,7 +152,8 @@ pub enum TurnInput {
         /// The result of the attempt, and the delay before the next one.
         note: String,
     },
-    /// A migration to another program. Only the initializers and timeouts of new blocks and waits were evaluated.
+    /// A migration to another program. It evaluates only the initial values of new states and the timeouts of new
+    /// waits.
     Migrated {
         /// The new program.
         program: ProgramId,
@@ -257,7 +258,7 @@ pub struct HistoryRecord {
     pub time_ms: u64,
     /// The seed for the script's random numbers.
     pub seed: [u8; 16],
-    /// How it ended.
+    /// How the turn ended.
     pub outcome: TurnOutcome,
     /// The number of effects: messages, spawns, kills and timers.
     pub effects: u32,
@@ -310,9 +311,9 @@ pub struct FrameRecord {
 /// A stored message record. For a message that caused a turn, it is only a reference into history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StoredMessage {
-    /// Its turn is in the history of this instance at this step.
+    /// The message caused the turn at this step of this instance's history.
     Applied(Address, u64),
-    /// Anything else.
+    /// The full record of a message that caused no turn.
     Other(Box<MessageRecord>),
 }
 
@@ -343,7 +344,7 @@ pub struct MessageRecord {
 /// The outcome of a message in this shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageFate {
-    /// Its turn is step `step` of the instance `to`.
+    /// The message was processed in step `step` of the instance `to`.
     Applied {
         /// The run.
         run: RunId,
@@ -352,52 +353,52 @@ pub enum MessageFate {
         /// How the turn ended.
         outcome: TurnOutcome,
     },
-    /// It waits in the mailbox of `to`.
+    /// The message is in the mailbox of `to`.
     Waiting,
-    /// The name's home shard forwarded it to this instance.
+    /// The message had no key, and the shard that owns the worker name forwarded it to this instance.
     Routed {
         /// The instance.
         instance: Address,
     },
-    /// It was dropped, because its call or subscription had ended.
+    /// The message was dropped, because its call or subscription had ended.
     Late,
-    /// It was added to the sender's output.
+    /// The message was added to the sender's output.
     Emitted {
         /// Its number in the output.
         number: u64,
     },
-    /// It waits for an external service.
+    /// The message is queued for an external service.
     Service {
         /// The number of failed attempts.
         attempts: u32,
     },
-    /// The external service accepted it.
+    /// The external service accepted the message.
     Acknowledged {
         /// The id of the reply, if any.
         answer: Option<MessageId>,
     },
-    /// It is a dead letter.
+    /// The message became a dead letter.
     DeadLetter {
-        /// Its number.
+        /// The dead letter's number.
         number: u64,
         /// The error code.
         code: String,
     },
-    /// It was a kill.
+    /// The message was a request to kill an instance.
     Killed {
         /// Whether the target was running.
         found: bool,
     },
-    /// It was a start.
+    /// The message was a request to start a run.
     Started {
         /// The step of the first turn; `None` if the instance was already running.
         step: Option<u64>,
     },
-    /// It subscribed the sender to `to`.
+    /// The message subscribed its sender to `to`.
     Subscribed,
-    /// It ended the sender's subscription.
+    /// The message ended its sender's subscription.
     Unsubscribed,
-    /// It was the retry of a call that the target had already received, and was dropped.
+    /// The message was dropped, because it retried a call that the target had already received.
     Repeated,
 }
 
@@ -479,7 +480,7 @@ impl Mailbox {
 /// A timer that an instance has set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimerRecord {
-    /// The worker's number for it.
+    /// The timer's number within the run.
     pub timer: u64,
     /// When it is due, in milliseconds of shard time.
     pub due_ms: u64,
@@ -492,7 +493,7 @@ pub struct TimerRecord {
 pub struct InstanceRecord {
     /// Its address.
     pub address: Address,
-    /// Its number in this shard, which is never reused. It prefixes the keys of its mailbox, history and output.
+    /// The instance's number in this shard, never reused. It prefixes the keys of its mailbox, history and output.
     pub slot: u64,
     /// Its current or last run.
     pub run: RunId,
@@ -508,17 +509,17 @@ pub struct InstanceRecord {
     pub step: u64,
     /// The first retained step.
     pub history_first: u64,
-    /// The encoded `vm::Worker` of a running run.
+    /// The encoded `vm::Worker`, while the run has not ended.
     pub snapshot: Option<Bytes>,
     /// The run's configuration.
     pub config: Body,
-    /// The destination of its `outbox`; `None` for its own output.
+    /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
     pub outbox: Option<Address>,
     /// The instance to notify when the run ends.
     pub watcher: Option<Address>,
     /// The positions in its mailbox.
     pub mailbox: Mailbox,
-    /// Whether a wake-up for the mailbox is in the run queue.
+    /// Whether the run queue already has a job to process this instance's mailbox.
     pub wake_queued: bool,
     /// Timers, by number.
     pub timers: Vec<TimerRecord>,
@@ -546,13 +547,13 @@ pub struct InstanceRecord {
     pub started_ms: u64,
     /// When its run ended.
     pub ended_ms: Option<u64>,
-    /// The value of `complete`.
+    /// The value that the run passed to `complete`.
     pub result: Option<Body>,
     /// Its last error.
     pub error: Option<Failure>,
-    /// The stamp of its last input, used as the cause of actions that have no input.
+    /// The id, cause and time of the last input. Later events without an input of their own name it as their cause.
     pub cause: Stamp,
-    /// A hash chain over its history, output and mailbox, which represents them in the state hash.
+    /// A hash chain over the instance's history, output and mailbox, which stands for them in the shard's state hash.
     pub chain: [u8; 16],
 }
 
@@ -580,7 +581,7 @@ pub struct Idle {
     pub due_ms: u64,
 }
 
-/// A subscription, as its reader stores it.
+/// The subscriber's record of a subscription to another instance's state or result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceRecord {
     /// The subscription's number within the run.
@@ -591,22 +592,22 @@ pub struct SourceRecord {
     pub request: Body,
 }
 
-/// A part of an address in this shard that has subscribers.
+/// A state or result of an instance in this shard that has subscribers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchedRecord {
     /// The instance, which need not exist.
     pub source: Address,
     /// The subscribed part.
     pub part: Part,
-    /// The request of the first reader.
+    /// The subscription request of the first subscriber.
     pub request: Body,
-    /// Number of the next reader.
+    /// The number to assign to the next subscriber.
     pub next: u64,
     /// A hash of the last published value.
     pub last: [u8; 16],
 }
 
-/// A subscription, as its source stores it.
+/// The record of a subscription in the shard of the instance that is subscribed to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReaderRecord {
     /// The source.
@@ -615,7 +616,7 @@ pub struct ReaderRecord {
     pub part: Part,
     /// The subscriber.
     pub reader: Address,
-    /// The reader's run and its number for the subscription.
+    /// The subscriber's run, and the subscription's number within that run.
     pub watch: CallId,
 }
 
@@ -632,12 +633,12 @@ pub struct OutputRecord {
     pub body: Body,
 }
 
-/// The position of a channel at its source.
+/// The sender's position in a channel, the ordered stream of parcels from one shard to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboundRecord {
     /// The receiving shard.
     pub target: ShardId,
-    /// Its incarnation.
+    /// The incarnation (recovery generation) of the receiving shard.
     pub target_incarnation: Incarnation,
     /// Number of the next parcel.
     pub next: u64,
@@ -652,7 +653,7 @@ pub struct OutboundRecord {
 pub struct NameRecord {
     /// The program; `None` after the name was undeployed.
     pub program: Option<ProgramId>,
-    /// The activation that set it.
+    /// The version of the `Activate` command that last changed this record.
     pub version: u64,
     /// The timer of the worker's schedule, in the name's home shard.
     pub tick: Option<Tick>,
@@ -661,7 +662,7 @@ pub struct NameRecord {
 /// The timer of a schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tick {
-    /// Its number in this shard.
+    /// The number that identifies the timer's owner in this shard.
     pub slot: u64,
     /// The next time of the schedule, in milliseconds of shard time.
     pub next_ms: u64,
@@ -672,7 +673,7 @@ pub struct Tick {
 pub struct ServiceRecord {
     /// The service, by its bare name.
     pub service: Address,
-    /// Its number in this shard: the prefix of its items.
+    /// The service's number in this shard, which prefixes the keys of its queued messages.
     pub slot: u64,
     /// The number of the next message.
     pub next: u64,

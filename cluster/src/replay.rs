@@ -109,11 +109,7 @@ impl<'a> Replay<'a> {
         self.programs.insert(program, decoded);
     }
 
-    /// Continues from a frame instead of the start of a run.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the frame's program is not registered or cannot decode the frame.
+    /// Continues the replay from a frame (a snapshot in history) instead of from the start of a run.
     pub fn resume(&mut self, step: u64, frame: &FrameRecord) -> Result<(), ReplayError> {
         let program = frame.program;
         let known = self.programs.get(&program);
@@ -209,7 +205,7 @@ impl<'a> Replay<'a> {
         program: ProgramId,
         snapshot: Option<&Bytes>,
     ) -> Result<(), ReplayError> {
-        // A replacement program stands in for both the old and the new one, so the run continues unchanged.
+        // When replaying with a substitute program, skip migrations: the substitute replaces both versions.
         if self.is_changed {
             return Ok(());
         }

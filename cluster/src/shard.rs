@@ -78,7 +78,7 @@ pub struct Shard {
     pub(crate) agreement: Agreement,
     /// The number of the last backup cut; 0 before the first.
     pub(crate) last_cut: u64,
-    /// The incarnation that the shard enters once its log contains the command for it.
+    /// The incarnation that the shard was opened for. It takes effect when `BeginIncarnation` is applied.
     pub(crate) awaited: Incarnation,
 }
 
@@ -136,8 +136,8 @@ impl Outbox {
         })
     }
 
-    /// Returns the incarnation of another shard that channels are addressed to. It is the first until a handshake
-    /// reports a later one.
+    /// Returns the latest known incarnation of another shard, to which parcels are addressed. Each shard is assumed to
+    /// be in its first incarnation until a handshake reports a later one.
     fn incarnation_of(&self, shard: ShardId) -> Incarnation {
         self.incarnations.of(shard)
     }
@@ -152,7 +152,7 @@ pub(crate) struct Records {
     /// The active semantics version (`vm::semantics`). Old behaviour remains under old versions, because replicas must
     /// compute the same state from old logs.
     pub(crate) semantics: u32,
-    /// A lower bound for the creation time of message records outside history, which lets most commands skip trimming.
+    /// A lower bound for the creation time of the oldest message record, which lets most commands skip pruning.
     pub(crate) oldest_message_ms: u64,
     pub(crate) expiry: requests::NextExpiry,
     pub(crate) observed: bool,
@@ -162,11 +162,11 @@ pub(crate) struct Records {
     pub(crate) entropy: [u8; 16],
     /// Instructions charged to the current command.
     pub(crate) spent: u64,
-    /// The budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
+    /// The instruction budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
     pub(crate) share: Option<u64>,
-    /// The budget of the command, if it is a slice of background work.
+    /// The instruction budget of the current command, if it is a `Command::Slice` of background work.
     pub(crate) slice: Option<u64>,
-    /// The last millisecond of shard time with deliveries or timers, and how much of a share they have spent.
+    /// The last millisecond of shard time with deliveries or timers, and the part of `share` that they have spent.
     pub(crate) pool: (u64, u64),
     /// Instructions that each job of the command is charged beyond `delivery_instructions`.
     pub(crate) surcharge: u64,
@@ -184,7 +184,7 @@ pub(crate) struct TrackedRequest {
     message: MessageId,
     instance: Option<Address>,
     progress: Progress,
-    /// Whether its sender would receive a rejection.
+    /// Whether a rejection can be returned to the request's sender.
     can_reject: bool,
     /// A rejection that occurred during delivery.
     rejection: Option<Rejection>,
@@ -204,7 +204,7 @@ pub enum Mutant {
     ForeignEntropy(u8),
     /// Deletes parcels before they are acknowledged.
     AckEarly,
-    /// Restores a backup without the entries between its state and its cut.
+    /// Restores a backup without applying the log entries between its snapshot and its consistent cut.
     DropTail,
 }
 
@@ -397,7 +397,8 @@ impl Shard {
         }
         actions.extend(self.workers.services.outstanding());
         actions.extend(self.workers.dispatchers.outstanding(store)?);
-        // Use the cached bound, not the index: a later timer is announced only if it is due before that bound.
+        // Use the cached lower bound, not the stored timers: new timers produce an action only if due before that
+        // bound.
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });
         }
@@ -456,7 +457,7 @@ impl Shard {
         &self.workers.outbox.records.limits
     }
 
-    /// Returns the replicas' last verdict on the state.
+    /// Returns the result of the last comparison of the replicas' state hashes.
     #[must_use]
     pub fn agreement(&self) -> &Agreement {
         &self.agreement
@@ -468,7 +469,7 @@ impl Shard {
         self.workers.outbox.records.meta.time_ms
     }
 
-    /// Returns the store, for writing the adapter's own keys and committing units.
+    /// Returns the store, so that the raft adapter can write its own keys and commit changes.
     pub fn store_mut(&mut self) -> &mut dyn StateStore {
         &mut *self.workers.outbox.records.store
     }

@@ -154,7 +154,7 @@ fn full_limiter(
     let mut blocked = Blocked::default();
     for (_, run) in &limiter.holders {
         let key = keys::slot_holder(run);
-        // The address of a run that got its slot before semantics version 4 is not stored.
+        // Semantics before version 4 did not store the address of a slot holder, so the search cannot continue.
         let Some(bytes) = reader.get(&key)? else {
             return Ok(None);
         };

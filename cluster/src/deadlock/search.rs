@@ -25,7 +25,7 @@ pub enum Step {
     Done(Option<Deadlock>),
 }
 
-/// Runs that wait for each other. The reads of a search are not atomic: only two equal results prove it.
+/// Runs that wait for each other. A search is not atomic, so a deadlock is certain only if two searches agree.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Deadlock {
     /// One chain of waits, from the inspected instance to the first repeated node.
@@ -39,7 +39,7 @@ pub struct Search {
     start: Node,
     read: BTreeMap<Node, Option<Blocked>>,
     callees: BTreeMap<CallId, Node>,
-    /// The runs queued at limiters, by story.
+    /// The runs queued at limiters, grouped by story (the id of the request that caused them).
     queued: BTreeMap<MessageId, Vec<Node>>,
     /// Possible receivers of a call, most likely first.
     candidates: VecDeque<Node>,
@@ -47,7 +47,7 @@ pub struct Search {
     /// Waits not yet shown to be blocked, each with the waiting node.
     open: Vec<(Option<Node>, Wait)>,
     reached: BTreeMap<Node, u64>,
-    /// The first node that each one waits for.
+    /// For each node, the first node that it waits for.
     edges: BTreeMap<Node, Node>,
 }
 
@@ -90,7 +90,7 @@ impl Search {
         self.read.insert(node, blocked);
     }
 
-    /// Continues as far as the nodes that were read allow.
+    /// Advances the search until it needs to read another node or has a result.
     pub fn advance(&mut self) -> Step {
         while let Some((from, wait)) = self.open.last().cloned() {
             let node = match wait {
@@ -105,7 +105,7 @@ impl Search {
                 Some(None) => return Step::Done(None),
                 Some(Some(blocked)) => blocked,
             };
-            // The limiter has admitted this run, and its reply is in flight.
+            // A run that waits for a slot which it already holds is not blocked: the limiter's reply is in flight.
             let holds =
                 |wait: &Wait| matches!(wait, Wait::For(holder) if Some(holder) == from.as_ref());
             if matches!(node, Node::Limiter(..)) && blocked.waits.iter().any(holds) {
@@ -127,7 +127,7 @@ impl Search {
 
     /// Returns the next node that may have received a call from `caller`.
     fn next_candidate(&mut self, caller: Option<&Node>) -> Step {
-        // A call and the run that it starts belong to one story. Most other runs in a queue are bystanders.
+        // Try queued runs from the caller's story first, because a call and the run that it starts share a story.
         let story = caller.and_then(|caller| self.read.get(caller)?.as_ref()?.story);
         while self.reads_left > 0 {
             let related = story.and_then(|story| self.queued.get_mut(&story)?.pop());

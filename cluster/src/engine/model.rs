@@ -10,7 +10,7 @@ use super::{Context, Effect, End, Engine, Input, Program, Run, Target, TurnResul
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord};
 
-/// One step of a model worker.
+/// An instruction for a model worker, the scriptless stand-in for a worker in tests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Do {
     /// Routes the message to the instance with this key, for keyed workers.
@@ -21,7 +21,7 @@ pub enum Do {
     Send(String, Option<String>, Vec<Do>),
     /// Sends to the outbox.
     Emit(Vec<Do>),
-    /// Sends to the sender of this message.
+    /// Sends these instructions back to the sender of the current message.
     Reply(Vec<Do>),
     /// Spawns a child of the same worker, optionally watched, and sends it a message.
     Spawn(bool, Vec<Do>),
@@ -41,7 +41,7 @@ pub enum Do {
     KillSelf,
     /// Uses this many instructions.
     Work(u64),
-    /// Throws a script error before this time, in milliseconds.
+    /// Throws a script error if the current time is before this time, in milliseconds.
     TrapBefore(u64),
 }
 
@@ -70,7 +70,7 @@ pub struct ModelWorker {
     pub daemon: bool,
     /// See [`WorkerFacts`].
     pub keyed: bool,
-    /// The number of consecutive failures that it survives.
+    /// The number of consecutive failures after which the worker still restarts.
     pub restarts: u32,
     /// See [`WorkerFacts`].
     pub idle_ms: Option<u64>,

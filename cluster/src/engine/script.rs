@@ -30,7 +30,7 @@ struct Script(Arc<vm::Program>);
 struct ScriptRun {
     program: Arc<vm::Program>,
     worker: vm::Worker,
-    /// The outermost state of a worker with labels, if the last turn exited its block.
+    /// The last value of the outermost `withState` block if the last turn left it, kept to compute labels.
     exited_state: Option<vm::Data>,
 }
 
@@ -44,7 +44,7 @@ impl ScriptRun {
     }
 }
 
-/// Returns limits that reject nothing. Logged data passed the limits of its time, and later limits must not reject it.
+/// Returns limits that reject nothing. Logged data was checked when written, and must load even if limits were lowered.
 fn no_limits() -> Limits {
     Limits {
         value_bytes: u32::MAX,

@@ -22,7 +22,7 @@ pub struct Applied {
 /// An action for the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Send parcels of a channel. Earlier actions covered the parcels before `first`.
+    /// Send a batch of parcels (messages between shards) to another shard. Earlier actions sent those before `first`.
     Send(ChannelBatch),
     /// Propose `TimerFired` at this time. Replaces the previous timer.
     Timer {
@@ -37,13 +37,13 @@ pub enum Action {
     AbandonRequest(MessageId),
     /// Propose `Continue`.
     Continue,
-    /// Publish the output of a root instance.
+    /// Publish a value that a root instance (one without a parent) emitted to its output.
     Output(OutputEvent),
     /// Notify the clients that wait for a turn, and export its span.
     Turn(TurnEvent),
     /// Export the span of a message that caused no turn.
     Settled(SettledEvent),
-    /// Export the root span of a story that did not enter through a gateway.
+    /// Export the root span of a story (a tree of messages) that no client request started.
     StoryStarted(Stamp),
     /// Notify the clients that wait for the end of a run.
     RunEnded(RunEnded),
@@ -62,7 +62,7 @@ pub enum Action {
     Missed {
         /// The first run that was not started.
         first: Address,
-        /// The last one.
+        /// The last run that was not started.
         last: Address,
         /// The number of missed times.
         count: u64,
@@ -74,13 +74,13 @@ pub enum Action {
 pub struct ChannelBatch {
     /// The receiving shard.
     pub target: ShardId,
-    /// Its incarnation.
+    /// The incarnation (recovery generation) of the receiving shard.
     pub target_incarnation: Incarnation,
     /// The number of the first parcel.
     pub first: u64,
     /// The encoded parcels. `query::channel` can read them again from the state.
     pub parcels: Vec<Bytes>,
-    /// The sender's last backup cut; 0 before the first. The target makes this cut before it accepts the parcels.
+    /// The number of the sender's last backup cut, or 0. The target makes the same cut before it accepts the parcels.
     pub cut: u64,
 }
 
@@ -108,9 +108,9 @@ pub struct OutputEvent {
     pub instance: Address,
     /// The run.
     pub run: RunId,
-    /// Its number in the output of the instance, from 1, without gaps.
+    /// The value's sequence number in the instance's output, from 1, without gaps.
     pub number: u64,
-    /// Its stamp.
+    /// The id, cause and time of the message that carried the value.
     pub stamp: Stamp,
     /// The value.
     pub body: Body,
@@ -125,11 +125,11 @@ pub struct TurnEvent {
     pub run: RunId,
     /// The step of the instance.
     pub step: u64,
-    /// The stamp of the input.
+    /// The id, cause and time of the turn's input.
     pub stamp: Stamp,
-    /// How it ended.
+    /// How the turn ended.
     pub outcome: TurnOutcome,
-    /// Whether its message became a dead letter.
+    /// Whether the turn's input message became a dead letter.
     pub is_dead_letter: bool,
     /// Instructions executed.
     pub instructions: u64,
@@ -141,7 +141,7 @@ pub struct TurnEvent {
 /// letter. It gets a span of its own, as a turn does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettledEvent {
-    /// Its stamp.
+    /// The message's id, cause and time.
     pub stamp: Stamp,
     /// The recipient.
     pub to: Address,

@@ -15,7 +15,7 @@ use crate::store::StateRead;
 /// The logged result of comparing one checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// The unit of the checkpoint: the index of its entry, plus one.
+    /// The checkpoint's position in the state store: the log index of its entry, plus one.
     pub unit: u64,
     /// The majority's hash. `None` if no majority is possible, which stops the shard.
     pub hash: Option<StateHash>,
@@ -23,16 +23,16 @@ pub struct Verdict {
     pub reported: Vec<(NodeId, StateHash)>,
 }
 
-/// A shard's last verdict, chained to all earlier ones. Part of the shard's state.
+/// The result of a shard's last comparison of replica hashes, with a hash chain over all earlier results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Agreement {
     /// The number of verdicts.
     pub count: u64,
-    /// The unit of the last verdict.
+    /// The position ([`Verdict::unit`]) of the last checkpoint that was compared.
     pub unit: u64,
-    /// The majority's hash at that unit; `None` before the first verdict, or without a majority.
+    /// The majority's hash at that checkpoint; `None` before the first verdict, or without a majority.
     pub hash: Option<StateHash>,
-    /// The hashes that replicas reported for that unit.
+    /// The hashes that replicas reported for that checkpoint.
     pub reported: Vec<(NodeId, StateHash)>,
     /// A hash chain over all verdicts, which reveals a change to any of them.
     pub chain: [u8; 32],
@@ -110,7 +110,7 @@ pub fn decide(
     let awaited = voters.iter().filter(is_awaited).count();
     match count + awaited < majority && votes.len() > 1 {
         true => Decision::Impossible,
-        // Missing reports alone are not a disagreement.
+        // Stay undecided while a majority is possible, or while all replicas that reported agree.
         false => Decision::Open,
     }
 }

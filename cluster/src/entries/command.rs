@@ -34,9 +34,9 @@ pub enum Command {
     EffectDone(EffectDone),
     /// Report that the target of a channel has committed its parcels.
     ChannelAcked(ChannelAcked),
-    /// Store a program, so that names can be assigned to it.
+    /// Store a program, so that a later `Activate` can deploy workers from it.
     Install(Install),
-    /// Assign names to installed programs, and remove names.
+    /// Deploy worker names from installed programs, and undeploy other names.
     Activate(Activate),
     /// Change the limits.
     Configure(Box<ShardLimits>),
@@ -54,7 +54,7 @@ pub enum Command {
     Read(ReadRequest),
     /// Prune history to free disk space.
     Prune(Prune),
-    /// Start a new incarnation from this replica's state.
+    /// Start a new incarnation (recovery generation) of the shard from this replica's state.
     BeginIncarnation(Incarnation),
     /// Learn that another shard started a new incarnation.
     Handshake(Handshake),
@@ -84,7 +84,7 @@ pub enum Command {
     Schedule(ScheduleRequest),
     /// Retry, answer or fail an open service call.
     Call(CallRequest),
-    /// Enable fair scheduling: each command runs jobs for this many instructions and defers the rest to lanes.
+    /// Enable fair scheduling: each command runs jobs for this many instructions, then queues the rest per worker.
     Share(u64),
     /// Run a bounded part of background work.
     Slice(Slice),
@@ -94,10 +94,10 @@ pub enum Command {
     Quota(QuotaChange),
 }
 
-/// Background work with a budget, which the leader derives from measured apply time.
+/// Background work with an instruction budget, which the leader derives from the time that entries take to apply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slice {
-    /// The budget. The leader's proposer overwrites it.
+    /// The instruction budget. The leader overwrites it when it proposes the command.
     pub instructions: u64,
     /// The work.
     pub work: Work,
@@ -112,7 +112,7 @@ pub enum Work {
     Migrate(Migrate),
     /// As [`Command::Prune`].
     Prune(Prune),
-    /// Pause, resume, cancel or kill instances of one name.
+    /// Pause, resume, cancel or kill the next page of one worker's instances.
     Sweep(Box<Sweep>),
 }
 
@@ -161,13 +161,13 @@ pub struct Idempotency {
 pub struct GatewayHeader {
     /// The request's identity at its gateway.
     pub origin: GatewaySequence,
-    /// Its stamp: `MessageId::root` of the origin.
+    /// The request's id, cause and time. The id is `MessageId::root` of `origin`.
     pub stamp: Stamp,
     /// The client's idempotency key, if any.
     pub idempotency: Option<Idempotency>,
 }
 
-/// A message for an instance, sent to its shard, or for a bare name, sent to the name's home shard.
+/// A client's message. It is proposed to the instance's shard or, without a key, to the shard of the worker name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SendRequest {
     /// The gateway header.
@@ -189,7 +189,7 @@ pub struct StartRequest {
     pub to: Address,
     /// The run's configuration; `None` means `undefined`.
     pub config: Option<Body>,
-    /// Its first message.
+    /// The first message for the new run, if any.
     pub message: Option<Body>,
 }
 
@@ -250,7 +250,7 @@ pub struct ScheduleRequest {
 /// An operator's action on a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScheduleAction {
-    /// Stop starting runs.
+    /// Stop starting scheduled runs.
     Pause,
     /// Start runs again from the next scheduled time.
     Resume,
@@ -259,7 +259,7 @@ pub enum ScheduleAction {
     Run(Vec<u64>),
 }
 
-/// A request to compute a reactive function and keep it current for a while, sent to the shard of its instance.
+/// A request to compute a reactive function and keep its result up to date for `unread_ms`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadRequest {
     /// The gateway header.
@@ -322,13 +322,13 @@ pub enum EffectResult {
 pub struct ChannelAcked {
     /// The receiving shard.
     pub target: ShardId,
-    /// Its incarnation.
+    /// The incarnation (recovery generation) of the receiving shard.
     pub target_incarnation: Incarnation,
-    /// The number of the last parcel that it has committed.
+    /// The number of the last parcel that the receiving shard has committed.
     pub through: u64,
 }
 
-/// The announcement of a shard's new incarnation to a shard that may know an earlier one.
+/// A message by which a recovered shard announces its new incarnation to another shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Handshake {
     /// The announcing shard.
@@ -337,7 +337,7 @@ pub struct Handshake {
     pub incarnation: Incarnation,
     /// The expected incarnation of the other shard.
     pub target_incarnation: Incarnation,
-    /// The source's positions in the channels from the other shard, for all incarnations of both.
+    /// The last parcel that the announcing shard accepted from the other shard, for each pair of their incarnations.
     pub positions: Vec<ChannelPosition>,
 }
 
@@ -348,20 +348,20 @@ pub struct Install {
     pub program: Bytes,
 }
 
-/// Changes of names in one namespace.
+/// The workers to deploy and undeploy in one namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activate {
     /// The namespace.
     pub namespace: Namespace,
     /// The cluster-wide activation number. An activation older than the last applied one is ignored.
     pub version: u64,
-    /// Names, each with the program that now serves it.
+    /// The worker names to deploy, each with its new program.
     pub names: Vec<(String, ProgramId)>,
     /// Names to undeploy.
     pub removed: Vec<String>,
 }
 
-/// One page of a migration of a name's running instances. Repeating the command migrates the remaining ones.
+/// A request to migrate one page of a worker's running instances. Further commands migrate the remaining pages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Migrate {
     /// The name, without a key.

@@ -6,7 +6,7 @@
 use crate::entries::command::Command;
 use crate::entries::outcome::Outcome;
 
-/// Returns the commands for another shard's log: the sender's last cut, if any, followed by `command`.
+/// Returns the commands to propose to another shard: the sender's last backup cut, if any, followed by `command`.
 #[must_use]
 pub fn marked(cut: u64, command: Command) -> Vec<Command> {
     match cut {

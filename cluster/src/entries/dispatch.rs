@@ -1,6 +1,6 @@
 //! Service requests as the leader sends them, and their results as the log records them.
 //!
-//! One table, [`may_pass`], defines the retryable statuses for both services and HTTP.
+//! [`is_retryable`] defines the retryable status codes for both services and HTTP.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
@@ -27,13 +27,13 @@ pub struct Dispatch {
     pub key: StepKey,
     /// The attempt number, from 1.
     pub attempt: u32,
-    /// Whether the step may have been sent before.
+    /// Whether the service may already have received a request with this idempotency key.
     pub may_repeat: bool,
     /// The maximum number of attempts; `None` to retry until the request expires.
     pub attempts: Option<u32>,
     /// The expiry time, in milliseconds of shard time.
     pub until_ms: u64,
-    /// When the call times out, if it has a `timeout`, in milliseconds of shard time. It is not sent after that.
+    /// The call's `timeout` as a deadline, in milliseconds of shard time. The request is not sent after it.
     pub deadline_ms: Option<u64>,
     /// The token that authorizes a later reply through a webhook.
     pub token: Option<[u8; 32]>,
@@ -42,11 +42,11 @@ pub struct Dispatch {
 /// An operator's action on an open call. Variants may only be appended, because they are logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallAction {
-    /// Send its request again now.
+    /// Send the call's request again now.
     Retry,
-    /// End it with this reply.
+    /// End the call with this reply.
     Answer(Body),
-    /// End it with a final error that has this message.
+    /// End the call with a non-retryable error that has this message.
     Fail(String),
 }
 

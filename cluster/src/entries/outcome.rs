@@ -13,7 +13,7 @@ pub enum Outcome {
     Accepted(Receipt),
     /// The command was rejected and had no effect.
     Rejected(Rejection),
-    /// The reply to `Deliver` from a shard without a cut: the next parcel number that the channel expects.
+    /// The reply to `Deliver` from a shard that has made no backup cut: the next parcel number that it expects.
     ChannelExpects(u64),
     /// The command was applied and has no result.
     Done,
@@ -23,9 +23,9 @@ pub enum Outcome {
     Pruned(Pruned),
     /// The reply to `Handshake`.
     HandshakeAck(HandshakeAck),
-    /// The reply to `Cut`: the number of this shard's last cut.
+    /// The reply to `Cut`: the number of this shard's last backup cut.
     Cut(u64),
-    /// As `ChannelExpects`, from a shard that has made a cut.
+    /// Like `ChannelExpects`, but from a shard that has made a backup cut.
     ChannelExpectsInCut {
         /// The next parcel number that the channel expects.
         next: u64,
@@ -43,13 +43,13 @@ pub enum Outcome {
 /// The result of one step of an operation on all instances of a worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Controlled {
-    /// The shard's hybrid time: nothing that it has sent or accepted is later.
+    /// The shard's hybrid logical time, an upper bound for the times of all messages that it has sent or accepted.
     pub time: HybridTime,
     /// Deferred jobs of the worker in this shard.
     pub queued: u64,
     /// Instances that the step changed.
     pub instances: u64,
-    /// The last instance that a sweep visited; `None` if it is complete.
+    /// The last instance that a `Sweep` visited, as the cursor for the next page; `None` after the last page.
     pub next: Option<Address>,
 }
 
@@ -78,31 +78,31 @@ pub struct Pruned {
 pub struct Receipt {
     /// The id of the message, start or kill.
     pub message: MessageId,
-    /// The instance that it reached or was forwarded to; `None` for an external service.
+    /// The instance that the request reached or was forwarded to; `None` for an external service.
     pub instance: Option<Address>,
-    /// Its progress within this command.
+    /// How far the request got while its command was applied.
     pub progress: Progress,
-    /// Whether it was accepted before, under the same gateway sequence number or idempotency key.
+    /// Whether the request was accepted before, under the same gateway sequence number or idempotency key.
     pub duplicate: bool,
 }
 
-/// The progress of a gateway request within its command.
+/// How far a client's request got while its command was applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Progress {
-    /// It is in the run queue, a mailbox, or the queue of an external service.
+    /// The request is in the run queue, a mailbox, or the queue of an external service.
     Queued,
-    /// It was forwarded to the shard of [`Receipt::instance`].
+    /// The request was forwarded to the shard of [`Receipt::instance`].
     Forwarded,
-    /// Its turn ran.
+    /// The instance processed the request in a turn.
     Applied {
         /// The run.
         run: RunId,
         /// The step of the instance.
         step: u64,
     },
-    /// It became a dead letter.
+    /// The request became a dead letter.
     DeadLetter {
-        /// Its number in this shard.
+        /// The dead letter's number in this shard.
         number: u64,
         /// The error code.
         code: String,
@@ -156,12 +156,12 @@ pub enum PruneFrom {
     Running(Bytes),
 }
 
-/// The position of a channel at its target.
+/// How far the receiving shard has read a channel (the ordered stream of parcels from another shard).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelPosition {
-    /// The incarnation of its source.
+    /// The incarnation of the sending shard.
     pub incarnation: Incarnation,
-    /// The incarnation of its target.
+    /// The incarnation of the receiving shard.
     pub target_incarnation: Incarnation,
     /// The number of the last accepted parcel.
     pub through: u64,
@@ -172,10 +172,10 @@ pub struct ChannelPosition {
 pub struct HandshakeAck {
     /// The replying shard.
     pub target: ShardId,
-    /// Its incarnation.
+    /// The incarnation of the replying shard.
     pub target_incarnation: Incarnation,
-    /// Its positions in the channels from the announcing shard. It accepts nothing more from earlier incarnations.
+    /// The last parcels accepted from the announcing shard. No more are accepted from its earlier incarnations.
     pub positions: Vec<ChannelPosition>,
-    /// The number of its parcels that the lost incarnation acknowledged and the new one does not have.
+    /// The number of the replying shard's parcels that were acknowledged, but then lost in the other shard's recovery.
     pub lost: u64,
 }

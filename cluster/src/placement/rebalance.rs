@@ -9,12 +9,12 @@ use transport::{NodeId, ShardId};
 
 use super::{Health, Move, Placement, PlacementReason, Planner, ShardView, View};
 
-/// The maximum number of exchanges, which no real cluster reaches.
+/// The maximum number of moves or swaps in one rebalance. It is a safeguard that no real cluster reaches.
 const EXCHANGES_MAX: usize = 256;
 
 /// Exchanging replicas copies state, so it must save at least the mean node load divided by this number.
 const REPLICAS_GAIN: u64 = 4;
-/// The same divisor for leadership, which is cheaper to transfer.
+/// Transferring leadership is cheaper, so it need only save the mean node load divided by this number.
 const LEADERS_GAIN: u64 = 10;
 
 /// The load of each shard, in any unit.
@@ -77,7 +77,7 @@ fn balance_leaders_by_count(goal: &mut View) {
 
 fn exchange_replicas(goal: &mut View, loads: &Loads) {
     let nodes: Vec<NodeId> = alive(goal).collect();
-    // The planner repairs a degraded shard first.
+    // Skip degraded shards, because the planner must repair them first.
     let is_intact = |shard: &ShardView| {
         shard.fenced.is_empty() && shard.replicas.iter().all(|node| nodes.contains(node))
     };
@@ -132,8 +132,8 @@ fn exchange_leaders(goal: &mut View, loads: &Loads) {
 /// One move or a swap, as shard index, source node and target node.
 type Exchange = Vec<(usize, NodeId, NodeId)>;
 
-/// Finds the best exchange between the most loaded node and the least loaded one that gains enough. `held` lists the
-/// current assignments.
+/// Finds the best move or swap between the most loaded node and the least loaded node for which it saves at least the
+/// mean load divided by `gain`. `held` lists the current assignments as shard index and node.
 fn best(
     view: &View,
     nodes: &[NodeId],

@@ -23,7 +23,7 @@ pub struct Placement {
 pub enum PlacementReason {
     /// An operator chose the leader. It stays until the next rebalance, even if leaders are unbalanced.
     Transfer,
-    /// A rebalance. The request is dropped once it is met, because its counts are balanced.
+    /// A rebalance chose the placement. The request is dropped once met, because the planner keeps balanced counts.
     Rebalance,
 }
 

@@ -2,7 +2,6 @@
 
 use super::*;
 
-/// Returns the moves without their reasons.
 fn next_moves(view: &View, limit: usize) -> Vec<Move> {
     let moves = super::next_moves(view, limit);
     moves.into_iter().map(|(step, _)| step).collect()

@@ -40,14 +40,14 @@ pub fn is_wanted(
     call: &CallId,
     request: MessageId,
 ) -> Result<bool, QueryError> {
-    // The mark is read first: the entry that removes it also removes the request, and may be applied between the reads.
+    // Read the withdrawal marker first: one entry removes both it and the request, possibly between these reads.
     Ok(
         !is_withdrawn(reader, call)?
             && read(reader, &keys::request_of_call(call))? == Some(request),
     )
 }
 
-/// Returns whether the withdrawal of a call is in the run queue.
+/// Returns whether the caller has abandoned the call, and the job that removes its request is still queued.
 pub(crate) fn is_withdrawn(reader: &dyn StateRead, call: &CallId) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::call_withdrawn(call))?.is_some())
 }

@@ -8,12 +8,12 @@ use crate::limits::{CHANNEL_BATCH_PARCELS, PAGE_ROWS_MAX};
 use crate::record::OutboundRecord;
 use crate::store::StateRead;
 
-/// The position of a channel at its source.
+/// The sender's position in a channel, the ordered stream of parcels from one shard to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChannelHead {
     /// The receiving shard.
     pub target: ShardId,
-    /// Its incarnation.
+    /// The incarnation (recovery generation) of the receiving shard.
     pub target_incarnation: Incarnation,
     /// The number of the next parcel, from 1.
     pub next: u64,
@@ -108,7 +108,7 @@ pub fn channel(
         target_incarnation,
         first: number,
         parcels,
-        // Read after the parcels, so that none of them follows a later cut.
+        // Read the backup cut after the parcels, so that it is at least as recent as all of them.
         cut: last_cut(reader)?,
     }))
 }

@@ -11,7 +11,7 @@ pub struct HistorySize {
     pub bytes: u64,
     /// The number of steps pruned early to free space.
     pub pruned_steps: u64,
-    /// The number of message records outside history.
+    /// The number of records of messages that are not history steps.
     pub message_records: u64,
 }
 

@@ -31,7 +31,7 @@ pub fn instance_counts(
     read.collect::<Result<_, _>>().map(Some)
 }
 
-/// Returns one page of the names that have mailbox messages, with their numbers.
+/// Returns one page of the workers that have messages in their mailboxes, each with its message count.
 pub fn backlog(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
     let prefix = keys::backlogs();
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;

@@ -29,7 +29,7 @@ pub struct InstanceView {
     pub program: ProgramId,
     /// The worker within the program.
     pub worker: String,
-    /// The encoded run; [`super::open_states`] decodes its states.
+    /// The encoded run; [`super::open_states`] extracts its `withState` values.
     pub snapshot: Option<Bytes>,
     /// The number of messages in its mailbox.
     pub mailbox: u64,
@@ -43,7 +43,7 @@ pub struct InstanceView {
     pub started_ms: u64,
     /// When its run ended.
     pub ended_ms: Option<u64>,
-    /// The value of `complete`.
+    /// The value that the run passed to `complete`.
     pub result: Option<Body>,
     /// Its last error, if it has failed or is backing off.
     pub error: Option<Failure>,
@@ -129,8 +129,8 @@ pub fn history(
         .collect()
 }
 
-/// Returns the last frame at or before step `at`, with its step. Returns `None` if none is retained, or the history
-/// predates frames.
+/// Returns the last frame (snapshot in history) at or before step `at`, with its step number. Returns `None` if no
+/// frame is retained, or if the history was written by a version without frames.
 pub fn frame(
     reader: &dyn StateRead,
     address: &Address,
@@ -150,8 +150,8 @@ pub fn frame(
     Ok(None)
 }
 
-/// Returns the frame from before a migration out of `program`, if that migration was the instance's last step and
-/// converted a state.
+/// Returns the snapshot taken before the instance migrated away from `program`, provided that the migration was the
+/// instance's last step and converted a state.
 pub fn unconverted(
     reader: &dyn StateRead,
     address: &Address,
@@ -163,7 +163,7 @@ pub fn unconverted(
     }
 }
 
-/// Returns the frame from before the run's last step, if that step migrated it out of `program`.
+/// Returns the snapshot from before the run's last step, if that step migrated the run away from `program`.
 pub(crate) fn frame_before(
     reader: &dyn StateRead,
     record: &InstanceRecord,

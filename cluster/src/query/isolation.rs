@@ -19,10 +19,10 @@ const MEASURED_ROWS: usize = 256;
 /// Ranges that one call of [`stored_bytes`] reads.
 const MEASURED_RANGES: usize = 128;
 
-/// The queued work of one name in one shard.
+/// The queued work of one worker in one shard.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Backlog {
-    /// Its deferred jobs.
+    /// The worker's queue of jobs that fair scheduling deferred.
     pub lane: Option<LaneRecord>,
     /// Messages in the mailboxes of its instances.
     pub mailbox: u64,
@@ -33,9 +33,9 @@ pub struct Backlog {
 /// The usage of a namespace in one shard that is known without a scan.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Usage {
-    /// Its quota, if it has one.
+    /// The namespace's quota, if it has one.
     pub record: Option<QuotaRecord>,
-    /// Its running instances.
+    /// The number of running instances in the namespace.
     pub instances: u64,
     /// Whether a worker that is not paused has deferred jobs.
     pub has_backlog: bool,
@@ -84,7 +84,7 @@ fn lanes(
     Ok(lanes.filter_map(|(name, lane)| Some((name?, lane))))
 }
 
-/// Returns the budget of a command under fair scheduling, or `None` if that is disabled.
+/// Returns the instruction budget of a command under fair scheduling, or `None` if fair scheduling is disabled.
 pub fn share(reader: &dyn StateRead) -> Result<Option<u64>, QueryError> {
     let bytes = reader.get(&keys::SHARE)?;
     bytes.map(|bytes| decode(&keys::SHARE, &bytes)).transpose()
@@ -179,7 +179,7 @@ pub fn stored_bytes(
 
 /// Reads the next rows of an instance's data from a key; empty if there are no more.
 fn next_data(reader: &dyn StateRead, slot: u64, from: &[u8]) -> Result<Vec<Pair>, QueryError> {
-    // Visit the families in key order, so that one key can serve as the cursor.
+    // Visit the kinds of records in key order, so that a single key can serve as the cursor.
     for key in [keys::frame, keys::mailbox, keys::history, keys::output] {
         let (first, end) = (key(slot, 0), key(slot, u64::MAX));
         if from < end.as_slice() {

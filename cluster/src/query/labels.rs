@@ -8,7 +8,7 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::record::LabelsRecord;
 use crate::store::{StateRead, prefix_end, successor};
 
-/// A name and its value.
+/// A label's name and value.
 pub type Label = (String, String);
 
 /// Instances, and the cursor for the next page.

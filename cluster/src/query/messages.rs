@@ -55,7 +55,7 @@ pub fn story(
     let limit = limit.min(PAGE_ROWS_MAX);
     let follows = |input: &TurnInput| !matches!(input, TurnInput::Migrated { .. });
     let mut records = Vec::with_capacity(limit);
-    // Replace omitted records, so that a short page is always the last one.
+    // Keep scanning to make up for omitted records, so that only the last page is shorter than `limit`.
     while records.len() < limit {
         let page = reader.scan(&from, until.as_deref(), limit - records.len())?;
         let Some((last, _)) = page.last() else {
@@ -69,7 +69,7 @@ pub fn story(
     Ok(records)
 }
 
-/// Completes a stored message from history. Returns `None` if its step was pruned or `is_wanted` rejects its input.
+/// Expands a stored message reference from history. Returns `None` if the step was pruned or `is_wanted` rejects it.
 fn complete(
     reader: &dyn StateRead,
     stored: StoredMessage,

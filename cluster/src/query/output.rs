@@ -13,7 +13,7 @@ use crate::store::StateRead;
 pub struct OutputItem {
     /// Its number, from 1.
     pub number: u64,
-    /// Run, stamp, time, body.
+    /// The value, with the run that emitted it and the time.
     pub record: OutputRecord,
 }
 

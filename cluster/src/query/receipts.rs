@@ -48,12 +48,12 @@ pub(crate) fn lookup(
     Ok(Some(record.outcome))
 }
 
-/// Returns the receipt scope of a step that is answered through a webhook.
+/// Returns the idempotency key hash under which the request of a step that awaits a webhook is recorded.
 pub(crate) fn scope_of_step(step: StepKey) -> [u8; 32] {
     blake3::derive_key("troupe: the request of a step", &step.0)
 }
 
-/// Returns the last request of a step that is answered through a webhook.
+/// Returns the id of the last request sent by a step whose reply arrives through a webhook.
 pub fn request_of_step(
     store: &dyn StateRead,
     step: StepKey,
@@ -61,7 +61,7 @@ pub fn request_of_step(
     message(store, &scope_of_step(step), [0; 32])
 }
 
-/// Returns the message stored under a scope with this digest.
+/// Returns the message id in the receipt stored under `scope`, if the receipt's digest matches.
 pub(crate) fn message(
     store: &dyn StateRead,
     scope: &[u8; 32],

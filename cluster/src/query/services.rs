@@ -7,7 +7,7 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::record::DispatcherRecord;
 use crate::store::{StateRead, prefix_end};
 
-/// Returns the services that have open requests in this shard, with their numbers, including requests in flight.
+/// Returns each service that has open requests in this shard with their count, including requests in flight.
 pub fn requests_waiting(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
     let prefix = [keys::DISPATCHER];
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;

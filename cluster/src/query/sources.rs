@@ -8,13 +8,13 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::record::WatchedRecord;
 use crate::store::{StateRead, successor};
 
-/// Returns each subscribed part once, in store order.
+/// Returns each state or result that has subscribers, once, in key order.
 pub fn sources(reader: &dyn StateRead) -> Result<Vec<(Address, Part)>, QueryError> {
     let (mut from, mut sources) = (vec![keys::WATCHED], Vec::new());
     loop {
         let page = reader.scan(&from, Some(&[keys::WATCHED + 1]), PAGE_ROWS_MAX)?;
         for (key, bytes) in &page {
-            // Record 0 describes the part; the following records are its readers.
+            // Record 0 describes the subscribed state or result; the following records are its subscribers.
             if number_of(key)? == 0 {
                 let watched: WatchedRecord = decode(key, bytes)?;
                 sources.push((watched.source, watched.part));

@@ -10,17 +10,17 @@ use super::InstanceStatus;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(u8)]
 pub enum DisplayStatus {
-    /// It is running and waits for input.
+    /// The run is waiting for input.
     Waiting = 1,
-    /// It is paused.
+    /// The instance is paused.
     Paused = 2,
-    /// It failed and restarts after a backoff.
+    /// The run failed and restarts after a backoff.
     BackingOff = 3,
     /// Its run completed.
     Completed = 4,
-    /// It failed, and no restart applies.
+    /// The run failed and will not restart.
     Failed = 5,
-    /// It was killed or cancelled.
+    /// The run was killed or cancelled.
     Killed = 6,
 }
 
@@ -112,7 +112,7 @@ impl InstanceCounts {
 /// The progress of counting a shard's existing instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum CountProgress {
-    /// None are counted, because the semantics version predates counting.
+    /// No instances are counted, because the active semantics version predates instance counts.
     #[default]
     None,
     /// The instances before this key are counted.

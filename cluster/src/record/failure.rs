@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The file of the stack line that carries the value.
+/// The file name that marks a stack line as holding the failure's value instead of a source location.
 const VALUE_MARK: &str = "\0value";
 
 /// One line of a script's stack.

@@ -5,12 +5,12 @@ use transport::{Address, HybridTime, MessageId};
 
 use crate::message::ProgramId;
 
-/// The deferred jobs of one name, in order. The jobs themselves are stored under keys of their own.
+/// A lane: the FIFO queue of one worker's or service's deferred jobs. The jobs are stored under separate keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LaneRecord {
-    /// Part of the keys of its jobs; never reused.
+    /// The lane's id, which is part of the keys of its jobs and is never reused.
     pub id: u64,
-    /// The lane with the lowest ticket runs next.
+    /// The lane's position in the round-robin order: the lane with the lowest ticket runs next.
     pub ticket: u64,
     /// Number of the oldest job.
     pub first: u64,
@@ -20,11 +20,11 @@ pub struct LaneRecord {
     pub drain_until: u64,
     /// Encoded size of its jobs.
     pub bytes: u64,
-    /// Shard time since which it has not been empty, in milliseconds.
+    /// When the lane last became non-empty, in milliseconds of shard time.
     pub since_ms: u64,
-    /// Whether its last turn was too long to share an entry with other workers.
+    /// Whether the lane's last turn was too long to share a log entry with the turns of other workers.
     pub has_long_turns: bool,
-    /// Whether any of its jobs was for a worker. Quotas do not hold the lanes of services.
+    /// Whether any job in the lane was for a worker. Quotas never block the lanes of services.
     pub is_worker: bool,
     /// The instance that sent the newest message or called the newest child.
     pub sender: Option<Address>,
@@ -45,7 +45,7 @@ impl LaneRecord {
 /// The operator controls for all instances of a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlRecord {
-    /// Whether its jobs wait in its lane.
+    /// Whether the worker is paused, so that its jobs stay queued.
     pub is_paused: bool,
     /// The last kill or cancel, and whether instances undo their sagas first.
     pub stop: Option<Fence<bool>>,
@@ -56,9 +56,9 @@ pub struct ControlRecord {
 /// A rule for all messages and starts created up to a hybrid time, including those still in transit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence<T> {
-    /// The operation that set it.
+    /// The id of the operation that set the fence.
     pub operation: MessageId,
-    /// The last time that it covers. While it is open this is the end of a lease, in the future.
+    /// The latest creation time that the fence covers. While the fence is open, this is a lease expiry in the future.
     pub until: HybridTime,
     /// Whether the operation has yet to report its end.
     pub is_open: bool,
@@ -95,7 +95,7 @@ pub struct Allowance {
 pub struct QuotaRecord {
     /// The limits.
     pub quota: Quota,
-    /// The last report on the other shards.
+    /// The last reported usage of the namespace in the other shards.
     pub allowance: Allowance,
     /// Bytes of history and deferred jobs written since the quota was set. It only grows.
     pub written_bytes: u64,
@@ -103,7 +103,7 @@ pub struct QuotaRecord {
     second: u64,
     /// Turns in that second.
     turns: u64,
-    /// Turns in the second before it.
+    /// The number of turns in the second before `second`.
     earlier_turns: u64,
 }
 
@@ -138,7 +138,7 @@ impl QuotaRecord {
         self.turns_max().is_some_and(|max| turns >= max)
     }
 
-    /// Returns the last total of all shards plus the bytes that this shard has written since.
+    /// Estimates the namespace's stored bytes: the last total of all shards, plus this shard's writes since then.
     #[must_use]
     pub fn stored_bytes(&self) -> u64 {
         let reported = self.allowance.written_bytes;

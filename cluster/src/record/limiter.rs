@@ -7,7 +7,7 @@ use vm::{CallId, Data};
 use crate::address::group_of;
 use crate::message::Body;
 
-/// Entries of [`RecentStarts`] that are exact. Beyond them, starts within this fraction of the window share an entry.
+/// The number of exact entries in [`RecentStarts`]. Beyond it, starts share entries of 1/128 of the window each.
 const EXACT_STARTS: usize = 128;
 
 /// The limits on concurrent runs and on the start rate.
@@ -28,13 +28,13 @@ pub(crate) struct Limiter {
     pub(crate) holders: Vec<(ShardId, [u8; 16])>,
     /// The queue number of the next waiting run.
     pub(crate) next: u64,
-    /// The time of the oldest start in the window, followed by the number of starts in it.
+    /// The time of the oldest start in the rate limit's window. `started` is the number of starts in the window.
     pub(crate) since_ms: u64,
     pub(crate) started: u32,
-    /// The times of these starts. They are stored in a record of their own.
+    /// The times of the starts in the window, which are stored in a separate record.
     #[serde(skip)]
     pub(crate) recent: RecentStarts,
-    /// Whether the store may have that record.
+    /// Whether the store may contain a record for `recent`.
     #[serde(skip)]
     pub(crate) has_stored_starts: bool,
 }
@@ -103,14 +103,14 @@ impl Limiter {
 pub(crate) struct RecentStarts(Vec<(u64, u32)>);
 
 impl RecentStarts {
-    /// Takes over the count of a fixed window, as semantics version 3 left it.
+    /// Imports the start count that semantics version 3 stored for its fixed window.
     pub(crate) fn adopt(&mut self, limiter: &Limiter) {
         if self.0.is_empty() && limiter.started > 0 {
             self.0.push((limiter.since_ms, limiter.started));
         }
     }
 
-    /// Adds a start. Merged starts count from the latest of them, so the rate is never exceeded.
+    /// Records a start. Starts that share an entry all get the latest time, so the rate is never exceeded.
     pub(crate) fn add(&mut self, now_ms: u64, every_ms: u64) {
         let width_ms = match self.0.len() < EXACT_STARTS {
             true => 1,

@@ -20,7 +20,7 @@ pub struct ShardIdentity {
     pub shard_count: u32,
 }
 
-/// Shard state that has no key family of its own.
+/// The shard's identity, counters and hashes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Meta {
     pub identity: ShardIdentity,
@@ -31,12 +31,12 @@ pub(crate) struct Meta {
     pub runs: u64,
     /// The number of messages that the shard itself has generated.
     pub generated: u64,
-    /// The number of slots assigned to instances and services.
+    /// The number of slots (numeric ids used in store keys) assigned to instances and services.
     pub slots: u64,
     /// Number of the next job of the run queue.
     pub queue_next: u64,
     pub dead_letters: Span,
-    /// The message records outside history, in order of creation.
+    /// The sequence numbers of the records of messages that are not history steps.
     pub messages: Span,
     /// The approximate bytes of all retained history steps and their index entries.
     pub history_bytes: u64,
@@ -68,7 +68,7 @@ impl Meta {
         }
     }
 
-    /// Adds bytes to the chain.
+    /// Adds bytes to the hash chain.
     pub(crate) fn link(&mut self, tag: u8, bytes: &[u8]) {
         self.chain = linked(&self.chain, tag, bytes);
     }

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 /// Consecutive times of a schedule that started no run, for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissedTimes {
-    /// The first, in milliseconds since 1970.
+    /// The first missed time, in milliseconds since 1970.
     pub first_ms: u64,
-    /// The last.
+    /// The last missed time.
     pub last_ms: u64,
     /// The number of times. At most 10,000 are counted per outage.
     pub count: u64,

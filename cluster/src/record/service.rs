@@ -7,9 +7,9 @@ use crate::message::Message;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DispatcherRecord {
-    /// Its bare name.
+    /// The service's address, without a key.
     pub service: Address,
-    /// Its number in this shard.
+    /// The service's number in this shard, used in store keys.
     pub slot: u64,
     /// The next number in the request index.
     pub next: u64,

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::{ScriptRun, effect};
 use crate::engine::{Context, MigratedRun, Migration, Run};
 
-/// A migration plan and its target program.
 struct ScriptMigration {
     program: Arc<vm::Program>,
     plan: vm::migration::Plan,

@@ -6,12 +6,12 @@ use transport::{Address, HybridTime, MessageId, Namespace, Stamp};
 use crate::message::ProgramId;
 use crate::record::{Allowance, Quota};
 
-/// A change to the handling of queued work for some names. Every shard receives it, and it is idempotent.
+/// A change to how queued work for some workers is handled. It is sent to every shard, and is idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Control {
     /// The names, without keys.
     pub names: Vec<Address>,
-    /// The operation that this step belongs to.
+    /// The id of the operator's request, which all commands of the same operation share.
     pub operation: MessageId,
     /// The change.
     pub change: ControlChange,
@@ -20,22 +20,24 @@ pub struct Control {
 /// A step of an operation on all instances of a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlChange {
-    /// Hold all jobs.
+    /// Leave all of the worker's jobs queued instead of running them.
     Pause,
-    /// Release them.
+    /// Run the jobs that `Pause` held back.
     Resume,
-    /// Open or renew a fence that discards messages and starts.
+    /// Discard the worker's messages and starts, including those in transit, until `Close`. Repeating it renews the
+    /// lease.
     Stop {
         /// Whether instances undo their sagas, and therefore still receive messages.
         undoes: bool,
     },
-    /// Open a fence that redirects starts to this program.
+    /// Make starts of the worker, including those in transit, use this program until `Close`.
     Redirect(ProgramId),
-    /// Close the operation's fence at a time that no shard had passed when its part was done.
+    /// End `Stop` or `Redirect`. They then apply only to work created up to this time, by which all shards had
+    /// finished.
     Close(HybridTime),
 }
 
-/// An action on the next page of a name's instances.
+/// An operator's action, applied to the next page of a worker's instances in one shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
     /// The name, without a key.
@@ -44,23 +46,23 @@ pub struct Sweep {
     pub stamp: Stamp,
     /// The action for each instance.
     pub action: WorkerAction,
-    /// Only instances after this one.
+    /// The pagination cursor: only instances after this address are affected.
     pub after: Option<Address>,
 }
 
 /// An operator's action on all instances of a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WorkerAction {
-    /// Pause them.
+    /// Pause the instances.
     Pause,
-    /// Resume them.
+    /// Resume the instances.
     Resume,
-    /// End them after they have undone their sagas.
+    /// End the instances after they have undone their sagas.
     Cancel {
-        /// Kill those that have not ended after this many milliseconds.
+        /// Kill instances that have not ended after this many milliseconds.
         within_ms: Option<u64>,
     },
-    /// Kill them immediately.
+    /// Kill the instances immediately.
     Kill,
 }
 
@@ -80,8 +82,8 @@ impl WorkerAction {
 /// A change to the quota of a namespace in one shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuotaChange {
-    /// New limits; without any, the quota is removed.
+    /// Set the namespace's limits. If no limit is specified, the quota is removed.
     Set(Namespace, Quota),
-    /// A report on the other shards. Ignored if the namespace has no quota.
+    /// Report the namespace's usage in the other shards. Ignored if the namespace has no quota.
     Allow(Namespace, Allowance),
 }
