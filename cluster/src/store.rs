@@ -1,8 +1,7 @@
 //! The state store port: an ordered key-value store for the state of a group.
 //!
-//! Changes are committed in units, one per log index, and become durable later. A unit is visible completely or not at
-//! all, and a crash preserves a prefix of the units; the log replays the rest. The adapters are `memory` here and fjall
-//! in `cluster-store`.
+//! Changes are committed in atomic batches called units, one per log index, and become durable later. A crash preserves
+//! a prefix of the units, and the log replays the rest. The adapters are `memory` here and fjall in `cluster-store`.
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
@@ -31,13 +30,13 @@ pub struct GroupId(pub u32);
 const ASIDE: u32 = 1 << 31;
 
 impl GroupId {
-    /// Returns the id under which this group's content is set aside.
+    /// Returns the id under which this group's content is stored after it is quarantined.
     #[must_use]
     pub const fn aside(self) -> GroupId {
         GroupId(self.0 | ASIDE)
     }
 
-    /// Returns whether this is set-aside content, which is read-only.
+    /// Returns whether this id refers to quarantined content, which is read-only.
     #[must_use]
     pub const fn is_aside(self) -> bool {
         self.0 & ASIDE != 0
@@ -89,15 +88,15 @@ pub trait StateRead {
 /// After opening, `committed() == flushed()`, and the log must replay the rest. Dropping a store without
 /// [`StateStore::flush`] loses unflushed units, as a crash does.
 pub trait StateStore: StateRead + Send {
-    /// Sets `key` in the open unit. Keys have 1 to [`KEY_BYTES_MAX`] bytes, and values at most [`VALUE_BYTES_MAX`]. The
-    /// commit reports a violation.
+    /// Sets `key` in the uncommitted batch. Keys have 1 to [`KEY_BYTES_MAX`] bytes, and values at most
+    /// [`VALUE_BYTES_MAX`]; otherwise the commit fails.
     fn put(&mut self, key: &[u8], value: Bytes);
 
-    /// Like [`StateStore::put`], for a key that does not exist, even in the open unit. If it is deleted before it is
-    /// durable, it never reaches the disk. If the key did exist, its old value may survive that deletion.
+    /// Like [`StateStore::put`], for a key that must not exist yet. If the key is deleted before it is durable, it
+    /// never reaches the disk. If the key did exist, its old value may survive that deletion.
     fn put_new(&mut self, key: &[u8], value: Bytes);
 
-    /// Removes `key` in the open unit, if it exists.
+    /// Removes `key` in the uncommitted batch, if it exists.
     fn delete(&mut self, key: &[u8]);
 
     /// Commits the open unit, which may be empty, as log index `index`. It is visible immediately and becomes durable
@@ -109,20 +108,20 @@ pub trait StateStore: StateRead + Send {
     /// open. `Poisoned` after a failed write, and `Closed` if the group was removed or is set aside.
     fn commit(&mut self, index: u64) -> Result<(), StoreError>;
 
-    /// Discards the open unit.
+    /// Discards the uncommitted changes.
     fn rollback(&mut self);
 
-    /// Returns the index of the last visible unit; 0 before the first.
+    /// Returns the log index of the last commit; 0 before the first.
     fn committed(&self) -> u64;
 
-    /// Returns the index of the last durable unit, up to which the log may be purged. Only [`StateStore::replace`] can
-    /// decrease it.
+    /// Returns the log index of the last durable commit, up to which the log may be purged. Only
+    /// [`StateStore::replace`] can decrease it.
     fn flushed(&self) -> u64;
 
     /// Returns the bytes of keys and values that are visible but not yet durable.
     fn unflushed_bytes(&self) -> u64;
 
-    /// Requests a flush of all committed units, without waiting for it.
+    /// Requests a flush of all committed changes, without waiting for it.
     fn request_flush(&mut self);
 
     /// Makes all committed units durable, and waits for that.
@@ -157,7 +156,7 @@ pub trait StateStore: StateRead + Send {
 /// A reader for threads other than the applying one. Each call sees all committed units up to one index, and no others.
 /// Returns `Closed` once its store is closed.
 pub trait StateReader: StateRead + Send + Sync {
-    /// Returns the index of the last unit that a read would see now.
+    /// Returns the log index of the last commit that a read would see now.
     fn committed(&self) -> u64;
 
     /// Returns an immutable view of the durable content, for a snapshot.
@@ -174,7 +173,7 @@ pub trait StateReader: StateRead + Send + Sync {
 /// The content of a group as of one durable index. It may keep the node's files open: drop it
 /// before the node is opened again in the same process.
 pub trait StoreView: StateRead + Send + Sync {
-    /// Returns the log index of its last unit; 0 if the group has none.
+    /// Returns the log index of the last commit in the view; 0 if there is none.
     fn index(&self) -> u64;
 
     /// Returns the pairs after the key `after`, ascending, until they reach `bytes_max` bytes. Returns at least one

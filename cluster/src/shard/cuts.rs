@@ -1,4 +1,4 @@
-//! Reconstructs a shard's state at a backup cut, from an earlier state and the entries since.
+//! Reconstructs a shard's state at a backup's cut (its consistent point in the log) from an earlier state and entries.
 //!
 //! The result is byte for byte the state that every replica had before the command that made the cut.
 
@@ -11,7 +11,7 @@ use crate::query;
 use crate::shard::{Shard, ShardError};
 use crate::system::{System, SystemError};
 
-/// An error from [`Shard::lacks`].
+/// An error from [`Shard::missing_deploys`].
 #[derive(Debug, thiserror::Error)]
 pub enum CatchUpError {
     /// The shard's state cannot be read.
@@ -34,18 +34,14 @@ impl Shard {
         }
     }
 
-    /// Returns the number of the shard's last cut; 0 before the first.
+    /// Returns the number of the shard's last backup cut; 0 before the first.
     #[must_use]
     pub fn last_cut(&self) -> u64 {
         self.last_cut
     }
 
-    /// Like [`Shard::apply`], but stops before the cut `number`, and returns whether the entry contains it. Actions are
-    /// discarded: they were already performed, or can be rebuilt from the state.
-    ///
-    /// # Errors
-    ///
-    /// See [`Shard::apply`].
+    /// Like [`Shard::apply`], but stops before the backup cut `number`, and returns whether the entry contains that
+    /// cut. Actions are discarded: they were already performed, or can be rebuilt from the state.
     pub fn apply_until_cut(
         &mut self,
         index: u64,
@@ -79,7 +75,7 @@ impl Shard {
         Ok(true)
     }
 
-    /// Assigns the state to a restored cluster. The shard must still start its new incarnation.
+    /// Changes the state's cluster id to that of a restored cluster. The shard must still start a new incarnation.
     pub fn adopt(&mut self, cluster: ClusterId) {
         let records = &mut self.workers.outbox.records;
         records.identity.cluster = cluster;
@@ -88,8 +84,8 @@ impl Shard {
         records.store.put(&[keys::META], meta);
     }
 
-    /// Returns the commands that bring this shard's programs and names in line with `system`. They differ if a deploy
-    /// was in progress at the cut.
+    /// Returns the commands that make this shard's deployed workers match those in `system`. The two differ if a deploy
+    /// was in progress when the backup was taken.
     pub fn missing_deploys(&self, system: &System) -> Result<Vec<Command>, CatchUpError> {
         let (state, store) = (system.state(), self.store());
         let mut missing = Vec::new();

@@ -192,8 +192,8 @@ impl Workers {
 }
 
 impl Records {
-    /// Rejects the current gateway request if `message` belongs to it and its sender would receive the rejection.
-    /// Returns whether it did.
+    /// Rejects the current client request if `message` is its message and a rejection can be returned to its sender.
+    /// Returns whether the request was rejected.
     pub(crate) fn reject_tracked(&mut self, message: MessageId, cause: &Failure) -> bool {
         let tracked = self.tracked.as_mut();
         let is_current =
@@ -205,7 +205,7 @@ impl Records {
         true
     }
 
-    /// Sets whether the sender of the current request would receive a rejection.
+    /// Sets whether a rejection can be returned to the sender of the current request.
     pub(crate) fn set_can_reject(&mut self, can_reject: bool) {
         if let Some(tracked) = &mut self.tracked {
             tracked.can_reject = can_reject;

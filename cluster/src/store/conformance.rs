@@ -69,7 +69,7 @@ macro_rules! store_conformance {
     };
 }
 
-/// A plain map with the same changes.
+/// The expected content of a store, as a plain map.
 pub(crate) type Model = BTreeMap<Bytes, Bytes>;
 
 const GROUP: GroupId = GroupId(1);

@@ -1,7 +1,7 @@
 //! `TimerFired`: fires the timers that are due at the entry's time.
 //!
-//! A timer fires once, however often the command is proposed. Timers beyond the per-command limit are announced as due
-//! again.
+//! A timer fires once, however often the command is proposed. If more timers are due than one command may fire, the
+//! leader is asked to propose the command again.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};

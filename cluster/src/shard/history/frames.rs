@@ -11,12 +11,12 @@ use crate::shard::Records;
 use crate::shard::state::cache::Instance;
 use crate::store::StateStore;
 
-/// The run size up to which a frame every [`FRAME_EVERY`] steps is small compared with those steps, at about 200 bytes
-/// each.
+/// The largest run that gets a frame every [`FRAME_EVERY`] steps. Up to this size, the frame is small compared with the
+/// steps, which take about 200 bytes each.
 const SMALL_BYTES: usize = 3 << 10;
 
 impl Records {
-    /// Stores a frame if one is due.
+    /// Stores a snapshot of the run in history if one is due at this step.
     pub(in crate::shard) fn store_frame(&mut self, instance: &Instance) {
         let record = &instance.record;
         let is_due = record.step.is_multiple_of(FRAME_EVERY) && self.carries_over();
@@ -35,7 +35,7 @@ impl Records {
         self.put_frame(record, snapshot);
     }
 
-    /// Stores a frame before a migration converts the run's state, so that it can be rolled back.
+    /// Stores a snapshot of the run before a migration converts its state, so that the migration can be rolled back.
     pub(in crate::shard) fn store_unconverted(&mut self, instance: &Instance) {
         let snapshot = instance.run.as_ref().map(|run| run.snapshot());
         if let Some(snapshot) = snapshot.filter(|snapshot| snapshot.len() <= FRAME_BYTES_MAX) {
@@ -55,7 +55,7 @@ impl Records {
     }
 }
 
-/// Deletes the frame that becomes useless when the oldest step is removed.
+/// Deletes the snapshot from which no replay can start once the oldest step is removed.
 pub(in crate::shard) fn remove_frame(store: &mut dyn StateStore, record: &InstanceRecord) {
     let oldest = record.history_first;
     let is_last = oldest == record.step;

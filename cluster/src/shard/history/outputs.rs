@@ -11,7 +11,7 @@ use crate::record::Failure;
 use crate::shard::{Records, ShardError, Workers};
 
 impl Records {
-    /// Returns the instance whose output the address denotes. Before version 2, such an address denoted a service.
+    /// If the address names an instance's output, returns that instance. Version 1 treated such addresses as services.
     pub(in crate::shard) fn output_owner(&self, address: &Address) -> Option<Address> {
         let name = address.name().strip_prefix(OUTBOX_PREFIX)?;
         let owner = Address::new(address.namespace().clone(), name, address.key());

@@ -25,7 +25,7 @@ const PRUNED_STEPS_PER_ROW: u64 = 4;
 impl Workers {
     /// Prunes the next page.
     pub(crate) fn prune(&mut self, prune: &Prune) -> Result<Pruned, ShardError> {
-        // Include the changes of earlier commands in this entry.
+        // Write cached instances first, so that the scan sees the changes of earlier commands in this entry.
         self.write_instances();
         let before = self.outbox.records.meta.pruned_steps;
         let next = match &prune.from {
@@ -91,7 +91,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Halves the history of running instances, down to the floor. Each further pass halves it again.
+    /// Halves the history of running instances, but retains at least `floor_steps`. Each further pass halves it again.
     fn prune_running(
         &mut self,
         prune: &Prune,

@@ -93,7 +93,7 @@ impl Records {
         self.note_step(instance, trigger, outcome, Vec::new())
     }
 
-    /// Like [`Records::note_without_turn`], with notes.
+    /// Like [`Records::note_without_turn`], but also stores `notes` as the step's console lines.
     pub(crate) fn note_step(
         &mut self,
         instance: &mut Instance,
@@ -117,7 +117,7 @@ impl Records {
         Ok(())
     }
 
-    /// Announces a message that caused no turn.
+    /// Asks the leader to export a trace span for a message that caused no turn.
     fn settled(&mut self, stamp: &Stamp, to: &Address, fate: &MessageFate) {
         if self.observed {
             self.actions.push(Action::Settled(SettledEvent {
@@ -246,7 +246,7 @@ impl Records {
         Ok(())
     }
 
-    /// Removes the records that a message got at `created_ms`, unless they were overwritten since.
+    /// Removes the outcome and reply stored for a message at `created_ms`, unless they were overwritten since.
     fn remove_message(&mut self, id: MessageId, created_ms: u64) -> Result<(), ShardError> {
         let key = keys::reply(id);
         if let Some(bytes) = self.store.get(&key)?
@@ -273,7 +273,7 @@ impl Records {
         cause: Failure,
         step: Option<u64>,
     ) -> Result<(), ShardError> {
-        // A retry counts as a new message.
+        // Clear the mark that the message started a run, so that a retry of the dead letter may start one.
         let message = Message {
             intent: message.intent.without_started_run(),
             ..message

@@ -15,7 +15,7 @@ use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Records, ShardError, Workers};
 
-/// The number of steps and values that one job removes.
+/// The maximum number of history steps and output values that one job removes.
 const RETIRED_PER_JOB: u64 = 256;
 
 impl Workers {

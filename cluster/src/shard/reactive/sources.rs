@@ -27,14 +27,14 @@ pub(crate) struct Sources {
     all: BTreeMap<Address, BTreeMap<Part, SubscribedPart>>,
 }
 
-/// A part of an instance that has readers.
+/// A state or result of an instance, and its subscribers.
 struct SubscribedPart {
     record: WatchedRecord,
-    /// The number of each reader.
+    /// The number under which each subscription is stored.
     readers: BTreeMap<(Address, CallId), u64>,
 }
 
-/// A value for readers, and the step that produced it.
+/// A value to send to subscribers, and the step that produced it.
 pub(crate) struct SourceValue {
     pub body: Body,
     pub version: u64,
@@ -63,18 +63,18 @@ impl Sources {
         Ok(sources)
     }
 
-    /// Returns whether any part of the address has a reader.
+    /// Returns whether any state or result of the instance has a subscriber.
     pub(crate) fn is_read(&self, source: &Address) -> bool {
         self.all.contains_key(source)
     }
 
-    /// Returns the subscription request of a part that has readers.
+    /// Returns the request with which a state or result was first subscribed to, if it has subscribers.
     pub(crate) fn request(&self, source: &Address, part: &Part) -> Option<&Body> {
         let watched = self.all.get(source)?.get(part)?;
         Some(&watched.record.request)
     }
 
-    /// Returns the instances of a name whose results have readers.
+    /// Returns the instances of a reactive function whose results have subscribers.
     pub(crate) fn results_of(&self, name: &Address) -> Vec<Address> {
         let named = self.all.range(name.clone()..).take_while(|(source, _)| {
             source.namespace() == name.namespace() && source.name() == name.name()
@@ -123,7 +123,7 @@ impl Sources {
         true
     }
 
-    /// Removes a reader. Returns true if it was the source's last one.
+    /// Removes a subscriber. Returns true if the instance now has no subscribers.
     fn remove(
         &mut self,
         store: &mut dyn StateStore,
@@ -278,7 +278,7 @@ impl Workers {
             .send_value(&source, (&to, watch), &value, cause, hops)
     }
 
-    /// Removes a reader. Returns true if it was the source's last one.
+    /// Removes a subscriber. Returns true if the instance now has no subscribers.
     pub(crate) fn remove_reader(
         &mut self,
         source: &Address,
@@ -426,7 +426,7 @@ impl Records {
         }
     }
 
-    /// Returns the value of a part whose instance does not exist.
+    /// Returns the value that subscribers receive while the instance does not exist.
     fn absent(&self, source: &Address, part: &Part) -> Body {
         match part {
             Part::State(_) => Body::from_data(vm::reactive::undefined_update()),

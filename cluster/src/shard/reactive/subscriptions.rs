@@ -168,7 +168,7 @@ impl Workers {
         }
     }
 
-    /// Resolves a bare name, in its home shard, to the single instance of a worker without `key`.
+    /// Routes a subscription without a key to the `default` instance. Rejects it if the worker has a `key` function.
     fn route_subscription(&mut self, message: Message) -> Result<(), ShardError> {
         let serving = self
             .outbox
@@ -222,7 +222,7 @@ impl Workers {
         let Some(reader) = message.from.clone() else {
             return Ok(());
         };
-        // A reader that has lost its subscription record names no part.
+        // An unsubscribe for a run that no longer exists has an empty body, so search all states and the result.
         let request = message.body.data().unwrap_or_default();
         let parts = match Part::requested(&request) {
             Some(part) => vec![part],
@@ -245,7 +245,7 @@ impl Workers {
         let record = &instance.record;
         let is_gone = record.status != InstanceStatus::Running || record.run.0 != watch.run;
         let reads = record.sources.iter().any(|read| read.watch == watch.number);
-        // A subscription to an invalid address has no record; the reader sends the error to itself.
+        // Accept the error that a run sends to itself for an invalid address, although that subscription has no record.
         let is_own = message.from.as_ref() == Some(&record.address);
         if is_gone || !(reads || is_own) {
             self.cache.put(handle, instance);

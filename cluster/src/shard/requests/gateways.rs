@@ -15,7 +15,7 @@ use crate::record::Meta;
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
-/// The windows of all nodes.
+/// The recent request numbers of each node's gateway, for deduplication.
 #[derive(Default)]
 pub(crate) struct RequestWindows {
     windows: BTreeMap<NodeId, Window>,
@@ -28,11 +28,10 @@ struct Window {
     sequences: BTreeSet<u64>,
 }
 
-/// The result of looking up a request.
 pub(crate) enum Lookup {
     /// The request is new and must be applied.
     New,
-    /// The request must be answered with this outcome.
+    /// The request is a duplicate or too old, and gets this outcome without being applied.
     Answered(Outcome),
 }
 

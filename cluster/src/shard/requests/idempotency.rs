@@ -31,7 +31,7 @@ pub(crate) fn scope(target: &Address, key: &str) -> [u8; 32] {
     *hasher.finalize().as_bytes()
 }
 
-/// Stores an outcome.
+/// Stores a request's outcome under the hash of its idempotency key until `expires_ms`.
 pub(crate) fn remember(
     store: &mut dyn StateStore,
     meta: &mut Meta,
@@ -61,7 +61,7 @@ pub(crate) fn remember(
 }
 
 impl Records {
-    /// Stores an internal receipt, which expires `idempotency_ms` after `from_ms`.
+    /// Stores a receipt that deduplicates an internal call or reply. It expires `idempotency_ms` after `from_ms`.
     pub(in crate::shard) fn store_receipt(
         &mut self,
         scope: &[u8; 32],
@@ -79,7 +79,7 @@ impl Records {
     }
 }
 
-/// A lower bound for the next key expiry, which lets most requests skip the sweep. It affects only the number of reads.
+/// A lower bound for when the next idempotency key expires, which lets most requests skip the scan for expired keys.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NextExpiry {
     at_ms: u64,

@@ -69,7 +69,7 @@ impl Workers {
                 self.back_off_or_fail(program, instance, trigger, thrown)
             }
             End::Trapped(thrown) => {
-                // A reply is no dead letter if a restart will deliver it again.
+                // The input becomes a dead letter, unless it is a reply that the restart will deliver again.
                 let is_reply = matches!(trigger.input, TurnInput::Reply { .. });
                 let restarts = Workers::backoff_ms(program, instance, trigger).is_some()
                     && !self.is_fatal(program, instance, &thrown);
@@ -181,7 +181,7 @@ impl Records {
         trigger: &TurnTrigger,
         thrown: &Thrown,
     ) -> Result<(), ShardError> {
-        // A source's value needs no dead letter: a new subscription receives it again.
+        // A subscription update needs no dead letter, because a new subscription receives the current value.
         let is_update = matches!(trigger.input, TurnInput::SourceUpdate { .. });
         let Some(message) = trigger
             .as_message(&instance.record.address)
@@ -207,8 +207,8 @@ impl Records {
         Ok(())
     }
 
-    /// Turns the held replies of an ended run into dead letters. Since version 2, mailbox messages remain for the next
-    /// run.
+    /// Turns the replies that an ended run had not processed into dead letters. Semantics version 1 does the same with
+    /// mailbox messages; later versions leave them for the next run.
     fn leave_mailbox(
         &mut self,
         instance: &mut Instance,
@@ -261,7 +261,7 @@ impl Outbox {
                 let error = error.map(|thrown| exit::error(thrown, with_value));
                 exit::notice(&record.address, status, result.filter(fits), error)
             }
-            // A schedule needs only the end, not the result.
+            // A schedule only needs to know that the run ended, so omit the result.
             Some(call) if is_schedule_call(call) => Body::default(),
             Some(_) if status == InstanceStatus::Completed => exit::reply(result),
             Some(_) => exit::failure_reply(&record.address, error),

@@ -18,8 +18,8 @@ use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
 impl Workers {
-    /// Continues or ends a run after a turn threw. A message that threw would throw again, so it is a dead letter, and
-    /// an instance that restarts at its wait processes the next one immediately.
+    /// Continues or ends a run after a turn threw. A message that caused the error is not retried, because it would
+    /// throw again. An instance that restarts from its last wait therefore takes the next message without a backoff.
     pub(in crate::shard) fn continue_after_throw(
         &mut self,
         program: &Arc<dyn Program>,
@@ -47,7 +47,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Starts a backoff and holds the timer or reply to retry, or ends the run after `attempts` consecutive failures.
+    /// Starts a backoff and saves the failed timer or reply for a retry, or fails the run if no restart applies.
     pub(in crate::shard) fn back_off_or_fail(
         &mut self,
         program: &Arc<dyn Program>,

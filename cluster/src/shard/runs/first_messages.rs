@@ -85,8 +85,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Starts the next run for a message, if the worker allows it. `number` is its mailbox position, if it came from
-    /// there.
+    /// Starts the next run for a message, if the worker allows it. `number` is the message's mailbox position, if any.
     fn start_next_run(
         &mut self,
         last: &LastRun,
@@ -98,7 +97,7 @@ impl Workers {
                 let records = &mut self.outbox.records;
                 return records.reject_new_run(message, Some(last.status));
             }
-            // The message already started a run that did not accept it, and would do so forever.
+            // This message already started a run that ended without accepting it. Starting another would loop forever.
             Intent::Began(_) => {
                 let cause = left_in_mailbox(&message.to, last.status.as_str());
                 return self.outbox.records.dead_letter(message, cause, None);
@@ -147,7 +146,7 @@ impl Workers {
     }
 
     /// Returns whether a run sent this message to itself before it was killed from outside. Since version 4 such a
-    /// message starts no run, or a kill could never end a loop. A retried dead letter has no hops, and does start one.
+    /// message starts no run, or a kill could never end a loop. A retried dead letter (`hops == 0`) still starts one.
     fn is_from_killed_run(&self, last: &LastRun, message: &Message) -> Result<bool, ShardError> {
         let records = &self.outbox.records;
         let is_own = message.from.as_ref() == Some(&message.to) && message.hops > 0;
@@ -276,12 +275,12 @@ impl Workers {
 }
 
 impl Records {
-    /// Before version 2, a daemon that had exhausted its restarts stayed failed until it was started or deployed again.
+    /// Returns whether a failed worker ignores messages until it is started or deployed again, as in version 1.
     fn stays_failed(&self, last: &LastRun, facts: &WorkerFacts) -> bool {
         last.status == InstanceStatus::Failed && facts.restarts && !self.carries_over()
     }
 
-    /// Marks a message that started a run. Before version 3, a message that no run accepted kept starting new ones.
+    /// Marks a message as having started a run, so that it cannot start another. Does nothing before version 3.
     fn mark_started(&self, intent: Intent) -> Intent {
         match vm::semantics::starts_one_run_per_message(self.semantics) {
             true => intent.having_started_run(),

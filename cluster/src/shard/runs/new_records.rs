@@ -13,21 +13,21 @@ use crate::shard::Records;
 /// The cause of a new run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StartedBy {
-    /// A message or the end of a backoff. The spawn carries that input's stamp.
+    /// An incoming message or the end of a backoff started the run. The `Spawn` has the stamp of that input.
     Message,
-    /// A start with its own stamp.
+    /// An explicit start request, which has its own message id.
     Start,
     /// Like `Start`, but the run inherits the state of the previous one.
     Restart,
-    /// Like `Start`, by a parent whose call waits for the result.
+    /// Like `Start`, but requested by a parent whose call waits for the run's result.
     Call(CallId),
 }
 
 /// The state that a run passes to the next one.
 pub(in crate::shard) struct Carryover {
-    /// The states that were open at its last wait.
+    /// The values of the `withState` blocks that were open at the previous run's last wait.
     pub states: Vec<KeptState>,
-    /// Its snapshot, which is restored if the next run fails at its start.
+    /// The previous run's snapshot, which is restored if the next run fails at its start.
     pub snapshot: Bytes,
     pub program: ProgramId,
 }
@@ -44,7 +44,7 @@ pub(super) fn facts_in(
     })
 }
 
-/// Builds the spawn for an instance's next run from its last one.
+/// Builds the start request for an instance's next run, with the configuration of its last run.
 pub(in crate::shard) fn spawn_again(
     record: &InstanceRecord,
     program: ProgramId,

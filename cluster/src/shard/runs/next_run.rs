@@ -22,8 +22,8 @@ impl Records {
 }
 
 impl Outbox {
-    /// Returns the state that an ended run passes to `spawn`, and fills in the spawn's missing configuration and
-    /// outbox.
+    /// Returns the state that an ended run passes to the next run, if any. In that case, also copies the ended run's
+    /// configuration and outbox to `spawn` if it has none.
     pub(in crate::shard) fn carryover_from(
         &mut self,
         instance: &Instance,

@@ -29,7 +29,7 @@ struct Loaded {
     used: bool,
 }
 
-/// Loaded programs, and names.
+/// The cache of decoded programs, and the program that serves each worker name.
 pub(crate) struct Programs {
     engine: Arc<dyn Engine>,
     loaded: BTreeMap<ProgramId, Loaded>,
@@ -100,7 +100,6 @@ impl Programs {
         self.loaded.insert(id, Loaded { program, used });
     }
 
-    /// Returns the number of cached programs.
     #[cfg(test)]
     pub(crate) fn loaded(&self) -> usize {
         self.loaded.len()

@@ -28,7 +28,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let is_from_limiter = message.from.as_ref().is_some_and(is_limiter);
         if is_from_limiter && !self.awaits_slot(&message.to, call)? {
-            // The run ended while it was queued, or was lost in a recovery of its shard.
+            // The run that was granted this slot has ended or was lost in a shard recovery, so release the slot.
             self.outbox
                 .records
                 .note_message(&message, MessageFate::Late);

@@ -28,7 +28,7 @@ impl Outbox {
         self.push(Job::Parcel(Parcel::Spawn(spawn)));
     }
 
-    /// Builds the spawn for a run that the shard starts on its own.
+    /// Builds the start request for a daemon or scheduled run, which has no parent or client.
     pub(in crate::shard) fn root(&mut self, child: Address, program: ProgramId) -> Spawn {
         let worker = child.name().to_owned();
         Spawn {
@@ -60,7 +60,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// Handles a spawn from a parent, or a start that a home shard forwarded.
+    /// Starts a run requested by a parent, or by a client through the shard that owns the worker name.
     pub(crate) fn spawn(&mut self, spawn: Spawn) -> Result<(), ShardError> {
         if !self.outbox.records.is_home_of(&spawn.child) {
             return self.outbox.send(crate::message::Parcel::Spawn(spawn));
@@ -205,7 +205,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Creates a stamp for a message that the shard generates itself.
+    /// Creates the id, cause and time for a message that the shard generates itself.
     pub(crate) fn own_stamp(&mut self, cause: Option<&Stamp>) -> Stamp {
         self.meta.generated += 1;
         let origin = self.run_origin(0).message(self.meta.generated, 0);
@@ -222,7 +222,7 @@ impl Records {
         }
     }
 
-    /// Records a start whose instance was already running.
+    /// Records that a start request had no effect because the instance was already running.
     fn note_start(&mut self, spawn: &Spawn) {
         let fate = MessageFate::Started { step: None };
         self.note(&spawn.stamp, None, &spawn.child, fate);

@@ -1,5 +1,5 @@
-//! Runs that end before their sagas are undone. History lists the side effects that they leave in doubt, and a run that
-//! fails on an uncaught error undoes its steps first.
+//! Handles runs that end with open sagas. A run that fails on an uncaught error undoes its steps first; if a run ends
+//! without undoing them, history lists the unresolved side effects.
 
 use std::sync::Arc;
 
@@ -52,8 +52,8 @@ impl Records {
         )
     }
 
-    /// Returns the error with which a run fails once it has undone its sagas. Only such a run has failures without
-    /// restarting.
+    /// Returns the uncaught error with which a run will fail once it has undone its sagas. Such a run is recognized by
+    /// a nonzero failure count in a worker that never restarts.
     pub(in crate::shard) fn postponed_error(
         &self,
         program: &Arc<dyn Program>,
@@ -98,7 +98,7 @@ impl Outbox {
             .note_step(instance, trigger, &TurnOutcome::Killed, notes)
     }
 
-    /// Adds the end of a loaded run that a restart replaces to its history, if it leaves side effects in doubt.
+    /// Before a restart, records the old run as killed if it leaves unresolved side effects. The run must be decoded.
     pub(in crate::shard) fn note_replaced(
         &mut self,
         instance: &mut Instance,

@@ -80,7 +80,7 @@ impl Workers {
         self.enter_request(request)
     }
 
-    /// Removes and returns all messages for a name that a worker now serves.
+    /// Removes and returns all queued requests to a service, because a worker was deployed under its name.
     pub(crate) fn drain_requests(&mut self, name: &Address) -> Result<Vec<Message>, ShardError> {
         let slot = self.dispatchers.slot(name);
         let mut messages = Vec::new();
@@ -120,7 +120,7 @@ impl Workers {
         Ok(messages)
     }
 
-    /// Sends the requests that now fit into the window.
+    /// Sends ready requests to a service, up to its concurrency limit.
     fn send_ready(&mut self, service: &Address) -> Result<(), ShardError> {
         let Some(dispatcher) = self.dispatchers.all.get_mut(service) else {
             return Ok(());
@@ -136,7 +136,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Returns whether dispatchers hold service requests, instead of the `queues` of semantics version 1.
+    /// Returns whether service requests use dispatchers, instead of the `legacy_queues` of semantics version 1.
     pub(crate) fn uses_dispatchers(&self) -> bool {
         vm::semantics::dispatches_requests(self.semantics)
     }
@@ -183,8 +183,8 @@ fn send_action(
     })))
 }
 
-/// Returns when a call times out. A paused call can outlive the time in its terms; a request that it makes after that
-/// time has no known deadline.
+/// Returns the time at which a call times out. Returns `None` if the request was sent after that time, which can happen
+/// when the caller was paused.
 fn deadline_of(message: &Message) -> Option<u64> {
     let Intent::Request(_, terms) = message.intent else {
         return None;
@@ -202,7 +202,7 @@ fn step_of(message: &Message) -> StepKey {
     }
 }
 
-/// Returns whether the step may have been sent before this attempt.
+/// Returns whether the service may already have received a request with this idempotency key.
 fn is_repeat(request: &RequestRecord) -> bool {
     let repeats = match request.message.intent {
         Intent::Request(_, terms) => terms.may_repeat,
@@ -224,7 +224,6 @@ fn attempts_of(message: &Message) -> Option<u32> {
     }
 }
 
-/// Converts a service error to the cause of a dead letter.
 fn failure(error: &ServiceError) -> Failure {
     Failure::new(&error.code, error.message.clone())
 }

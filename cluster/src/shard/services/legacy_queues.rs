@@ -61,7 +61,6 @@ impl Services {
         }
     }
 
-    /// Returns the services that have a queue.
     pub(crate) fn names(&self) -> Vec<Address> {
         self.all.keys().cloned().collect()
     }
@@ -83,7 +82,7 @@ impl Services {
 }
 
 impl Service {
-    /// Fills the window from the queue, and returns a lower bound for the added numbers.
+    /// Loads queued messages until `width` are in flight. Returns a lower bound for the numbers of the added ones.
     fn fill(&mut self, store: &dyn StateRead, width: u64) -> Result<u64, ShardError> {
         let after = self.window.last_key_value().map_or(0, |(last, _)| *last);
         let capacity = width.saturating_sub(self.window.len() as u64) as usize;
@@ -181,7 +180,7 @@ impl Workers {
         self.service_send(&name)
     }
 
-    /// Fills the window and sends the added messages, unless the service is backing off.
+    /// Sends queued messages up to the concurrency limit, unless the service is backing off.
     fn service_send(&mut self, name: &Address) -> Result<(), ShardError> {
         let Some(service) = self.services.all.get_mut(name) else {
             return Ok(());
@@ -268,7 +267,7 @@ impl Workers {
         let message = item.message.clone();
         service.window.insert(number, item);
         service.changed = true;
-        // The timeouts of one window count as one failure.
+        // Requests that were in flight together and time out count as one failure.
         if service.record.backoff_until_ms.is_none() {
             service.record.failures += 1;
             let doublings = service.record.failures.min(32) - 1;
@@ -332,7 +331,7 @@ impl Workers {
         self.service_send(name)
     }
 
-    /// Removes and returns all messages for a name that a worker now serves.
+    /// Removes and returns all queued messages to a service, because a worker was deployed under its name.
     pub(crate) fn service_drain(&mut self, name: &Address) -> Result<Vec<Message>, ShardError> {
         let items = self.service_items(name)?.into_iter();
         Ok(items.map(|item| item.message).collect())

@@ -19,7 +19,7 @@ use crate::shard::state::instance_counts::{Counts, Tally};
 use crate::shard::state::slot_map::SlotMap;
 use crate::store::StateStore;
 
-/// A part of an instance that is stored. Mutable access marks it, so that no change can stay in the cache alone.
+/// A persisted part of an instance. Mutable access marks it as changed, so that every change is written to the store.
 pub(crate) struct Tracked<T> {
     value: T,
     is_changed: bool,
@@ -46,13 +46,13 @@ pub(crate) struct Instance {
     pub record: Tracked<InstanceRecord>,
     pub run: Tracked<Option<Box<dyn Run>>>,
     stored_hash: Option<u128>,
-    /// Its contribution to the counts when it was last read or written.
+    /// The instance's contribution to the instance counts when it was last read or written.
     tally: Option<Tally>,
-    /// The number of pieces in which it is stored.
+    /// The number of store values that the record is split into; 0 if it fits into one.
     pieces: u32,
     /// Its approximate memory use when it was last read or written, in bytes.
     weight: usize,
-    /// Whether it was used since the last sweep.
+    /// Whether the instance was used since eviction last visited it.
     used: bool,
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct InstanceCache {
     hand: usize,
     /// The number of instances that were taken or reserved and not yet put back.
     out: usize,
-    /// The sum of all weights.
+    /// The estimated memory use of all cached instances, in bytes.
     bytes: usize,
 }
 
@@ -183,7 +183,6 @@ impl InstanceCache {
         self.slots.free(handle.0);
     }
 
-    /// Returns the approximate memory use of all instances, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }

@@ -97,7 +97,7 @@ impl Channels {
         }
     }
 
-    /// Returns the next number expected from `source`.
+    /// Returns the number of the next parcel expected from `source`.
     pub(crate) fn expects(&self, source: RemoteEnd) -> u64 {
         self.inbound.get(&source).map_or(1, |last| last + 1)
     }
@@ -127,7 +127,7 @@ impl Channels {
         acked.saturating_sub(through)
     }
 
-    /// Returns the watermark of the channel from each incarnation of `source`.
+    /// Returns the number of the last parcel accepted from each incarnation of `source`.
     pub(crate) fn inbound_of(&self, source: ShardId) -> impl Iterator<Item = (Incarnation, u64)> {
         let of = self
             .inbound
@@ -136,7 +136,7 @@ impl Channels {
         of.map(|((_, incarnation), through)| (*incarnation, *through))
     }
 
-    /// Removes and returns all inbound watermarks, because the sources will restart their numbering.
+    /// Removes and returns the last accepted number of each inbound channel, because senders will renumber from 1.
     pub(crate) fn close_inbound(&mut self, store: &mut dyn StateStore) -> BTreeMap<RemoteEnd, u64> {
         let closed = std::mem::take(&mut self.inbound);
         for remote in closed.keys() {
@@ -171,7 +171,7 @@ impl Channels {
         Ok(())
     }
 
-    /// Writes the changed records and announces new parcels, except to shards with a pending handshake.
+    /// Writes the changed records and asks the leader to send new parcels, except to shards with a pending handshake.
     pub(crate) fn write(
         &mut self,
         store: &mut dyn StateStore,
@@ -200,7 +200,7 @@ impl Channels {
         }
     }
 
-    /// Returns the channels with unacknowledged parcels and no pending handshake, each with its first such number.
+    /// Returns each channel that has unacknowledged parcels and no pending handshake, with its oldest parcel's number.
     pub(crate) fn outstanding(
         &self,
         incarnations: &Incarnations,

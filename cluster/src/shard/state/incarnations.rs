@@ -25,12 +25,12 @@ use crate::store::StateRead;
 /// The first incarnation of every shard.
 pub(crate) const FIRST: Incarnation = Incarnation(1);
 
-/// A shard's knowledge of other incarnations.
+/// The incarnations of other shards as this shard knows them, and the state of handshakes with them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Incarnations {
     /// The incarnations of other shards, unless they are in their first.
     known: BTreeMap<ShardId, Incarnation>,
-    /// The watermarks of this shard's earlier incarnations, by source, source incarnation, and own incarnation.
+    /// The last parcel numbers that earlier incarnations accepted, by sender, sender's incarnation and own incarnation.
     closed: BTreeMap<(ShardId, Incarnation, Incarnation), u64>,
     /// The shards that have not yet acknowledged this shard's new incarnation.
     pub(crate) pending: BTreeMap<ShardId, PendingHandshake>,
@@ -39,9 +39,9 @@ pub(crate) struct Incarnations {
 /// A channel to a shard that knows only an earlier incarnation of this one. It is suspended until the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PendingHandshake {
-    /// The incarnation in which its parcels were numbered.
+    /// This shard's earlier incarnation, in which the channel's parcels were numbered.
     incarnation: Incarnation,
-    /// The first number that was assigned after that incarnation.
+    /// The number of the first parcel added after that incarnation ended.
     end: u64,
 }
 
@@ -58,8 +58,8 @@ impl Incarnations {
         self.known.get(&shard).copied().unwrap_or(FIRST)
     }
 
-    /// Returns the positions of all channels from `source`: the closed ones, and those in `now` under incarnation
-    /// `own`.
+    /// Returns the last accepted parcel of each channel from `source`: the closed channels, and the open ones in `now`,
+    /// which belong to this shard's incarnation `own`.
     pub(crate) fn positions(
         &self,
         source: ShardId,
@@ -89,7 +89,7 @@ impl Incarnations {
     }
 }
 
-/// Returns the position of the channel between two incarnations.
+/// Returns the number of the last parcel accepted on the channel between two incarnations, or 0.
 fn through(
     positions: &[ChannelPosition],
     incarnation: Incarnation,
@@ -102,7 +102,7 @@ fn through(
 }
 
 impl Shard {
-    /// Returns whether the shard's log has yet to start the incarnation that it was opened for.
+    /// Returns whether the shard was opened for a new incarnation, but has not yet applied `BeginIncarnation`.
     #[must_use]
     pub fn awaits_incarnation(&self) -> bool {
         self.awaited > self.workers.outbox.records.identity.incarnation
@@ -135,7 +135,7 @@ impl Shard {
         }
         records.identity.incarnation = incarnation;
         records.meta.identity = records.identity;
-        // By choosing this replica, the operator has decided which state is correct.
+        // Clear any disagreement between replicas: by recovering from this one, the operator chose the correct state.
         self.agreement = Agreement {
             unit: self.agreement.unit,
             chain: self.agreement.chain,
@@ -196,8 +196,8 @@ impl Outbox {
         Ok(())
     }
 
-    /// Moves the parcels that `shard` has not accepted to the channel to its given incarnation. Returns the number of
-    /// parcels that it had acknowledged and then lost.
+    /// Moves the parcels that `shard` has not accepted to a new channel to `incarnation`. Returns the number of parcels
+    /// that `shard` had acknowledged and then lost.
     fn renumber(
         &mut self,
         shard: ShardId,

@@ -35,7 +35,7 @@ impl Tally {
     }
 }
 
-/// The counts of all names.
+/// The instance and mailbox counts of each worker.
 #[derive(Default)]
 pub(crate) struct Counts {
     counted: CountProgress,
@@ -96,7 +96,7 @@ impl Counts {
             let name = keys::backlog(address);
             let new = || (address.without_key(), 0);
             let (_, waiting) = self.backlog.entry(name.clone()).or_insert_with(new);
-            // Messages from before message counting existed were never added.
+            // Saturate, because messages that were queued before counting was introduced were never added.
             *waiting = (*waiting + added).saturating_sub(removed);
             self.backlog_changed.insert(name);
         }
@@ -139,7 +139,7 @@ impl Counts {
         names.map(|(_, (_, counts))| counts.running()).sum()
     }
 
-    /// Returns false if no instance of the name is running or has failed.
+    /// Returns whether the worker may have running or failed instances. Always true until all instances are counted.
     pub(in crate::shard) fn may_have_live(&self, name: &Address) -> bool {
         let counts = self.names.get(&keys::instance_counts(name));
         let mut counts = counts.map(|(_, counts)| *counts).unwrap_or_default();
@@ -189,7 +189,6 @@ fn read<T: DeserializeOwned>(
 }
 
 impl Records {
-    /// Returns whether instances are counted.
     pub(crate) fn counts_instances(&self) -> bool {
         vm::semantics::counts_instances(self.semantics)
     }
@@ -209,7 +208,7 @@ impl Workers {
         let CountProgress::Before(from) = self.counts.counted.clone() else {
             return Ok(());
         };
-        // The changes of this entry are still only in memory.
+        // Write cached instances first, so that the scan sees the changes of this entry.
         self.write_instances();
         let until = [keys::INSTANCE + 1];
         let page = self

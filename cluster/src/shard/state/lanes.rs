@@ -12,11 +12,11 @@ use crate::record::LaneRecord;
 use crate::shard::state::queue::Job;
 use crate::shard::{Outbox, ShardError};
 
-/// The name of a worker or service; `None` for the shard's own housekeeping.
+/// The worker or service that a queue of deferred jobs belongs to; `None` for the shard's own housekeeping.
 pub(crate) type Lane = Option<Address>;
 
 impl Outbox {
-    /// Returns the record of a lane, creating it at the back of the round if necessary.
+    /// Returns the record of a lane. A new lane is last in the round-robin order.
     pub(in crate::shard) fn open_lane(&mut self, lane: &Lane) -> &mut LaneRecord {
         let records = &mut self.records;
         self.lanes.get_or_insert_with(lane, || {
@@ -79,7 +79,7 @@ impl Outbox {
         Ok(job)
     }
 
-    /// Sends a lane to the back of the round.
+    /// Moves a lane to the end of the round-robin order.
     pub(in crate::shard) fn rotate_lane(&mut self, lane: &Lane) {
         if let Some(record) = self.lanes.get_mut(lane) {
             self.records.meta.queue_next += 1;
@@ -87,7 +87,7 @@ impl Outbox {
         }
     }
 
-    /// Returns the number of deferred jobs for the name of an address.
+    /// Returns the number of deferred jobs for the worker or service that the address belongs to.
     pub(crate) fn queued_for(&self, address: &Address) -> u64 {
         if self.lanes.is_empty() {
             return 0;

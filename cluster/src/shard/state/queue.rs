@@ -28,9 +28,9 @@ pub(crate) enum Job {
     /// A timer of an instance is due.
     Timer {
         instance: Address,
-        /// The worker's number for the timer.
+        /// The timer's number within the run.
         timer: u64,
-        /// The input in whose turn it was set.
+        /// The stamp of the input whose turn set the timer.
         cause: Stamp,
     },
     /// An instance's backoff has ended.
@@ -45,9 +45,9 @@ pub(crate) enum Job {
     },
     /// An instance's idle timer has fired.
     Idle(Address),
-    /// A name's schedule is due.
+    /// A worker's schedule is due.
     Tick(Address),
-    /// A reactive function may have had no readers for long enough.
+    /// End a reactive function if it has had no subscribers for `unread_ms`.
     Unread(Address),
     /// A reactive function with readers was deployed again.
     Renew(Address),
@@ -55,12 +55,12 @@ pub(crate) enum Job {
     Count,
     /// A cancelled run's time limit for its undos has expired.
     Overdue { instance: Address, run: u64 },
-    /// A start leaves the window of a rate limit.
+    /// The oldest start has left a rate limit's window, so queued runs may start.
     Limiter { limiter: Address, group: u64 },
 }
 
 impl Job {
-    /// Returns the instance, worker or service whose order the job must keep; `None` for housekeeping.
+    /// Returns the instance, worker or service that the job is for, whose jobs stay in order; `None` for housekeeping.
     pub(crate) fn target(&self) -> Option<&Address> {
         match self {
             Job::Parcel(parcel) => Some(parcel.target()),
@@ -80,7 +80,7 @@ impl Job {
             | Job::Limiter {
                 limiter: target, ..
             } => Some(target),
-            // Retention must continue while a worker is held, because it frees storage.
+            // Retention has no target, so that it frees storage even while the worker is paused or over its quota.
             Job::Retire { .. } | Job::Count => None,
         }
     }
@@ -89,7 +89,7 @@ impl Job {
 #[derive(Default)]
 pub(crate) struct RunQueue {
     jobs: VecDeque<(u64, Job)>,
-    /// Jobs with numbers below it are stored.
+    /// Jobs with lower numbers than this have been written to the store.
     stored_below: u64,
 }
 

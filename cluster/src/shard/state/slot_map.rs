@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use transport::Address;
 
-/// The slots. Each holds a `T`, or nothing while that is taken out.
+/// A map from addresses to slots. Each slot holds a `T`, or nothing while the value is taken out.
 pub(in crate::shard) struct SlotMap<T> {
     /// The first slot of each hash chain.
     first: BTreeMap<u64, usize>,
@@ -65,7 +65,6 @@ impl<T> SlotMap<T> {
         at
     }
 
-    /// Returns the content of a slot.
     pub(in crate::shard) fn content(&mut self, at: usize) -> &mut Option<T> {
         &mut self.slots[at].content
     }

@@ -10,7 +10,7 @@ use crate::query;
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
-/// The rows under one key prefix.
+/// An in-memory copy of the rows under one key prefix, which tracks the changed ones.
 pub(crate) struct Table<K, V> {
     prefix: [u8; 2],
     rows: BTreeMap<K, V>,
@@ -70,7 +70,7 @@ where
         }
     }
 
-    /// An empty table adds nothing, so hashes of earlier semantics versions stay the same.
+    /// Adds the rows to the state hash. An empty table adds nothing, so hashes of earlier semantics stay the same.
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
         for row in &self.rows {
             hasher.update(&keys::encode_record(&(self.prefix, row)));

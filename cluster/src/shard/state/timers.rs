@@ -24,13 +24,13 @@ pub(crate) enum TimerKind {
     Idle = 5,
     /// The next time of a schedule.
     Tick = 6,
-    /// The end of a reactive function without readers.
+    /// The time at which a reactive function without subscribers ends.
     Unread = 7,
     /// The time limit for a cancelled run's undos.
     Overdue = 8,
     /// The end of a rate limit's window.
     Limiter = 9,
-    /// A check of lanes that were held for a time.
+    /// A wake-up for queued jobs that are blocked until some time, such as by a quota of turns per second.
     Lanes = 16,
 }
 
@@ -39,13 +39,12 @@ pub(crate) struct DueTimer {
     /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, or the key group for
     /// `Limiter`.
     pub timer: u64,
-    /// When it was due.
     pub due_ms: u64,
     /// The instance, service or scheduled name.
     pub owner: Address,
 }
 
-/// The index, and a lower bound of the earliest due time in it.
+/// A lower bound for the earliest due time of the stored timers, and whether the leader must be notified of it.
 #[derive(Default)]
 pub(crate) struct Timers {
     earliest_ms: Option<u64>,
@@ -107,7 +106,7 @@ impl Timers {
         Ok(due)
     }
 
-    /// Reads the earliest due time from the index, and announces it again.
+    /// Reads the earliest due time from the store, and flags it to be reported to the leader.
     fn refresh(&mut self, store: &dyn StateRead) -> Result<(), ShardError> {
         self.earliest_ms = earliest_ms(store)?;
         self.announce = self.earliest_ms.is_some();
@@ -133,7 +132,7 @@ fn earliest_ms(store: &dyn StateRead) -> Result<Option<u64>, ShardError> {
     Ok(first.first().and_then(|(key, _)| number_at(key, 1)))
 }
 
-/// The inverse of [`keys::timer`].
+/// Decodes a key that [`keys::timer`] built.
 pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
     let kind = match key.get(9)? {
         1 => TimerKind::Worker,

@@ -51,13 +51,13 @@ impl Outbox {
         stop.is_some_and(|it| it.is_open && self.records.now_ms <= it.until.millis())
     }
 
-    /// Returns the kill or cancel that covers work with this stamp.
+    /// Returns the worker-wide kill or cancel that applies to a message with this stamp, if any.
     fn stop_covering(&self, target: &Address, stamp: &Stamp) -> Option<&Fence<bool>> {
         let stop = self.control(target)?.stop.as_ref();
         stop.filter(|stop| stamp.time <= stop.until)
     }
 
-    /// Moves the stamp of a client's request past the last kill, since the gateway's clock may lag.
+    /// Advances a request's time past the last worker-wide kill, which could otherwise discard it if a clock lags.
     pub(crate) fn stamp_after_stop(&mut self, target: &Address, stamp: &Stamp) -> Stamp {
         let mut stamp = stamp.clone();
         if self.stop_covering(target, &stamp).is_some() {
@@ -115,7 +115,7 @@ impl Outbox {
         })
     }
 
-    /// Returns the program for a start: the new one, if a migration has overtaken the start.
+    /// Returns the program for a new run: `program`, or the target of a migration that began after the start was sent.
     pub(in crate::shard) fn redirected(
         &mut self,
         target: &Address,
@@ -132,8 +132,8 @@ impl Outbox {
         let Ok(old) = self.installed(program)? else {
             return Ok(program);
         };
-        // Two scripts may each have an unexported child of this name, so the old program must be an earlier version of
-        // the new one: it exported a name that the new one serves now.
+        // Two unrelated scripts may each have an unexported child with this name. Redirect only if the old program
+        // exported a worker that the new program now serves, which shows that it is an earlier version.
         let is_earlier = self.programs.active_names().any(|(namespace, name)| {
             namespace == target.namespace()
                 && old.worker(name).is_some_and(|facts| facts.exported)
@@ -172,7 +172,7 @@ impl Outbox {
                 ..notice.clone()
             }))?;
         }
-        // Millions of killed children would evict the dead letters of all other workers.
+        // Record no dead letter for a killed child: millions of them would evict the dead letters of other workers.
         match is_killed && spawn.hops > 0 {
             true => Ok(()),
             false => self.records.dead_letter(notice, cause, None),
@@ -202,7 +202,7 @@ impl Workers {
         else {
             return Ok(None);
         };
-        // The counts include the instances of this entry only once those are written.
+        // Write cached instances first, because the counts include this entry's changes only after that.
         self.write_instances();
         let running = self.counts.running_in(namespace).saturating_add(elsewhere);
         if running < limit || self.is_running(instance)? == Some(true) {
@@ -219,7 +219,7 @@ impl Workers {
     pub(in crate::shard) fn screen(&mut self, job: Job) -> Result<Option<Job>, ShardError> {
         let parcel = match job {
             Job::Retire { ref instance, .. } if self.awaits_deferred_wake(instance)? => {
-                // Retiring it first would lose the messages that are to start its next run.
+                // Defer the removal, or the mailbox messages that should start the instance's next run would be lost.
                 self.outbox
                     .push_to_lane(&Some(instance.without_key()), &job);
                 return Ok(None);
@@ -283,7 +283,7 @@ impl Workers {
         if !undoes {
             return Ok(true);
         }
-        // An undo may wait for it. `start_obstacle` catches it if routing finds no running instance.
+        // A saga's undo may be waiting for this message, so route it. `start_obstacle` prevents it from starting a run.
         if message.to.key().is_none() || !self.outbox.records.is_home_of(&message.to) {
             return Ok(false);
         }

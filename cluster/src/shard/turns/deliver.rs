@@ -25,7 +25,7 @@ pub const GENERATED_KEY_PREFIX: char = '~';
 
 impl Workers {
     pub(crate) fn deliver(&mut self, message: Message) -> Result<(), ShardError> {
-        // A withdrawal causes no further messages, and must not be lost to the limit below.
+        // Handle withdrawals before the `chain_hops` check: they cause no further messages, and must not be lost.
         if let Some(call) = self.outbox.records.withdrawn_by(&message) {
             self.outbox.records.unmark_withdrawal(&call);
             return self.withdraw(call, message);
@@ -102,7 +102,7 @@ impl Workers {
         self.mailbox_put(handle, instance, message)
     }
 
-    /// Queues a message to a name that no worker serves.
+    /// Queues a message for a service, which is any name without a deployed worker.
     fn hand_to_service(&mut self, message: Message) -> Result<(), ShardError> {
         match self.outbox.records.uses_dispatchers() {
             true => self.request_service(message),
@@ -110,7 +110,7 @@ impl Workers {
         }
     }
 
-    /// Delivers the withdrawal of a call to its child or to its request's dispatcher.
+    /// Delivers the notice that a call was abandoned to the called child, or to the service's dispatcher.
     fn withdraw(&mut self, call: CallId, message: Message) -> Result<(), ShardError> {
         if message.to.key().is_some() {
             return self.abandon_child(call, message);
@@ -136,7 +136,7 @@ impl Workers {
         self.outbox.send_to(home, &Parcel::Message(message))
     }
 
-    /// Routes a message to a bare name: to the name's home shard, and from there to an instance or a service.
+    /// Routes a message without a key: to the shard that owns the name, and from there to an instance or a service.
     fn route(&mut self, message: Message) -> Result<(), ShardError> {
         if self.outbox.is_performed_here(&message.to) {
             return self.hand_to_service(message);
@@ -189,8 +189,8 @@ impl Workers {
         self.outbox.send_to(owner, &Parcel::Message(routed))
     }
 
-    /// Forwards a message for a remote instance. The name's home shard first adds the program, or treats the name as a
-    /// service.
+    /// Forwards a message to an instance in another shard. If this shard owns the worker name, it first adds the
+    /// current program to the message, or treats the name as a service if no worker is deployed.
     fn route_keyed(&mut self, message: Message) -> Result<(), ShardError> {
         let owner = self.outbox.records.shard_of(&message.to);
         let home = self.outbox.records.shard_of(&message.to.without_key());
@@ -296,7 +296,7 @@ impl Outbox {
             Parcel::Call(called) => called.spawn.config.bytes().len(),
             Parcel::Kill(_) | Parcel::Cancel(_) => 0,
         };
-        // The limit also applies within a shard, so that a script cannot observe its placement.
+        // Enforce the size limit within a shard too, so that a script behaves the same wherever its target is.
         if bytes > BODY_BYTES_MAX {
             return match parcel {
                 Parcel::Call(called) => {
@@ -323,7 +323,7 @@ pub(in crate::shard) fn is_generated(address: &Address) -> bool {
     key.is_some_and(|key| key.starts_with(GENERATED_KEY_PREFIX))
 }
 
-/// Generates the key of a run started by a message or start without a key.
+/// Generates the instance key for a message or start request that specifies none.
 pub(crate) fn generated_key(id: transport::MessageId) -> String {
     format!("{GENERATED_KEY_PREFIX}{id}")
 }

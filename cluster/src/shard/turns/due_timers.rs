@@ -91,7 +91,7 @@ impl Workers {
                 instance: due.owner,
                 run: due.timer,
             },
-            // The entry that fires it asks the leader to continue with the lanes.
+            // No job is needed: after every entry, the leader is asked to continue any deferred jobs that can run.
             TimerKind::Lanes => return Ok(()),
             TimerKind::Worker => {
                 let Some((handle, instance)) = self.take(&due.owner)? else {

@@ -277,7 +277,7 @@ pub(in crate::shard) fn resolve(
 
 /// Returns the hash by which a replay compares effects; zeros if there are none.
 pub(crate) fn effects_hash(effects: &[Effect]) -> [u8; 16] {
-    // Withdrawals follow from the end of a call, and earlier versions did not emit them.
+    // Exclude `Withdraw` messages: earlier versions did not emit them, and their histories must still match.
     let is_withdrawn = |effect: &&Effect| {
         let Effect::Send { intent, .. } = effect else {
             return false;
@@ -301,7 +301,7 @@ fn hash_effect(parts: &mut Parts, effect: &Effect) {
             part(1, &target_bytes(to.as_ref()));
             part(2, body.bytes());
             match intent {
-                // A step's key and terms are determined by the other fields.
+                // The idempotency key and retry options are not hashed, because the other fields determine them.
                 Intent::Tell
                 | Intent::Step(_)
                 | Intent::Repeat(_)

@@ -29,7 +29,7 @@ pub enum Event {
         /// The kind of message.
         intent: Intent,
     },
-    /// The home shard of a bare name routed a message to an instance.
+    /// A message without a key was routed to an instance.
     Routed {
         /// The message.
         message: MessageId,

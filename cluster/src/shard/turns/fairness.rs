@@ -1,11 +1,11 @@
 //! Decides which job runs next, so that the backlog of one worker does not delay the others.
 //!
-//! Jobs run in the order of the run queue until a command's budget is spent. The rest is deferred to one lane for each
-//! name, and so is every later job for a name that has a lane, is paused, or is over a quota. Slices serve the lanes
-//! round-robin.
+//! Jobs run in the order of the run queue until a command's budget is spent. The rest is deferred to lanes, one queue
+//! per worker or service. Later jobs are also deferred if their worker has a lane, is paused, or is over a quota.
+//! `Command::Slice` runs the lanes round-robin.
 //!
-//! All jobs for one name keep their order. Budgets are counted per command, so batching changes nothing.
-//! Without `Command::Share`, as in the sandbox and before semantics version 4, the run queue is strictly FIFO.
+//! All jobs for one worker keep their order. Budgets are counted per command, so batching changes nothing. Without
+//! `Command::Share`, as in the sandbox and before semantics version 4, the run queue is strictly FIFO.
 
 use transport::Address;
 use vm::Intent;
@@ -18,17 +18,17 @@ use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// A turn that takes more than this many shares (about 10 ms) moves its worker to the background.
+/// If a turn exceeds this many command budgets (about 10 ms), the worker's further jobs run in the background.
 const LONG_TURN_SHARES: u64 = 5;
 
-/// Instructions that a client's message spends on the lane that it joins: a few light turns.
+/// The instructions that a client's message spends on its worker's backlog when it is deferred: a few light turns.
 const CATCH_UP_INSTRUCTIONS: u64 = 2_000;
 
-/// A job that was not caused within its own command finds a cold instance, and costs about as much as this many
-/// instructions more. One share then buys fifty of them.
+/// The extra instructions charged for a job from another shard or a timer, whose instance is unlikely to be cached.
+/// With this charge, one command's budget covers about fifty such jobs.
 const POOLED_SURCHARGE: u64 = 1_800;
 
-/// Instructions of a slice that buy one row of a paged walk over instances.
+/// The instructions of a background command's budget that are charged for each row that it scans.
 const ROW_INSTRUCTIONS: u64 = 1_000;
 
 impl Records {
@@ -52,7 +52,7 @@ impl Records {
 
 impl Outbox {
     fn lane_of(&self, job: &Job) -> Lane {
-        // Withdrawing a request frees its slot for a queued one, so that waits until the sweep has ended all callers.
+        // While all callers are being stopped, defer withdrawals: each would free capacity to send another request.
         if let Job::Parcel(Parcel::Message(message)) = job
             && let (Intent::Withdraw(_), Some(caller)) = (message.intent, &message.from)
             && self.is_stopping(caller)
@@ -61,12 +61,12 @@ impl Outbox {
             return Some(caller.without_key());
         }
         let target = job.target()?;
-        // A child's output must not overtake, or be overtaken by, its messages to the same parent.
+        // Output uses its owner's lane, so that a child's output and its messages to the same parent stay in order.
         let owner = self.records.output_owner(target);
         Some(owner.as_ref().unwrap_or(target).without_key())
     }
 
-    /// Returns whether a job must go to its lane although the command has budget left.
+    /// Returns whether a job must wait in its worker's queue of deferred jobs even if the command has budget left.
     pub(crate) fn defers(&self, job: &Job) -> bool {
         if self.lanes.is_empty() && self.controls.is_empty() && self.records.quotas.is_empty() {
             return false;
@@ -78,8 +78,8 @@ impl Outbox {
         self.lanes.get(&lane).is_some() || lane.as_ref().is_some_and(is_held)
     }
 
-    /// A worker is also suspended while all its instances are being stopped. Otherwise ending one could pass its slot
-    /// of a `limit` to another that the sweep has not reached, which would then perform its side effects.
+    /// Returns whether a worker is paused, or all its instances are being stopped. During a stop, a freed `limit` slot
+    /// could otherwise go to an instance that has not been stopped yet, which would then perform its side effects.
     fn is_suspended(&self, name: &Address) -> bool {
         self.is_paused(name) || self.is_stopping(name)
     }
@@ -112,9 +112,9 @@ impl Workers {
         self.run_queue_until(self.outbox.records.budget())
     }
 
-    /// Runs the run queue after a batch of deliveries or timers. An entry can hold a batch from every other shard, so
-    /// these commands draw on one share for each millisecond of shard time. Unlike a share for each entry, that does
-    /// not depend on batching.
+    /// Runs the run queue after a batch of deliveries or timers. One entry can hold a batch from every other shard, so
+    /// all such commands in one millisecond of shard time share one budget. A budget per entry would make the result
+    /// depend on how commands are batched.
     pub(crate) fn run_queue_pooled(&mut self) -> Result<(), ShardError> {
         let records = &mut self.outbox.records;
         if records.share.is_none() {
@@ -151,7 +151,7 @@ impl Workers {
         }
     }
 
-    /// Divides the command's budget among the lanes that can run.
+    /// Divides the command's budget among the per-worker queues of deferred jobs, round-robin.
     pub(crate) fn run_backlog(&mut self) -> Result<(), ShardError> {
         self.run_queue()?;
         let budget = self.outbox.records.budget();
@@ -181,7 +181,7 @@ impl Workers {
             && self.outbox.can_run(lane, record)
             && let Some(job) = self.outbox.pop_from_lane(lane)?
         {
-            // A job that had waited in another name's lane must not overtake the lane of its own.
+            // A job that waited in another worker's lane must not overtake the jobs in its own lane.
             match self.outbox.lane_of(&job) != *lane && self.outbox.defers(&job) {
                 true => self.outbox.defer(&job),
                 false => self.execute(job)?,
@@ -218,7 +218,7 @@ impl Workers {
         let is_deferred = self.outbox.defers(&job);
         let lane = is_deferred.then(|| self.outbox.lane_of(&job));
         match job {
-            // The receipt names the instance, so the key is computed now even if the turn has to wait.
+            // The client's response names the instance, so compute the key now even though the turn has to wait.
             Job::Parcel(Parcel::Message(message))
                 if is_deferred
                     && message.to.key().is_none()
@@ -229,7 +229,7 @@ impl Workers {
             job => self.outbox.push(job),
         }
         self.run_queue()?;
-        // Clients that only added to a lane could outrun the slices that drain it.
+        // Also run a little of the worker's backlog, or clients could add jobs faster than background work drains them.
         match lane {
             Some(lane)
                 if self
@@ -244,8 +244,8 @@ impl Workers {
         }
     }
 
-    /// Delivers a message whose instance was just determined. If [`Workers::accept`] routed it ahead of the worker's
-    /// lane, it joins the lane now.
+    /// Delivers a message whose instance key was just computed. If [`Workers::accept`] computed the key early for a
+    /// worker with a backlog, the message joins that backlog instead.
     pub(in crate::shard) fn deliver_routed(&mut self, message: Message) -> Result<(), ShardError> {
         let watched = self.outbox.records.tracked.as_ref();
         if watched.is_some_and(|watched| watched.message == message.stamp.id) {
@@ -258,8 +258,8 @@ impl Workers {
         self.deliver(message)
     }
 
-    /// Sets a timer for the next second if a lane waits for time to pass: for more turns, or for the lease of a fence
-    /// to end. Firing it makes the leader look at the lanes again.
+    /// Sets a timer for the next second if deferred jobs wait for a quota of turns to reset, or for a worker-wide stop
+    /// to expire. When the timer fires, the leader checks whether the jobs can run.
     pub(in crate::shard) fn arm_lane_timer(&mut self) {
         let outbox = &self.outbox;
         let now_ms = outbox.records.now_ms;

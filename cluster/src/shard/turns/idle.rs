@@ -23,7 +23,7 @@ impl Workers {
         instance: &mut Instance,
         facts: &WorkerFacts,
     ) {
-        // A reactive function ends when it has no readers instead.
+        // The default idle timeout applies neither to daemons nor to reactive functions, which end without subscribers.
         let ends = !facts.daemon && !facts.reactive;
         let default_ms = self.outbox.records.limits.idle_ms.filter(|_| ends);
         if let Some(after_ms) = facts.idle_ms.or(default_ms) {
@@ -72,7 +72,7 @@ impl Workers {
         if record.last_input_ms.saturating_add(idle.after_ms) > now_ms {
             self.reset_idle_timer(&mut instance, idle.after_ms);
         } else if let Some(end_ms) = end_of_long_delay(record, &activity, idle.after_ms) {
-            // The code after the delay gets the full idle time. A message may end the delay early, so check meanwhile.
+            // Restart the idle time when the delay ends. Keep checking until then, as a message may end it early.
             let next_ms = now_ms.saturating_add(idle.after_ms);
             let due_ms = match end_ms <= next_ms {
                 true => end_ms.max(now_ms).saturating_add(idle.after_ms),
@@ -103,7 +103,8 @@ impl Workers {
         Ok(activity)
     }
 
-    /// Adds the reason to the error of a run that `idle` has just cancelled. If its undos take time, only history has it.
+    /// Appends the reason to the error of a run that `idle` just cancelled. A run that is still undoing has no error
+    /// yet.
     fn explain_cancellation(
         &mut self,
         address: &Address,
@@ -119,7 +120,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Completes an idle or unread run, and records that as a history step.
+    /// Completes an idle run or a reactive function without subscribers, and records that as a history step.
     pub(in crate::shard) fn complete_idle_run(
         &mut self,
         instance: &mut Instance,
@@ -140,8 +141,8 @@ impl Workers {
     }
 }
 
-/// Returns the end of a loop's delay that is too long for the loop to have iterated since the last input. Later
-/// iterations do not postpone the end, or a heartbeat would keep its run alive forever.
+/// Returns the end of a loop's delay that is longer than the idle timeout and began before the timeout expired. Only
+/// such a delay postpones the idle timeout; otherwise a heartbeat loop would keep its run alive forever.
 fn end_of_long_delay(record: &InstanceRecord, activity: &Activity, after_ms: u64) -> Option<u64> {
     let idle_from_ms = record.last_input_ms.saturating_add(after_ms);
     let delays = record.timers.iter().filter(|timer| {

@@ -122,8 +122,8 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Resolves an address to an instance. In its home shard, a bare name means the single instance of a worker without
-    /// `key`.
+    /// Resolves an address to an instance. In the shard that owns the name, an address without a key means the
+    /// `default` instance of a worker without a `key` function.
     pub(crate) fn resolve_instance(
         &mut self,
         target: &Address,

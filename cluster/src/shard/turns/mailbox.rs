@@ -60,7 +60,7 @@ impl Workers {
             return Ok(());
         };
         let Some(number) = trigger.number else {
-            // The message bypassed an empty mailbox, and has thereby been offered.
+            // The message was delivered directly because the mailbox was empty, so store it as already offered.
             record.mailbox.offered = record.mailbox.next + 1;
             return self.mailbox_put(handle, instance, message);
         };
@@ -154,7 +154,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// Queues a wake-up if the mailbox has messages that the instance or its next run can accept.
+    /// Queues a job to process the mailbox if it has messages that the instance or its next run can accept.
     pub(crate) fn queue_wake(&mut self, instance: &mut Instance) {
         let waiting = instance.record.mailbox.has_more();
         let has_ended = instance.record.status != InstanceStatus::Running;

@@ -9,7 +9,6 @@ use crate::record::InstanceStatus;
 use crate::shard::{ShardError, Workers};
 
 impl Workers {
-    /// Returns whether the instance is a reactive function.
     pub(crate) fn is_reactive_at(&mut self, address: &Address) -> Result<bool, ShardError> {
         let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);

@@ -1,10 +1,9 @@
-//! Tracks the active runs of a schedule in the name's home shard, for `overlap: "skip"` and ordered starts.
+//! Tracks the active runs of a schedule in the shard that owns its name, for `overlap: "skip"` and ordered starts.
 //!
 //! A run is started like a called child, so the schedule is notified however it ends, even if it cannot start.
 //!
-//! The runs of different times live in different shards, so they would reach the limiter of a `limit` in any order. If
-//! the worker has one, its due runs start one by one: each when the limiter has queued the previous one, or that has
-//! ended.
+//! Runs for different times live in different shards, so they could reach the limiter of a worker with `limit` in any
+//! order. Such runs are therefore started one by one, each after the previous run has been queued or has ended.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, ShardId, Stamp};
@@ -20,18 +19,18 @@ use crate::shard::{Outbox, Records, ShardError, Workers};
 /// The run id in the calls of schedules. Real run ids are hashes, so none equals it.
 const SCHEDULE_RUN: [u8; 16] = *b"troupe/schedules";
 
-/// The time that denotes the run in transit to the limiter, in keys and calls. No schedule has this time.
+/// A reserved time, in keys and call ids, for the run that was started but has not yet reached its limiter.
 const IN_TRANSIT: u64 = 0;
 
-/// How long the run in transit blocks the next due run. It is checked only when another run becomes due.
+/// The longest wait for a started run to reach its limiter before the next run starts. Checked when a run becomes due.
 const TRANSIT_MS_MAX: u64 = 60_000;
 
-/// A run that waits to be started, or is in transit.
+/// A scheduled run that waits to be started, or was started and has not yet reached its limiter.
 #[derive(Serialize, Deserialize)]
 struct DueRun {
     run: Address,
     program: ProgramId,
-    /// When it became due, or was started.
+    /// When the run became due or was started, in milliseconds of shard time.
     since_ms: u64,
 }
 
@@ -40,7 +39,7 @@ pub(in crate::shard) fn is_schedule_call(call: CallId) -> bool {
 }
 
 impl Outbox {
-    /// Starts the run for a time. Returns false if it is skipped because another run is active.
+    /// Starts the run for a scheduled time. Returns false if it is skipped because another run is active.
     pub(super) fn start_alone(
         &mut self,
         name: &Address,
@@ -61,7 +60,7 @@ impl Outbox {
         Ok(true)
     }
 
-    /// Starts the run for a time, unless it exists.
+    /// Starts the run for a scheduled time, unless that run already exists.
     pub(in crate::shard) fn start_scheduled(
         &mut self,
         name: &Address,
@@ -98,7 +97,7 @@ impl Outbox {
                 .is_ok_and(|program| program.is_limited(name.name())))
     }
 
-    /// Starts the oldest due run, in place of the one that was in transit.
+    /// Starts the oldest due run, and records it as the run that is on its way to the limiter.
     fn start_next_due(&mut self, name: &Address) -> Result<(), ShardError> {
         let store = &mut *self.records.store;
         let (from, until) = (
@@ -116,7 +115,7 @@ impl Outbox {
         self.start_watched(due.run, due.program, keys::number_of(&key)?)
     }
 
-    /// Stops waiting for runs in transit. After the loss of a quorum their notifications may never arrive.
+    /// Starts the next due runs without waiting for limiters, whose notifications may have been lost in a recovery.
     pub(in crate::shard) fn resume_due_runs(&mut self) -> Result<(), ShardError> {
         for (key, bytes) in crate::shard::scan_all(&*self.records.store, keys::DUE_RUN)? {
             if keys::number_of(&key)? == IN_TRANSIT {
@@ -127,8 +126,8 @@ impl Outbox {
         Ok(())
     }
 
-    /// Notifies the schedule that may have started a run that a limiter has queued it. Applies only if the run's key is
-    /// a time.
+    /// Notifies a worker's schedule that the limiter has queued `run`, so that the next due run can start. Does nothing
+    /// unless the run's key is a timestamp, as the keys of scheduled runs are.
     pub(in crate::shard) fn notify_schedule(
         &mut self,
         run: &Address,
@@ -155,7 +154,7 @@ impl Outbox {
         }))
     }
 
-    /// Starts a run whose end the schedule is notified of.
+    /// Starts a scheduled run as a call, so that the schedule is notified when the run ends.
     fn start_watched(
         &mut self,
         child: Address,
@@ -224,14 +223,12 @@ impl Records {
         self.store.put(&keys::scheduled(run, time_ms), bytes);
     }
 
-    /// Stops a schedule from starting runs.
     pub(in crate::shard) fn pause_schedule(&mut self, name: &Address) {
         let bytes = keys::encode_record(name);
         self.meta.link(keys::PAUSED_SCHEDULE, &bytes);
         self.store.put(&keys::paused_schedule(name), bytes);
     }
 
-    /// Lets a schedule start runs again.
     pub(in crate::shard) fn resume_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
         let key = keys::paused_schedule(name);
         if self.store.get(&key)?.is_some() {
@@ -240,7 +237,7 @@ impl Records {
         Ok(())
     }
 
-    /// Stops tracking runs after a recovery: those in the recovered shard, or all if this shard was recovered.
+    /// Stops tracking scheduled runs after a recovery: those in shard `of`, or all if this shard was recovered.
     pub(in crate::shard) fn untrack_scheduled(
         &mut self,
         of: Option<ShardId>,

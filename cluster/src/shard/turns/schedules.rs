@@ -102,7 +102,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Handles the times that are due before a deploy replaces the timer. After an outage the deploy may come first.
+    /// Starts or records overdue runs before a deploy replaces the schedule's timer, as may happen after an outage.
     pub(crate) fn settle_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
         if !vm::semantics::records_missed_times(self.outbox.records.semantics) {
             return Ok(());
@@ -113,7 +113,7 @@ impl Workers {
         if before != after {
             self.unschedule(before);
         }
-        // More times may be due than one job starts.
+        // One job starts at most `STARTS_PER_JOB` runs, so record the remaining due times as missed.
         if let (Some(tick), Some((_, schedule))) = (after, self.outbox.schedule_of(name)?) {
             let records = &mut self.outbox.records;
             let remaining = tick.next_ms..=records.now_ms;

@@ -165,7 +165,7 @@ impl Workers {
         }
         if ran.late && vm::semantics::resets_failures_after_progress(self.outbox.records.semantics)
         {
-            // A late reply is no progress, so it must not reset the failure count.
+            // A late reply is dropped unprocessed, so it must not reset the failure count.
             instance.record.failures = failures;
         }
         self.outbox.records.store_frame(&instance);
@@ -200,7 +200,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Announces a turn, if the shard is observed.
+    /// Asks the leader to report the turn to waiting clients and to tracing, if [`crate::Shard::observe`] is enabled.
     fn announce_turn(
         &mut self,
         record: &InstanceRecord,
@@ -232,7 +232,7 @@ impl Records {
         }
     }
 
-    /// Runs the engine. A panic counts as a trap: the engine changes a run only when it is done.
+    /// Runs the turn in the engine. A panic is treated like a script error; the run is left unchanged.
     fn execute(
         &self,
         instance: &mut Instance,
@@ -281,7 +281,7 @@ impl Records {
         seed
     }
 
-    /// Creates the stamp of an input that is not a message: a timer, or the start that a message causes.
+    /// Creates the id, cause and time for a timer, or for the first turn of a run that an incoming message started.
     pub(crate) fn input_stamp(
         &mut self,
         record: &InstanceRecord,
@@ -300,8 +300,8 @@ impl Records {
         }
     }
 
-    /// Returns the origin from which a run's message ids derive. It uses the run number instead of a log index, because
-    /// that also increases but does not depend on batching.
+    /// Returns the values from which a run's message ids derive. They include the run number instead of a log index,
+    /// because run numbers do not depend on how commands are batched into entries.
     pub(crate) fn run_origin(&self, run_number: u64) -> RunOrigin {
         RunOrigin {
             cluster: self.identity.cluster,
@@ -324,7 +324,7 @@ impl Outbox {
             .ok_or_else(|| corrupt(&instance.record, "its program is missing"))
     }
 
-    /// Loads the run and resets its idle time. Modifies the record.
+    /// Decodes the run if necessary, and restarts its idle time, which marks the instance as changed.
     pub(crate) fn load_for_input(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.load_run(instance)?;
         instance.record.last_input_ms = self.records.now_ms;

@@ -24,7 +24,7 @@ pub fn flushed_units_survive_a_reopening(subject: &mut impl Subject) {
     }
 }
 
-/// Crashes after every number of units, with two groups at once.
+/// A crash after any number of commits preserves a prefix of them, in each of two groups.
 pub fn a_crash_leaves_a_prefix_of_the_units(subject: &mut impl Subject, seed: u64) {
     let mut random = Random::new(seed);
     for _ in 0..25 {
@@ -57,8 +57,8 @@ pub fn a_crash_leaves_a_prefix_of_the_units(subject: &mut impl Subject, seed: u6
     }
 }
 
-/// Writes a unit that reveals partial application: `first` and `last` name the unit, and one key links it to the
-/// previous one.
+/// Commits a batch that reveals partial writes: the keys `first` and `last` both hold its index, and a third key holds
+/// the index of the previous batch.
 fn write_unit(store: &mut dyn StateStore, random: &mut Random) {
     let before = store.committed();
     let index = before + 1 + random.below(3);
@@ -76,7 +76,7 @@ fn write_unit(store: &mut dyn StateStore, random: &mut Random) {
     store.commit(index).unwrap();
 }
 
-/// Checks that the content is that of whole units without a gap, up to the committed index.
+/// Checks that the store contains every batch up to the committed index, each one completely.
 fn check_prefix(store: &dyn StateStore, seed: u64) {
     let index = store.committed();
     let named = (index > 0).then(|| bytes(&index.to_string()));

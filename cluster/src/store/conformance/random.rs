@@ -6,7 +6,6 @@ use super::*;
 use crate::store::merge::Range;
 use crate::store::{StateReader, StoreView};
 
-/// How many steps one run takes.
 const STEPS: usize = 1500;
 
 /// A store and its expected content.

@@ -118,7 +118,7 @@ fn each_call_gets_exactly_one_reply() {
     let results = output(&pair.0[0], &buy);
     assert_eq!([&results[0], &results[2]], [r#""paid""#; 2]);
     assert!(results[1].contains("did not reply"), "{results:?}");
-    // The start, and a message and a reply for each call.
+    // History has one step for the start, and two for each call: the message and the reply.
     assert_eq!(history(&pair.0[0], &buy).len(), 7);
     for (bench, of) in [(&pair.0[0], buy), (&pair.0[1], format!("Till/{till}"))] {
         assert_eq!(replay(bench, &of, "shop.js", SHOP).first_difference, None);

@@ -9,7 +9,7 @@ use crate::keys::{self, decode, step};
 use crate::record::{InstanceRecord, TurnInput};
 use crate::shard::{Outbox, Records, ShardError};
 
-/// One in this many replies, chosen by its hashed id, sweeps the index of its instance.
+/// On average, one in this many replies triggers the removal of its instance's expired replies from the index.
 const SWEEP_EVERY: u64 = 64;
 
 impl Outbox {
@@ -38,7 +38,7 @@ impl Outbox {
         let records = &mut self.records;
         let key = keys::reply_index(record.slot, records.now_ms, message);
         records.store.put(&key, keys::encode_record(&message));
-        // A run that never ends must not collect entries of replies that have expired.
+        // Remove expired replies occasionally, or the index of a run that never ends would grow without bound.
         if let Some(expired_ms) = records.now_ms.checked_sub(records.limits.message_ms)
             && u64::from(message.0[15]).is_multiple_of(SWEEP_EVERY)
         {
@@ -66,7 +66,7 @@ impl Records {
         Ok(page.len() as u64)
     }
 
-    /// Removes the reply of the oldest step, which may be older than the index or the option.
+    /// Removes the reply to the oldest step's message, which is not indexed if it predates the `retention` option.
     pub(super) fn remove_reply_of_oldest_step(
         &mut self,
         record: &InstanceRecord,

@@ -29,7 +29,7 @@ const MIGRATION_INSTRUCTIONS: u64 = 5_000_000;
 type Migrations = Vec<(ProgramId, Box<dyn Migration>)>;
 
 impl Workers {
-    /// Migrates the next page of a name's instances.
+    /// Migrates the next page of a worker's instances.
     pub(crate) fn migrate(
         &mut self,
         migrate: &Migrate,
@@ -44,7 +44,7 @@ impl Workers {
             Ok(migrations) => migrations,
             Err(reason) => return Ok(Err(reason)),
         };
-        // Include the changes of earlier commands in this entry.
+        // Write cached instances first, so that the scan sees the changes of earlier commands in this entry.
         self.write_instances();
         let prefix = keys::instance(&migrate.name.without_key());
         let from = migrate.after.as_ref();
@@ -92,7 +92,7 @@ impl Workers {
             .outbox
             .program_of(&instance)?
             .worker(&instance.record.worker);
-        // An instance that restarts from the beginning after its backoff has no position to migrate.
+        // Skip an instance that will restart from the beginning after its backoff: it has no wait to migrate.
         let restarts_from_start = instance.record.backoff_until_ms.is_some()
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = match restarts_from_start {
@@ -158,8 +158,8 @@ impl Workers {
         if let Some(run) = &mut *instance.run {
             let records = &mut self.outbox.records;
             match facts.is_some_and(|facts| facts.labelled) {
-                // A run that has exited its state block has nothing to compute labels from, so it keeps its current
-                // ones.
+                // A run that has left its `withState` block has no state to compute labels from, so it keeps its
+                // labels.
                 true => records.label(&instance.record, &mut **run)?,
                 false => records.set_labels(&instance.record, &LabelsRecord::default())?,
             }

@@ -82,7 +82,7 @@ impl Workers {
         }
     }
 
-    /// The oldest start has left the window of a rate limit. Before version 4 the window was fixed, and all starts left it.
+    /// Handles a rate limit's timer: drops the expired starts from the window (all, before version 4), and admits runs.
     pub(crate) fn advance_rate_window(
         &mut self,
         address: Address,
@@ -101,7 +101,7 @@ impl Workers {
         self.admit_runs(&at, limiter)
     }
 
-    /// Sets the timer for when a start leaves the window.
+    /// Sets the timer for when the start at `since_ms` leaves the rate limit's window.
     fn count_from(
         &mut self,
         (address, group): &(Address, u64),
@@ -186,8 +186,8 @@ impl Workers {
         }))
     }
 
-    /// Frees slots after a recovery: those of runs in the recovered shard, or those of all remote runs if this shard
-    /// was recovered.
+    /// Frees concurrency slots after a shard recovery: the slots of runs in shard `of`, or, if `of` is `None` because
+    /// this shard was recovered, the slots of all runs in other shards.
     pub(in crate::shard) fn free_lost_slots(
         &mut self,
         of: Option<ShardId>,
@@ -205,12 +205,12 @@ impl Workers {
             }
             self.admit_runs(&at, limiter)?;
         }
-        // A notification that a schedule waits for may be lost as well.
+        // The recovery may also have lost a limiter's notification that a schedule is waiting for.
         self.outbox.resume_due_runs()
     }
 
-    /// Repeats the slot requests to the limiters of one other shard, or of all, because a request or its reply may be
-    /// lost.
+    /// Resends slot requests to the limiters in shard `of`, or in all other shards, because a recovery may have lost a
+    /// request or its reply.
     pub(in crate::shard) fn repeat_slot_requests(
         &mut self,
         of: Option<ShardId>,
@@ -221,7 +221,7 @@ impl Workers {
             let request: SlotRequest = decode(&key, &bytes)?;
             let (limiter, _, requester, call) = &request;
             let home = self.outbox.records.shard_of(limiter);
-            // A limiter in this shard is consistent with the shard's runs.
+            // A limiter in this shard was recovered together with the run, so nothing was lost between them.
             if home == here || of.is_some_and(|shard| shard != home) {
                 continue;
             }
@@ -258,7 +258,7 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Withdraws a request and sends it again, so that the limiter counts the run once even if it knew the request.
+    /// Withdraws a slot request and resends it, so that the run counts once even if the limiter had the request.
     fn repeat_slot_request(
         &mut self,
         cause: &Stamp,
@@ -330,7 +330,7 @@ impl Records {
         limiter: &Address,
         body: &Body,
     ) {
-        // It is the run's first call.
+        // The slot request is always the run's first call, which has number 0.
         let (run, number) = (instance.run.0, 0);
         let call = CallId { run, number };
         let bytes = keys::encode_record(&(limiter, body, &instance.address, call));
@@ -437,7 +437,6 @@ impl Records {
     }
 }
 
-/// Returns the key range of a limiter's queue.
 fn range((address, group): &(Address, u64)) -> (Vec<u8>, Vec<u8>) {
     let key = |number| keys::limiter_queue(address, *group, number);
     (key(0), key(u64::MAX))

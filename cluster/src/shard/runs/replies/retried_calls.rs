@@ -70,7 +70,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Marks a retryable call as answered.
+    /// Marks a retryable call as answered, so that later retries of it are dropped as duplicates.
     pub(in crate::shard) fn note_reply(
         &mut self,
         intent: Intent,

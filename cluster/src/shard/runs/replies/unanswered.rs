@@ -26,7 +26,7 @@ pub(in crate::shard) struct UnansweredCalls {
 }
 
 impl Records {
-    /// Returns the calls that a run holds before a turn.
+    /// Returns the calls that a run has accepted but not yet answered.
     pub(in crate::shard) fn held_calls(&self, instance: &Instance) -> Vec<HeldCall> {
         match vm::semantics::reports_missing_replies(self.semantics) {
             true => calls_held_by(instance),
@@ -62,7 +62,7 @@ impl Records {
         })
     }
 
-    /// Fails the calls that a run no longer holds after a failed turn.
+    /// Sends errors for the unanswered calls that the run can no longer answer after it failed or ended.
     pub(in crate::shard) fn fail_dropped_calls(
         &mut self,
         instance: &Instance,
@@ -105,7 +105,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// Fails all calls that a run holds, when it ends without a turn.
+    /// Sends errors for all of a run's unanswered calls when it ends without a turn, such as by a kill.
     pub(in crate::shard) fn fail_held_calls(
         &mut self,
         instance: &mut Instance,
@@ -163,10 +163,10 @@ fn killed(reason: &str) -> Thrown {
     Failure::new(codes::KILLED, reason).into()
 }
 
-/// Returns the calls from other workers that a run holds.
+/// Returns the calls from other workers that a run has accepted but not yet answered.
 fn calls_held_by(instance: &Instance) -> Vec<HeldCall> {
     let held_calls = instance.run.iter().flat_map(|run| run.unanswered());
-    // Every caller has an address.
+    // `resolve` cannot fail here, because every caller has a valid address.
     let resolved =
         held_calls.filter_map(|(call, from)| Some((call, resolve(&instance.record, &from).ok()?)));
     resolved.collect()

@@ -21,7 +21,7 @@ pub(super) struct Dispatcher {
     pub(super) record: DispatcherRecord,
     /// The requests in flight, by number.
     pub(super) window: BTreeMap<u64, MessageId>,
-    /// The queues of `Http`, whose limit applies to each host.
+    /// The per-host queues of the `Http` service, whose concurrency limit applies to each host separately.
     hosts: Option<HostQueues>,
     pub(super) changed: bool,
 }
@@ -96,7 +96,7 @@ impl Dispatcher {
         }
     }
 
-    /// Fills the window with ready requests, and returns the added ones.
+    /// Marks ready requests as in flight, up to the concurrency limit, and returns their ids.
     pub(super) fn fill(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
         match self.hosts {
             Some(_) => self.fill_by_host(store),

@@ -12,8 +12,8 @@ use vm::Data;
 use crate::limits::SERVICE_CONCURRENCY_MAX;
 use crate::message::Body;
 
-/// The number of open requests from which only idle hosts get another one. The remaining capacity is reserved for them,
-/// because a few slow hosts would otherwise use all of it.
+/// Once this many requests are in flight, only hosts with none in flight get another. This reserves capacity that a few
+/// slow hosts would otherwise use up.
 const SHARED_MAX: u64 = SERVICE_CONCURRENCY_MAX / 2;
 
 /// Scheme, host and port.
@@ -69,7 +69,7 @@ impl HostQueues {
         }
     }
 
-    /// Opens the next request that the limits allow, given the number of open requests to all hosts.
+    /// Marks the next request that the limits allow as in flight. `open` counts the requests in flight to all hosts.
     pub(super) fn open_next(&mut self, open: u64, per_host: u64) -> Option<(u64, MessageId)> {
         let (open_here, _, origin) = self.ranks.first()?.clone();
         let limit = match open_here {
@@ -85,7 +85,7 @@ impl HostQueues {
         })
     }
 
-    /// Changes a host and keeps its rank current.
+    /// Applies `change` to a host's queue, and updates the host's position in `ranks`.
     fn update<T>(&mut self, origin: &Origin, change: impl FnOnce(&mut Host) -> T) -> T {
         let host = self.hosts.entry(Arc::clone(origin)).or_default();
         if let Some(rank) = host.rank(origin) {

@@ -16,7 +16,7 @@ use crate::query::receipts;
 use crate::record::{RequestRecord, RequestState};
 use crate::shard::{Records, ShardError};
 
-/// The key derivation context of the secret.
+/// The BLAKE3 key derivation context for the shard's webhook secret.
 const SECRET_CONTEXT: &str = "troupe: answers that are posted";
 
 /// Returns whether the request is answered through a webhook.
@@ -28,7 +28,7 @@ fn has_webhook(message: &Message) -> bool {
         })
 }
 
-/// Returns the receipt scope of a request's reply.
+/// Returns the hash under which a request's reply is recorded for deduplication.
 fn scope_of_answer(request: MessageId) -> [u8; 32] {
     blake3::derive_key("troupe: the answer to a request", &request.0)
 }
@@ -53,7 +53,7 @@ impl Records {
         Ok(())
     }
 
-    /// Stores a receipt by which a webhook reply finds its request.
+    /// Records the request's id under its step key, so that a webhook reply can be matched to it.
     pub(super) fn note_webhook(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         if !vm::semantics::accepts_posted_replies(self.semantics) || !has_webhook(&request.message)
         {

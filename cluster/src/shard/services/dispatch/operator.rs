@@ -15,7 +15,7 @@ use crate::shard::{ShardError, Workers};
 const NOT_FOUND: &str = "E-not-found";
 
 impl Workers {
-    /// Sends the request of a call again without waiting for its backoff or for its service.
+    /// Resends a call's request now, even if it is backing off or the service is still working on it.
     pub(crate) fn retry_call(&mut self, call: CallId) -> Result<Option<Rejection>, ShardError> {
         let Some(mut request) = self.outbox.records.request_of_call(&call)? else {
             let reason = "the call has no open request to retry: it has ended, a worker serves it, \

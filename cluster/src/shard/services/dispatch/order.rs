@@ -65,7 +65,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Releases the requests that this one blocked, up to and including the next blocking one.
+    /// Unblocks the sender's requests that waited for `message`, up to and including the next blocking one.
     pub(super) fn release_sender(&mut self, message: &Message) -> Result<(), ShardError> {
         let Some(sender) = ordered_sender(message) else {
             return Ok(());
@@ -122,7 +122,7 @@ impl Workers {
     }
 }
 
-/// Built-in services handle ordering themselves, so that a slow web server blocks no other request.
+/// Returns whether a service is not built in. Only external services get ordering and adaptive concurrency.
 fn is_external(service: &Address) -> bool {
     BuiltIn::of(service.name()).is_none()
 }

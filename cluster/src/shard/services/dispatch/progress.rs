@@ -16,7 +16,7 @@ use crate::record::{
 };
 use crate::shard::turns::turn::TurnTrigger;
 
-/// The number of attempts that are all reported. After that, only powers of two are.
+/// The first this many failed attempts are all reported; later ones only if their number is a power of two.
 const ATTEMPTS_REPORTED: u32 = 4;
 
 impl Records {

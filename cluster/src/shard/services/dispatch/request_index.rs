@@ -1,4 +1,4 @@
-//! Moves requests between the sections of the request index.
+//! Moves service requests between the sections of their index: ready, waiting for a time, and blocked by another.
 //!
 //! A request is in exactly one section, and every request that waits for a time has a timer.
 

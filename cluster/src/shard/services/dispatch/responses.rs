@@ -118,8 +118,8 @@ impl Workers {
         }
     }
 
-    /// Requeues a request that got no response behind the waiting ones, so that it cannot block them. A call with an
-    /// attempt limit retries on its own instead.
+    /// Moves a request that got no response to the back of the queue, so that it cannot block the others. A call with
+    /// an attempt limit is left alone, because the caller retries it.
     fn handle_no_response(
         &mut self,
         mut request: RequestRecord,
@@ -277,7 +277,6 @@ impl Outbox {
     }
 }
 
-/// Formats a service error for history.
 fn describe(error: &ServiceError) -> String {
     match error.status {
         Some(status) if !error.message.contains(&status.to_string()) => {

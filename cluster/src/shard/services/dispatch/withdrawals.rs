@@ -17,7 +17,7 @@ use crate::record::{InstanceRecord, MessageFate};
 use crate::shard::state::cache::Instance;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// Calls of services, each with its service.
+/// Calls to services, each with the service's address.
 pub(crate) type ServiceCalls = Vec<(CallId, Target)>;
 
 impl Workers {
@@ -47,7 +47,7 @@ impl Outbox {
         self.send_withdrawals(&instance.record, calls)
     }
 
-    /// Sends a `Withdraw` for each of these calls of an instance.
+    /// Sends a `Withdraw` message for each call, to inform the callee that `caller` no longer waits for a reply.
     pub(crate) fn send_withdrawals(
         &mut self,
         caller: &InstanceRecord,
@@ -79,7 +79,7 @@ impl Records {
         vm::semantics::tracks_calls(self.semantics)
     }
 
-    /// Returns the call that a message withdraws from a service, if the shard tracks calls.
+    /// If the message cancels a service call and the semantics version tracks calls, returns that call.
     pub(crate) fn withdrawn_by(&self, message: &Message) -> Option<CallId> {
         match message.intent {
             Intent::Withdraw(call) if message.to.key().is_none() && self.tracks_calls() => {
@@ -89,7 +89,7 @@ impl Records {
         }
     }
 
-    /// Marks the call that a parcel withdraws. To be called for each parcel that enters the run queue.
+    /// If the parcel cancels a service call, marks the call as withdrawn. Call it for each parcel entering the queue.
     pub(crate) fn mark_withdrawal(&mut self, parcel: &Parcel) {
         if let Parcel::Message(message) = parcel
             && let Some(call) = self.withdrawn_by(message)
@@ -99,7 +99,7 @@ impl Records {
         }
     }
 
-    /// Removes the mark when the withdrawal leaves the run queue.
+    /// Removes a call's withdrawn marker when its `Withdraw` message leaves the run queue.
     pub(crate) fn unmark_withdrawal(&mut self, call: &CallId) {
         self.store.delete(&keys::call_withdrawn(call));
     }
@@ -112,7 +112,7 @@ impl Records {
         calls
     }
 
-    /// Returns those of `calls` that `run` does not have open.
+    /// Returns the calls in `calls` that `run` no longer waits for.
     pub(crate) fn dropped_calls(
         &self,
         mut calls: ServiceCalls,
@@ -124,9 +124,9 @@ impl Records {
         calls
     }
 
-    /// Returns the calls that a failed turn leaves without a caller. Such a turn emits no withdrawals, because the run
-    /// may be rolled back. `open` are the calls from before the turn; `survivor` is the state in which the run
-    /// continues or ends.
+    /// Returns the service calls that no run waits for after a failed turn. Such a turn does not withdraw them itself,
+    /// because it may be rolled back. `open` lists the calls from before the turn, and `survivor` is the run that
+    /// remains afterwards.
     pub(crate) fn abandoned_calls(
         &self,
         mut open: ServiceCalls,

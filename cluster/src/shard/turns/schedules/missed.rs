@@ -13,11 +13,11 @@ use crate::shard::{Records, ShardError};
 /// Ranges of missed times that are kept for one schedule.
 const RANGES_MAX: usize = 20;
 
-/// Times of one range that are counted. Each takes a search in the calendar.
+/// The maximum number of missed times counted in one range, because finding each takes a calendar search.
 const COUNTED_MAX: usize = 10_000;
 
 impl Records {
-    /// Records that the scheduled times in a range start no run. The range must start at such a time.
+    /// Records that the scheduled times in a range start no run. The range must begin at a scheduled time.
     pub(super) fn note_missed(
         &mut self,
         name: &Address,
@@ -62,7 +62,7 @@ impl Records {
             }),
         }
         if missed.len() > RANGES_MAX {
-            // Routine skips must not push an outage out of the list.
+            // Drop an overlap or pause entry first, so that routine skips cannot push an outage out of the list.
             let routine = missed[..RANGES_MAX]
                 .iter()
                 .position(|times| times.reason != MissReason::Unavailable);
