@@ -37,8 +37,8 @@ impl System {
         Ok(System { state, store })
     }
 
-    /// Applies one entry. The caller then adds its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits the
-    /// unit with the entry's index.
+    /// Applies one log entry. The caller then writes its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits
+    /// the store with the entry's index.
     ///
     /// # Errors
     ///
@@ -111,7 +111,7 @@ impl System {
         }
     }
 
-    /// Converts the state to that of a restored cluster with one node. The caller commits the unit.
+    /// Converts the state to that of a restored cluster with one node. The caller must commit the store.
     pub fn restore(&mut self, restored: &Restored) -> Result<(), SystemError> {
         restored::apply(&mut self.state, &mut *self.store, restored);
         state::save_meta(&self.state, &mut *self.store)
@@ -134,7 +134,7 @@ impl System {
         self.state.hash()
     }
 
-    /// Returns the store, for writing the adapter's own keys and committing units.
+    /// Returns the store, so that the raft adapter can write its own keys and commit changes.
     pub fn store_mut(&mut self) -> &mut dyn StateStore {
         &mut *self.store
     }

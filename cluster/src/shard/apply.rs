@@ -1,7 +1,6 @@
-//! Applies one entry to a shard and writes the changes to the store's open unit.
+//! Applies one log entry to a shard and writes the changes to the store, without committing them.
 //!
-//! The result of a command depends on the earlier commands and on the entry's stamp, never on how commands were
-//! batched.
+//! A command's result depends on earlier commands and the entry's time and randomness, never on how they were batched.
 
 use crate::codes;
 use crate::entries::action::{Action, Applied};
@@ -14,8 +13,8 @@ use crate::shard::commands;
 use crate::shard::{Outbox, Records, Shard, ShardError, Workers};
 
 impl Shard {
-    /// Applies one entry. The caller then adds its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits the
-    /// unit with the entry's index.
+    /// Applies one log entry. The caller then writes its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits
+    /// the store with the entry's index.
     ///
     /// # Errors
     ///
@@ -111,7 +110,7 @@ impl Shard {
         Ok(outcome)
     }
 
-    /// Writes the changes of the entry to the store's open unit.
+    /// Writes the entry's changes to the store, without committing them.
     fn write(&mut self) {
         self.workers.write(self.last_cut);
         if self.agreement.is_stopped() || self.awaits_incarnation() {
@@ -119,7 +118,7 @@ impl Shard {
         }
     }
 
-    /// Records a verdict, unless it is outdated.
+    /// Stores the result of comparing the replicas' state hashes, unless a later result is already stored.
     pub(crate) fn record_verdict(&mut self, verdict: &Verdict) {
         if self.agreement.is_superseded_by(verdict) {
             self.agreement.record(verdict);
@@ -132,7 +131,7 @@ impl Shard {
         }
     }
 
-    /// Returns the rejection for all commands while the replicas have no majority.
+    /// Returns the error for commands to a shard that stopped because no state hash has a majority of replicas.
     fn stopped(&self) -> Rejection {
         let unit = self.agreement.unit;
         let reason = format!(
@@ -155,7 +154,6 @@ impl Workers {
 }
 
 impl Records {
-    /// Raises the semantics version.
     pub(crate) fn set_semantics(&mut self, version: u32) {
         if version > self.semantics {
             self.semantics = version;

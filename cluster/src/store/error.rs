@@ -15,8 +15,8 @@ pub enum StoreError {
         /// The error from the operating system or the storage engine.
         reason: Arc<str>,
     },
-    /// An earlier write failed, so the store accepts no more and retrying is useless. The disk has a prefix of the
-    /// units, and the log has the rest. Reads still work.
+    /// An earlier write failed, so the store accepts no more writes and retrying is useless. Commits that did not reach
+    /// the disk can be recovered from the log. Reads still work.
     #[error(
         "state store stopped after a failed write ({reason}); free or repair the disk and restart the node, which \
          recovers from its log"
@@ -58,9 +58,9 @@ pub enum StoreError {
     /// The index of a commit did not increase.
     #[error("unit {index} cannot follow unit {committed}: log indexes must grow")]
     StaleIndex {
-        /// The index of the rejected unit.
+        /// The log index of the rejected commit.
         index: u64,
-        /// The index of the last unit.
+        /// The log index of the last successful commit.
         committed: u64,
     },
     /// A key or value outside its limits.

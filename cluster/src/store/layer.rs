@@ -1,4 +1,4 @@
-//! An ordered set of changes that lies over a store's content.
+//! An ordered set of changes that overrides a store's content.
 //!
 //! Most keys need no allocation and are compared as a few integers. A key that is created and deleted within one layer
 //! leaves no trace in it.
@@ -14,7 +14,7 @@ use super::range::Range;
 /// The number of 64-bit words that hold the start of a key.
 const WORDS: usize = 4;
 
-/// The number of bytes in those words.
+/// The number of leading key bytes that are stored inline, without an allocation.
 const FRONT: usize = 8 * WORDS;
 
 /// A key. Its first bytes are stored as zero-padded big-endian words, whose order equals the order of the bytes.

@@ -19,13 +19,13 @@ use group::{Committed, Group};
 /// The policy for automatic flushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlushMode {
-    /// Only on demand.
+    /// Flush only on request.
     OnDemand,
-    /// After this many units of a group (at least 1).
+    /// Flush after this many commits of a group (at least 1).
     EveryUnits(usize),
 }
 
-/// The stores of one node. Clones are the same node.
+/// The in-memory stores of one node. Clones share the same stores.
 #[derive(Clone, Debug)]
 pub struct MemoryStores {
     mode: FlushMode,
@@ -154,7 +154,7 @@ impl StoreProvider for MemoryStores {
     }
 }
 
-/// A handle to an open group, which is fenced when the group is closed.
+/// A handle to an open group, which becomes invalid when the group is closed.
 #[derive(Clone, Debug)]
 struct Handle {
     group: GroupId,
@@ -163,7 +163,7 @@ struct Handle {
 }
 
 impl Handle {
-    /// Locks the group, unless this handle is fenced.
+    /// Locks the group, or returns `Closed` if this handle is no longer valid.
     fn enter(&self) -> Result<MutexGuard<'_, Group>, StoreError> {
         let inner = lock(&self.shared);
         if inner.incarnation != self.incarnation {
@@ -273,7 +273,7 @@ impl StateStore for MemoryStore {
     }
 
     fn request_flush(&mut self) {
-        // The failure persists, and the next commit returns it.
+        // The error can be ignored here, because the next commit returns it.
         let _ = self.flush();
     }
 
@@ -329,7 +329,6 @@ impl Drop for MemoryStore {
     }
 }
 
-/// A reader of one group's committed units.
 struct MemoryReader {
     handle: Handle,
 }

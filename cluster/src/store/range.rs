@@ -39,7 +39,7 @@ impl<'a> Range<'a> {
         }
     }
 
-    /// Returns whether the result is necessarily empty. [`Range::bounds`] is valid only otherwise.
+    /// Returns whether the scan cannot return anything. In that case, [`Range::bounds`] must not be used.
     pub fn is_empty(&self) -> bool {
         self.limit == 0 || self.until.is_some_and(|until| until <= self.from)
     }

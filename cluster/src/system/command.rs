@@ -55,12 +55,12 @@ pub struct Initialise {
     pub semantics: u32,
 }
 
-/// A change of names.
+/// The workers to deploy and undeploy in one namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivateNames {
     /// The namespace.
     pub namespace: Namespace,
-    /// Names, each with the installed program that now serves it.
+    /// The worker names to deploy, each with its installed program.
     pub names: Vec<(String, ProgramId)>,
     /// Names to undeploy.
     pub removed: Vec<String>,
@@ -94,19 +94,20 @@ pub enum SystemCommand {
         /// Its replicas; the first is the preferred leader.
         replicas: Vec<NodeId>,
     },
-    /// Record that the shard's group was initialised. From now on only moves change its replicas.
+    /// Record that the shard's raft group was initialised. From now on, only `BeginMove` and `EndMove` move its
+    /// replicas.
     ShardCreated {
         /// The shard.
         shard: ShardId,
     },
-    /// Start a move. A shard has at most one at a time.
+    /// Start adding or removing a replica, or transferring leadership. A shard has at most one such move at a time.
     BeginMove {
         /// The move.
         step: Move,
         /// The reason for the move.
         reason: MoveReason,
     },
-    /// End a move. The command names the move, so that a late repeat does not end the next one.
+    /// Finish a move. The command identifies the move, so that a late duplicate cannot finish the next one.
     EndMove {
         /// The move.
         step: Move,
@@ -118,7 +119,7 @@ pub enum SystemCommand {
         /// The encoded program.
         program: Bytes,
     },
-    /// Assign and remove names, once all shards have the programs.
+    /// Deploy and undeploy worker names. Proposed once all shards have installed the programs.
     ActivateNames(ActivateNames),
     /// Start a new incarnation of a shard from one replica, because the others are lost or have diverged.
     Recover {
@@ -136,14 +137,14 @@ pub enum SystemCommand {
         /// The version.
         to: u32,
     },
-    /// Record a replica number that is higher than the known one, because the system group was recovered from a stale
-    /// node.
+    /// Raise the recorded number of a node's replica to the one that the node holds. The record can be too low after
+    /// the system group was recovered from a stale node.
     RecordReplica {
         /// The shard.
         shard: ShardId,
         /// The node.
         node: NodeId,
-        /// The number of its replica.
+        /// The number that distinguishes this replica from earlier replicas of the shard on the same node.
         number: u16,
     },
 }

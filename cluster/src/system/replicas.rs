@@ -9,8 +9,8 @@ use super::state::SystemState;
 use crate::keys;
 use crate::store::StateStore;
 
-/// Increments the number when a node gets a new replica. The number saturates at 65,535, after which replicas are
-/// indistinguishable. Before semantics version 2, some members may not support numbers.
+/// Increments a node's replica number for a shard when the node gets a new replica. The number saturates at 65,535.
+/// Does nothing before semantics version 2, because some members may not support replica numbers.
 pub(super) fn count(
     state: &mut SystemState,
     store: &mut dyn StateStore,
@@ -39,7 +39,7 @@ pub(super) fn record(
     save(state, store, shard);
 }
 
-/// Removes the numbers of a removed member.
+/// Deletes the replica numbers of a member that was removed.
 pub(super) fn remove_node(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
     let of_node = state.replicas.iter_mut();
     let of_node = of_node.filter_map(|(shard, numbers)| numbers.remove(&node).map(|_| *shard));
@@ -49,7 +49,6 @@ pub(super) fn remove_node(state: &mut SystemState, store: &mut dyn StateStore, n
     }
 }
 
-/// Removes all numbers.
 pub(super) fn remove_all(state: &mut SystemState, store: &mut dyn StateStore) {
     for shard in std::mem::take(&mut state.replicas).into_keys() {
         store.delete(&keys::system_replicas(shard));

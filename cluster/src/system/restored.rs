@@ -15,11 +15,11 @@ use crate::store::StateStore;
 /// The identity of a restored cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
-    /// Its id.
+    /// The new cluster's id.
     pub cluster: ClusterId,
-    /// Its name.
+    /// The new cluster's name.
     pub name: String,
-    /// Its only member.
+    /// The new cluster's only member.
     pub member: Member,
 }
 

@@ -140,7 +140,7 @@ pub(super) fn recover(
     Ok(())
 }
 
-/// Sets requested placements, either all or none of them.
+/// Sets the requested placements of several shards. If any is invalid, none is changed.
 pub(super) fn set_placements(
     state: &mut SystemState,
     store: &mut dyn StateStore,
@@ -237,7 +237,7 @@ fn apply_move(assignment: &mut ShardAssignment, step: Move) {
         }
         Move::RemoveReplica { node, .. } => {
             assignment.replicas.retain(|replica| *replica != node);
-            // A request for leadership ends with the replica.
+            // If an operator chose this node as the leader, drop that request together with the replica.
             let led = |placement: &Placement| {
                 placement.reason == PlacementReason::Transfer && placement.leader == Some(node)
             };

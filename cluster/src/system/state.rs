@@ -38,7 +38,7 @@ pub struct SystemSettings {
     pub replicas: u32,
     /// How long a node may be unreachable before its replicas are replaced, in milliseconds.
     pub replace_after_ms: u64,
-    /// How far shard time may be ahead of the median of the peers, in milliseconds.
+    /// How far a shard's time may be ahead of the median clock of the other nodes, in milliseconds.
     pub clock_ahead_max_ms: u64,
 }
 
@@ -55,9 +55,9 @@ impl Default for SystemSettings {
 /// Whether a member accepts replicas and leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberState {
-    /// It accepts them.
+    /// The member accepts replicas and leadership.
     Active,
-    /// It is handing them over to other nodes.
+    /// The member is moving its replicas and leaderships to other nodes.
     Draining,
 }
 
@@ -79,9 +79,9 @@ pub struct Member {
 /// A range of semantics versions (`vm::semantics`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Semantics {
-    /// The oldest.
+    /// The oldest supported version.
     pub oldest: u32,
-    /// The newest.
+    /// The newest supported version.
     pub latest: u32,
 }
 
@@ -119,15 +119,15 @@ pub struct ShardAssignment {
     pub incarnation: Incarnation,
     /// The node from whose replica this incarnation was recovered; `None` for the first.
     pub recovered_from: Option<NodeId>,
-    /// The nodes that hold it, ascending.
+    /// The nodes that hold a replica of the shard, ascending.
     pub replicas: Vec<NodeId>,
-    /// The node that should lead it.
+    /// The node that should lead the shard.
     pub preferred_leader: NodeId,
-    /// Whether its group was initialised.
+    /// Whether the shard's raft group was initialised.
     pub created: bool,
     /// The move in progress.
     pub step: Option<Move>,
-    /// The reason for that move.
+    /// The reason for the move in `step`.
     pub reason: Option<MoveReason>,
     /// The requested placement.
     pub placement: Option<Placement>,
@@ -178,13 +178,13 @@ pub struct SystemState {
     pub shards: BTreeMap<ShardId, ShardAssignment>,
     /// Programs by hash.
     pub programs: BTreeMap<ProgramId, ProgramInfo>,
-    /// Active names.
+    /// The program of each deployed worker, by namespace and name.
     pub names: BTreeMap<(Namespace, String), ActiveName>,
     /// The replica number of each node, by shard; see [`SystemState::replica_number`].
     pub replicas: BTreeMap<ShardId, BTreeMap<NodeId, u16>>,
 }
 
-/// The record for the state that has no key family of its own.
+/// The scalar fields of [`SystemState`], which are stored together in one record.
 #[derive(Default, Serialize, Deserialize)]
 struct Meta {
     cluster: Option<ClusterId>,
@@ -197,8 +197,8 @@ struct Meta {
 }
 
 impl SystemState {
-    /// Returns the number of a node's latest replica of a shard; 0 for the first. Each replica has its own log, and
-    /// therefore its own number.
+    /// Returns the number that distinguishes a node's latest replica of a shard from its earlier ones, each of which
+    /// had its own log. The first replica has number 0.
     #[must_use]
     pub fn replica_number(&self, shard: ShardId, node: NodeId) -> u16 {
         let numbers = self.replicas.get(&shard);
@@ -273,7 +273,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
     })
 }
 
-/// Reads a family whose values are `(key, record)`.
+/// Reads all records whose keys start with the byte `family`. Each value is an `(id, record)` pair.
 fn load_family<K: DeserializeOwned + Ord, V: DeserializeOwned>(
     store: &dyn StateRead,
     family: u8,

@@ -182,7 +182,7 @@ fn moves_change_the_map_when_they_are_done() {
         step: remove,
         reason: MoveReason::Unbalanced,
     });
-    // A late repeat of the previous move's end changes nothing.
+    // A late duplicate of the previous move's `EndMove` changes nothing.
     assert_eq!(bench.rejected(added), "E-move-unknown");
     let under_way = &bench.system.state().shards[&shard];
     assert_eq!(under_way.step, Some(remove));

@@ -6,7 +6,7 @@ use super::Wording;
 use crate::limits::BODY_BYTES_MAX;
 use crate::record::InstanceStatus;
 
-/// Only version 1 rejects a restart for this reason, so the message has no current text.
+/// Returns the error for a restart under semantics version 1. Later versions support restarts.
 pub(crate) fn restart_unsupported(target: &Address) -> String {
     format!("{target} cannot be restarted yet: its shard follows version 2 in a moment")
 }

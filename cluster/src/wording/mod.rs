@@ -25,7 +25,7 @@ struct Current;
 
 impl Wording for Current {}
 
-/// One method per message. The provided methods have the current text, and [`legacy`] overrides all of them.
+/// The texts of stored messages. The default methods return the current texts, and [`legacy`] overrides all of them.
 pub(crate) trait Wording {
     fn key_required(&self, name: &Address) -> String {
         format!("{name} is not the address of an instance; add a key, as in {name}/KEY")

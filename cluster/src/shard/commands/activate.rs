@@ -1,4 +1,4 @@
-//! `Activate`: assigns names to programs.
+//! `Activate`: deploys worker names from installed programs, and undeploys others.
 //!
 //! Daemons start, and messages queued for a service of the same name go to the worker. An older activation never
 //! overrides a newer one. Running instances keep their program.

@@ -1,6 +1,6 @@
-//! `Agreed`: records the replicas' verdict on a checkpoint.
+//! `Agreed`: records the result of comparing the replicas' state hashes at a checkpoint.
 //!
-//! A verdict without a majority stops the shard until a later one resolves it. An outdated verdict changes nothing.
+//! If no hash has a majority, the shard stops until a later result has one. An outdated result changes nothing.
 
 use crate::codes;
 use crate::entries::agreement::Verdict;

@@ -1,4 +1,4 @@
-//! `Continue`: spends one command's budget on the jobs left in the run queue and the lanes.
+//! `Continue`: spends one command's instruction budget on jobs that earlier commands left queued.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};

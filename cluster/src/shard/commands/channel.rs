@@ -1,4 +1,4 @@
-//! `ChannelAcked`: deletes parcels that their target has committed. Late and repeated acknowledgements change nothing.
+//! `ChannelAcked`: deletes messages that another shard has committed. Late and repeated acknowledgements do nothing.
 
 use crate::entries::command::ChannelAcked;
 use crate::entries::outcome::Outcome;

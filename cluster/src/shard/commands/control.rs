@@ -1,10 +1,10 @@
-//! `Control` and sweeps: one shard's part in pausing, resuming, cancelling or killing all instances of a worker.
+//! `Control` and `Sweep`: one shard's part in pausing, resuming, cancelling or killing all instances of a worker.
 //!
-//! Work for the worker may be in any channel, so a kill takes three steps. Every shard opens a fence, which holds the
-//! worker's jobs. Sweeps end the instances. Then every shard closes the fence at the latest hybrid time that any shard reported.
+//! Messages for the worker may be in transit between shards, so a kill takes three steps. First, every shard opens a
+//! fence, which blocks the worker's jobs. Then `Sweep` commands end the instances page by page. Finally, every shard
+//! closes the fence at the latest time that any shard reported, and discards work created up to that time.
 //!
-//! Every step may be repeated, and does nothing once its operation is closed. A fence that is never closed
-//! expires.
+//! Every step may be repeated, and does nothing once its operation is closed. A fence that is never closed expires.
 
 use transport::{Address, HybridTime, MessageId};
 
@@ -18,10 +18,10 @@ use crate::record::{ControlRecord, Fence, InstanceRecord, InstanceStatus};
 use crate::shard::{Outbox, ShardError, Workers};
 use crate::store::{prefix_end, successor};
 
-/// How long a fence stays open if its gateway fails, in milliseconds.
+/// How long a worker-wide stop or redirect stays in force if the gateway that drives it fails, in milliseconds.
 const FENCE_LEASE_MS: u64 = 60_000;
 
-/// The maximum number of instances that one sweep visits.
+/// The maximum number of instances that one `Sweep` command visits.
 const SWEEP_ROWS: usize = 1024;
 
 pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome, ShardError> {
@@ -55,7 +55,7 @@ pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome,
     }))
 }
 
-/// Returns false if the operation was closed before.
+/// Applies a change to a worker's operator controls. Returns false if the operation has already finished.
 fn change(
     outbox: &mut Outbox,
     name: &Address,
@@ -85,7 +85,7 @@ fn change(
         ControlChange::Close(until) => {
             drains = close(&mut control.stop, operation, until);
             close(&mut control.redirect, operation, until);
-            // Everything that this shard creates from now on is outside the fence.
+            // Advance the clock past `until`, so that the operation does not affect messages created from now on.
             records.meta.hybrid = records.meta.hybrid.merge(until, records.now_ms);
         }
     }
@@ -138,10 +138,10 @@ pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, Sha
         }
         _ => true,
     };
-    // The scan and the counts must include the changes of this entry.
+    // Write cached instances first, so that the scan and the counts see the changes of this entry.
     workers.write_instances();
     let mut result = Controlled::default();
-    // A runaway worker leaves millions of ended instances, which need no visit.
+    // Skip the scan if no instance is running or failed: a runaway worker may have left millions of ended ones.
     if is_current && workers.counts.may_have_live(&name) {
         sweep_page(workers, sweep, &mut result)?;
     }
@@ -182,7 +182,7 @@ fn sweep_page(
     Ok(())
 }
 
-/// Applies the action to one instance, and returns whether it applies.
+/// Applies the action to one instance. Returns false if the instance was skipped, for example because it has ended.
 fn act(workers: &mut Workers, sweep: &Sweep, stored: &InstanceRecord) -> Result<bool, ShardError> {
     let target = &stored.address;
     let is_live = match (stored.status, sweep.action) {

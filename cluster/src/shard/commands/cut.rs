@@ -1,6 +1,6 @@
-//! `Cut`: marks the end of this shard's part of a backup.
+//! `Cut`: marks the log position at which this shard's state is captured for a numbered backup.
 //!
-//! Each cut is made once, and the cut number never decreases. `shard::cuts` reconstructs the state at a cut.
+//! Each number is marked once and never decreases. `shard::cuts` reconstructs the state at that position.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{Shard, ShardError};

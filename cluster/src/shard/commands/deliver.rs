@@ -32,7 +32,7 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
     })
 }
 
-/// Rejects a batch if either end of its channel is in a different incarnation.
+/// Rejects a batch from an outdated incarnation of its sender, or for another incarnation of this shard.
 fn check_incarnations(outbox: &Outbox, deliver: &Deliver) -> Option<Rejection> {
     let here = &outbox.records.identity;
     if deliver.target_incarnation != here.incarnation {
@@ -52,7 +52,7 @@ fn check_incarnations(outbox: &Outbox, deliver: &Deliver) -> Option<Rejection> {
     })
 }
 
-/// Queues the new parcels, or none if there is a gap before them.
+/// Queues the parcels that were not accepted before. Queues none if earlier parcels are still missing.
 fn enqueue(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
     let source = (deliver.source, deliver.source_incarnation);
     let skipped = outbox.channels.expects(source).checked_sub(deliver.first);

@@ -63,7 +63,7 @@ fn answer(
         program: None,
         hops: 0,
         body,
-        // For a caller this is the reply. The caller's shard may use a later semantics version than this one.
+        // Mark the response to a call as its reply: the caller's shard may already use a later semantics version.
         intent: request
             .intent
             .call_id()

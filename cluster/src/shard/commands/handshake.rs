@@ -17,7 +17,7 @@ pub(crate) fn handshake(
         .outbox
         .records
         .untrack_scheduled(Some(handshake.source))?;
-    // On a repeated handshake, runs that started since the first one keep their slots.
+    // Free `limit` slots only on the first handshake; a repeat must not free those of runs that started since.
     if workers.outbox.incarnations.of(handshake.source) > known {
         workers.free_lost_slots(Some(handshake.source))?;
         workers.repeat_slot_requests(Some(handshake.source))?;

@@ -1,7 +1,7 @@
 //! `Kill` and `Cancel`: a client ends an instance.
 //!
 //! Both take effect immediately, ahead of the run queue. Messages that the instance has already sent are still
-//! delivered. For `Kill`, a bare name means the single instance of a worker without `key`.
+//! delivered. For `Kill`, an address without a key means the only instance of a worker without a `key` function.
 
 use transport::Address;
 

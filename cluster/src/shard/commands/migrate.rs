@@ -1,5 +1,4 @@
-//! `Migrate`: migrates one page of a name's running instances to another program. Instances that were already migrated
-//! are skipped.
+//! `Migrate`: migrates a page of a worker's running instances to another program, skipping those already migrated.
 
 use crate::codes;
 use crate::entries::command::Migrate;
@@ -27,8 +26,7 @@ pub(crate) fn apply(workers: &mut Workers, migrate: &Migrate) -> Result<Outcome,
 }
 
 impl Workers {
-    /// Returns whether a later deploy has replaced the target program. Before version 3, the last migration to reach an
-    /// instance won.
+    /// Returns whether a later deploy has replaced the target program. Always false before semantics version 3.
     fn is_superseded(&mut self, migrate: &Migrate) -> Result<bool, ShardError> {
         let serves = self.outbox.programs.active(&migrate.name);
         if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)
@@ -36,7 +34,7 @@ impl Workers {
         {
             return Ok(false);
         }
-        // Another script may serve the name of a child.
+        // An unexported child may share its name with another script's worker, whose deploy does not supersede it.
         let program = self.outbox.installed(migrate.to)?.ok();
         let worker = program.and_then(|program| program.worker(migrate.name.name()));
         Ok(worker.is_some_and(|worker| worker.exported))

@@ -1,5 +1,4 @@
-//! `Schedule`: an operator pauses or resumes a schedule, or starts runs for given times. A time never gets a second
-//! run.
+//! `Schedule`: an operator pauses or resumes a schedule, or starts runs for scheduled times that have none yet.
 
 use crate::codes;
 use crate::entries::command::{ScheduleAction, ScheduleRequest};

@@ -36,7 +36,7 @@ fn accept(
         workers.outbox.records.set_can_reject(can_reject);
         let outbox = &workers.outbox;
         let busy = outbox.busy().or_else(|| outbox.worker_busy(&request.to));
-        // A publisher on the bus would not see the refusal, so its message waits for the quota instead.
+        // A publisher on the bus cannot receive a rejection, so its message is queued until the quota allows it.
         let over_quota = || outbox.over_quota(&request.to).filter(|_| can_reject);
         if let Some(rejection) = busy.or_else(over_quota) {
             return Ok(Some(rejection));

@@ -1,5 +1,4 @@
-//! `ServiceReport`: applies the result or progress of a service request, and returns whether the request was still
-//! open.
+//! `ServiceReport`: applies a service request's result or progress, and returns whether the request was still open.
 
 use crate::entries::command::{EffectDone, EffectResult};
 use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport};
@@ -12,7 +11,7 @@ pub(crate) fn apply(workers: &mut Workers, report: &ServiceReport) -> Result<Out
     Ok(Outcome::Wanted(wanted))
 }
 
-/// Applies an `EffectDone` from a version 1 leader to a request that a dispatcher now holds.
+/// Applies a service result in the format of semantics version 1 after the shard has upgraded to a later version.
 pub(crate) fn apply_legacy(
     workers: &mut Workers,
     done: &EffectDone,

@@ -1,4 +1,4 @@
-//! `Share` and `Slice`: the budgets of fair scheduling.
+//! `Share` and `Slice`: set the instruction budget of each command, and run background work within a budget.
 //!
 //! Budgets come from the log, never from a clock, so all replicas stop at the same job.
 
@@ -26,7 +26,7 @@ pub(crate) fn apply(workers: &mut Workers, slice: &Slice) -> Result<Outcome, Sha
         Work::Prune(page) => prune::apply(workers, page),
         Work::Sweep(page) => control::sweep(workers, page),
     }?;
-    // The budget was spent on the rows of the page.
+    // Charge the whole budget, because it determined the number of rows in the page.
     let records = &mut workers.outbox.records;
     records.spent = records.spent.max(slice.instructions);
     Ok(outcome)

@@ -121,7 +121,6 @@ impl Bench {
         }
     }
 
-    /// Creates a shard with the model program deployed.
     pub(super) fn new() -> Bench {
         let mut bench = Bench::empty();
         bench.deploy(&program());

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Returns a store with keys in three layers: durable, committed and open.
+/// Returns a store with keys in three layers: durable, committed but unflushed, and uncommitted.
 fn layered(subject: &mut impl Subject) -> Box<dyn StateStore> {
     let mut store = subject.stores().open(GROUP).unwrap();
     for key in ["a", "b", "c", "d", "e"] {
@@ -23,7 +23,7 @@ fn layered(subject: &mut impl Subject) -> Box<dyn StateStore> {
     store
 }
 
-/// Each layer hides the ones below it, in both directions and with any limit.
+/// Scans prefer uncommitted values to committed ones, and those to durable ones, in both directions and at any limit.
 pub fn scans_merge_all_layers_in_order(subject: &mut impl Subject) {
     let store = layered(subject);
     let all = vec![

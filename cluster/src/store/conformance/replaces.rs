@@ -13,7 +13,7 @@ fn store_at_7(subject: &mut impl Subject) -> Box<dyn StateStore> {
     store
 }
 
-/// A failing or unordered source leaves the old content and discards the open unit.
+/// If a snapshot's source fails or is unordered, the old content remains and uncommitted changes are discarded.
 pub fn a_replacement_is_all_or_nothing(subject: &mut impl Subject) {
     let mut store = store_at_7(subject);
     let old = vec![pair("a", "old"), pair("b", "newer")];

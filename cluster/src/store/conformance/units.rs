@@ -28,7 +28,7 @@ pub fn units_are_visible_at_once_and_whole(subject: &mut impl Subject) {
     assert_eq!(store.unflushed_bytes(), 0);
 }
 
-/// A rollback discards only the open unit.
+/// A rollback discards only uncommitted changes.
 pub fn an_open_unit_can_be_rolled_back(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     put(&mut *store, "kept", "1");
@@ -81,7 +81,7 @@ pub fn a_rejected_commit_leaves_the_unit_open(subject: &mut impl Subject) {
     assert_eq!(kept.len(), 100_000);
 }
 
-/// Two groups share a node and nothing else.
+/// Two groups on one node do not affect each other's content or indexes.
 pub fn groups_are_independent(subject: &mut impl Subject) {
     let mut one = subject.stores().open(GroupId(1)).unwrap();
     let mut two = subject.stores().open(GroupId(2)).unwrap();
@@ -144,7 +144,7 @@ pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
     assert!(!subject.stores().groups().unwrap().contains(&GROUP));
 }
 
-/// Set-aside content survives as read-only evidence, while the group starts empty.
+/// Quarantined content remains readable but not writable, and the group itself starts empty.
 pub fn set_aside_content_is_retained_and_read_only(subject: &mut impl Subject) {
     assert!(!subject.stores().set_aside(GROUP).unwrap(), "nothing there");
     for round in 1..=3_u64 {

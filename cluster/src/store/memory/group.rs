@@ -16,7 +16,7 @@ pub(super) struct Committed {
 
 #[derive(Debug, Default)]
 pub(super) struct Group {
-    /// Incremented by a crash or a removal, which fences older handles.
+    /// A counter that a crash or removal increments, to invalidate older handles.
     pub(super) incarnation: u64,
     pub(super) open: bool,
     pub(super) poisoned: Option<Arc<str>>,
@@ -25,7 +25,7 @@ pub(super) struct Group {
     pub(super) flushed: u64,
     /// Units that a crash may lose, oldest first.
     pub(super) pending: VecDeque<Committed>,
-    /// Bytes of keys and values in them.
+    /// The size of the keys and values in `pending`.
     pub(super) pending_bytes: u64,
     /// The content that readers see.
     pub(super) live: BTreeMap<Bytes, Bytes>,
@@ -66,7 +66,7 @@ impl Group {
         assert!(self.flushed <= self.committed, "flushed past the last unit");
     }
 
-    /// Discards unflushed units and fences the handles.
+    /// Discards unflushed commits and invalidates all handles.
     pub(super) fn restart(&mut self) {
         self.incarnation += 1;
         self.open = false;
@@ -76,7 +76,7 @@ impl Group {
         self.load();
     }
 
-    /// Starts from the durable content.
+    /// Resets the visible content to the durable content.
     pub(super) fn load(&mut self) {
         self.live = (*self.durable).clone();
         self.committed = self.flushed;

@@ -193,7 +193,7 @@ fn the_answer_of_a_service_is_the_reply() {
     bench.start_with("Asker/a", None);
     let call = bench.dispatched().remove(0);
     assert_eq!(call.body.data().unwrap().to_json(), r#"{"ask":1}"#);
-    // Another message is not the reply.
+    // An unrelated message must not be mistaken for the reply.
     send_json(&mut bench, "Asker/a", r#"{ "ok": "not this" }"#);
     for _ in 0..2 {
         bench.one(Command::EffectDone(EffectDone {

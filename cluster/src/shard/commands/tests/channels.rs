@@ -12,7 +12,7 @@ fn key_in(shard: u32) -> String {
         .unwrap()
 }
 
-/// Returns a source with three parcels in its channel to shard 1.
+/// Returns a shard that has queued three parcels for shard 1, and the batch that contains them.
 fn source() -> (Bench, ChannelBatch) {
     let mut bench = Bench::of(2);
     bench.deploy(&program());

@@ -219,7 +219,7 @@ export const Order = act((self, { complete }) => attempt(
     assert_eq!((first.key, first.token), (second.key, second.token));
     let found = query::request_of_step(bench.shard.store(), first.key).unwrap();
     assert_eq!(found, Some(second.stamp.id));
-    // The server may have accepted the first request, whose webhook now leads to the second.
+    // All attempts share one webhook address, so a reply to the first request is matched to the second.
     assert!(report(&mut bench, &second, answer("true")));
     assert!(report(&mut bench, &second, answer("true")));
     assert_eq!(result(&bench, "Order/a"), "true");
@@ -435,7 +435,7 @@ fn an_unanswered_request_blocks_no_other_sender() {
         attempt: request.attempt,
         reason: "timed out".to_owned(),
     };
-    // A lone request is retried immediately, until the window has shrunk to one.
+    // The only queued request is retried immediately, while each timeout halves the service's concurrency limit.
     for attempt in 2..=8 {
         let event = no_response(&request);
         report(&mut bench, &request, event);
@@ -465,7 +465,7 @@ fn queued_messages_survive_the_upgrade_to_version_2() {
     bench.one(Command::SetSemantics(2));
     let first = bench.dispatched();
     assert_eq!(first.len(), 1);
-    // A result from a version 1 leader still counts.
+    // A result in the format of semantics version 1 is still accepted after the upgrade.
     bench.one(Command::EffectDone(EffectDone {
         service: first[0].service.clone(),
         message: first[0].stamp.id,

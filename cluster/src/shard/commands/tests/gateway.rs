@@ -168,7 +168,7 @@ fn history_and_messages_are_found() {
         )],
     ));
     let story = query::story(bench.shard.store(), sent.message, None, 100).unwrap();
-    // The message, the message that it caused, and two starts.
+    // The story has the client's message, the message that it caused, and the starts of two runs.
     assert_eq!(story.len(), 4);
     assert!(story.iter().all(|record| record.stamp.root == sent.message));
     let history = query::history(bench.shard.store(), &address("Counter/b"), 0, 10).unwrap();

@@ -24,13 +24,13 @@ fn rows(bench: &Bench, family: u8) -> usize {
     rows.unwrap().len()
 }
 
-/// Counts the message records outside history.
+/// Counts the records of messages that are not history steps.
 fn noted(bench: &Bench) -> usize {
     // Each step also has a message record.
     rows(bench, keys::MESSAGE) - rows(bench, keys::HISTORY)
 }
 
-/// Sends a message to a service, so that it never becomes a step.
+/// Sends a message to a service, which creates a message record but no history step.
 fn note(bench: &mut Bench) -> Receipt {
     receipt(bench.send("Mail", &[]))
 }
@@ -214,7 +214,7 @@ fn new_message_records_sort_after_older_ones() {
         bench.now_ms += 1;
         let sent = receipt(bench.send("Counter/a", &[Do::Add(1)])).message;
         let after = [&keys::message(sent)[..], &[0]].concat();
-        // Earlier stories that the shard started itself may sort anywhere.
+        // Bound the scan, because the ids of messages that the shard generated itself may sort anywhere.
         let until = [&keys::message(first)[..3], &[0xff; 16]].concat();
         let rows = bench.shard.store().scan(&after, Some(&until), 1);
         assert_eq!(rows.unwrap(), []);

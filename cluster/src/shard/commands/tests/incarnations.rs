@@ -70,7 +70,7 @@ impl World {
         (self.random >> 33) % bound
     }
 
-    /// Makes a counter in one shard add to a counter in another.
+    /// Makes a counter in shard `from` send an increment to a counter in shard `to`.
     fn add(&mut self, from: u32, to: u32) {
         let add = Do::Send("Counter".into(), Some(key_in(to)), vec![Do::Add(1)]);
         self.shards[from as usize].send(&counter(from), &[add]);
@@ -226,7 +226,7 @@ fn a_shard_recovered_from_a_stale_state_reconnects() {
         world.add(1, 0);
         world.settle();
         let copy = world.copy(0);
-        // The lost part: two adds sent to shard 1, and one accepted from it.
+        // The recovery will lose this part of the log: two increments sent to shard 1, and one accepted from it.
         world.add(0, 1);
         world.add(0, 1);
         world.add(1, 0);
@@ -234,7 +234,7 @@ fn a_shard_recovered_from_a_stale_state_reconnects() {
         assert_eq!((world.count(0), world.count(1)), (2, 3));
         world.recover(0, copy);
         assert_eq!(world.count(0), 1);
-        // All shards continue before the handshake.
+        // The shards keep sending messages before the handshake has taken place.
         world.add(0, 1);
         world.add(1, 0);
         world.add(2, 0);

@@ -33,7 +33,7 @@ export const Parent = act((self, { complete }) => sequence(() => [
 ]));
 ";
 
-/// Ten jobs or so.
+/// An instruction budget that covers about ten jobs per command.
 const SHARE: u64 = 2_000;
 
 fn bench() -> Bench {
@@ -50,7 +50,7 @@ fn slice(bench: &mut Bench, work: Work) -> Outcome {
     bench.one(Command::Slice(Slice { instructions, work }))
 }
 
-/// Runs at most `slices` slices, and returns whether no runnable job is left.
+/// Runs at most `slices` background commands, and returns whether no runnable job is left.
 fn drain(bench: &mut Bench, slices: usize) -> bool {
     let is_busy = |bench: &Bench| {
         bench
@@ -88,7 +88,7 @@ fn control(
     })))
 }
 
-/// Applies an action as a gateway would. Returns the sweep and the number of instances that it changed.
+/// Applies an action to all of a worker's instances, as a gateway would. Returns the `Sweep` and the number changed.
 fn act(bench: &mut Bench, name: &str, action: WorkerAction) -> (Sweep, u64) {
     let stamp = bench.gateway().stamp;
     let operation = stamp.id;
@@ -358,7 +358,7 @@ fn a_message_in_flight_is_a_dead_letter_but_new_work_and_retries_run() {
     send_json(&mut bench, "Log/a", r#"{"n":1}"#);
     let in_flight = delivery(&mut bench, 1, 2);
     let (sweep, _) = act(&mut bench, "Log", WorkerAction::Kill);
-    // The clock of this gateway is behind the fence.
+    // This gateway's clock lags, so its message is stamped earlier than the end of the kill.
     send_json(&mut bench, "Log/a", r#"{"n":3}"#);
     bench.one(in_flight);
     assert_eq!(bench.dead(), [codes::KILLED]);

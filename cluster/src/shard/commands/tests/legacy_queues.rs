@@ -166,7 +166,7 @@ fn a_deployed_worker_receives_the_queue_of_its_name() {
     assert!(bench.shard.rebuild_actions().unwrap().is_empty());
 }
 
-/// Returns shard 0 of 64, which is not the home shard of any built-in name.
+/// Returns shard 0 of 64, to which no built-in service's name hashes.
 fn of_many() -> Bench {
     let mut bench = Bench::of(64);
     bench.shard.workers.outbox.records.semantics = 1;

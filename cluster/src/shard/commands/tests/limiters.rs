@@ -17,7 +17,7 @@ export const Job = act((self, { outbox, fail }) => waitFor(m => true, m => seque
 export const All = act((self, { outbox }) => sequence(() => [send(outbox, 'begins'), waitFor(m => m.end)]), { limit: { runs: 2 } });
 ";
 
-/// Returns those of the instances that the limiter has admitted.
+/// Returns the instances in `all` that the limiter has allowed to start.
 fn started<'a>(bench: &Bench, all: &[&'a str]) -> Vec<&'a str> {
     let started = all.iter().filter(|of| !emitted(bench, of).is_empty());
     started.copied().collect()

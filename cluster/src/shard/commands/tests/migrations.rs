@@ -83,7 +83,6 @@ fn instances_keep_their_state_and_run_the_new_script() {
     bench.reopen(Arc::new(script::ScriptEngine));
     assert_eq!(states(&bench, "Counter/k7"), ["7"]);
     assert_eq!(states(&bench, "Counter/k599"), ["3"]);
-    // Migrate back.
     assert_eq!(migrate(&mut bench, "Counter", COUNTER), 600);
     send_json(&mut bench, "Counter", r#"{ "key": "k7", "add": 1 }"#);
     assert_eq!(emitted(&bench, "Counter/k7"), ["3", "7", "8"]);

@@ -216,7 +216,7 @@ impl Generator {
             WorkerAction::Kill,
             cancel,
         ]);
-        // Few operations, so that fences are also closed and repeated.
+        // Use only two operation ids, so that commands also repeat and close earlier operations.
         let stamp = gateway(random.below(2), self.time_ms).stamp;
         let instructions = random.below(3000);
         let slice = |work| Command::Slice(Slice { instructions, work });
@@ -370,7 +370,7 @@ impl Generator {
     }
 }
 
-/// Returns a verdict with a majority, which is sometimes outdated.
+/// Returns a checkpoint comparison in which the replicas agree. It may be for an outdated checkpoint.
 fn verdict(random: &mut Random) -> Verdict {
     let hash = StateHash([random.below(3) as u8; 32]);
     Verdict {

@@ -139,7 +139,7 @@ fn without_a_reader_it_ends_after_a_minute_and_reads_nothing() {
     assert_eq!(values(&bench, exposure), ["0"]);
     bench.advance(59_000);
     assert_eq!(bench.status(exposure), "running");
-    // Another read keeps it running for another minute.
+    // Another read keeps the reactive function running for another minute.
     assert!(matches!(
         read(&mut bench, "Exposure", r#"["ann"]"#),
         Outcome::Accepted(_)
@@ -166,7 +166,7 @@ fn a_reader_keeps_a_function_running_until_it_ends() {
     bench.kill("Alarm/a");
     bench.advance(59_000);
     assert_eq!(bench.status(exposure), "running");
-    // A reader that arrives in time keeps it running.
+    // A subscriber that arrives before the timeout keeps the reactive function running.
     send_json(&mut bench, "Alarm/b", r#"{ "id": "ann" }"#);
     bench.advance(100_000);
     assert_eq!(bench.status(exposure), "running");

@@ -83,7 +83,7 @@ fn a_new_leader_checks_in_time_after_the_first_timer_was_cancelled() {
     bench.kill("Counter/a");
     let owed = bench.shard.rebuild_actions().unwrap();
     bench.send("Counter/b", &[Do::Delay(1000, vec![Do::Add(1)])]);
-    // Either the new timer is announced, or the leader checks before it is due.
+    // The leader must learn of the new timer, unless it already has a wake-up that is due earlier.
     let announced = bench.timer();
     let rebuilt = owed.iter().find_map(|action| match action {
         Action::Timer { at_ms } => Some(*at_ms),

@@ -4,7 +4,7 @@ use super::*;
 use crate::entries::command::RestartRequest;
 use crate::limits::ShardLimits;
 
-/// A worker whose `body` contains `CALLS`: 40 concurrent calls, more than the window.
+/// Starts a worker in whose `body` the word `CALLS` stands for 40 parallel calls, more than may be in flight.
 fn mailing(service: &str, body: &str, options: &str) -> Bench {
     let calls = format!(
         "forEach(readState(m, () => [...Array(40).keys()]), n => call({service}, {{ url: 'http://a', n }}, \

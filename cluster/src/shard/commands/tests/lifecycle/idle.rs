@@ -50,7 +50,7 @@ fn work_in_progress_postpones_the_end() {
 fn runs_that_wait_for_a_slot_all_get_to_work() {
     let work = "sequence([delay('2s'), send(outbox, 'done')])";
     let mut bench = started(4, work, "limit: { runs: 1 }");
-    // They have no messages, which would keep them alive anyway.
+    // These runs receive no messages, so that only their work in progress can postpone the idle timeout.
     let others = ["Job/b", "Job/c", "Job/d"];
     for run in others {
         let (gateway, to) = (bench.gateway(), address(run));

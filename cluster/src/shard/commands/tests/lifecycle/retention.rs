@@ -22,7 +22,7 @@ fn bench(version: u32) -> Bench {
     bench
 }
 
-/// Returns the key families of the records that contain a string.
+/// Returns the first key byte, which identifies the kind of record, of each record that contains `text`.
 fn found(bench: &Bench, text: &str) -> String {
     let all = bench.shard.store().scan(&[1], None, 100_000).unwrap();
     let has = |bytes: &[u8]| {

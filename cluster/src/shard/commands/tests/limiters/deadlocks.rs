@@ -100,7 +100,7 @@ fn waiting_for_something_that_continues_is_no_deadlock() {
         assert_eq!(search(&pair, "Account/b"), (None, 1));
         assert_eq!(search(&pair, "Account/a").0, None);
     }
-    // One holder of a slot is in a delay.
+    // This is no deadlock, because one of the runs that hold a slot is only waiting for a delay.
     let mut pair = after(&[
         ("Nested/0", r#"{ "outer": 1 }"#),
         ("Nested/1", "{}"),
