@@ -152,8 +152,7 @@ pub enum TurnInput {
         /// The result of the attempt, and the delay before the next one.
         note: String,
     },
-    /// A migration to another program. It evaluates only the initial values of new states and the timeouts of new
-    /// waits.
+    /// A migration to another program. It evaluates only the initializers of new states and timeouts of new waits.
     Migrated {
         /// The new program.
         program: ProgramId,

@@ -397,8 +397,7 @@ impl Shard {
         }
         actions.extend(self.workers.services.outstanding());
         actions.extend(self.workers.dispatchers.outstanding(store)?);
-        // Use the cached lower bound, not the stored timers: new timers produce an action only if due before that
-        // bound.
+        // Use the cached lower bound, not the stored timers: only timers due before that bound notify the leader.
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });
         }

@@ -94,8 +94,7 @@ pub enum SystemCommand {
         /// Its replicas; the first is the preferred leader.
         replicas: Vec<NodeId>,
     },
-    /// Record that the shard's raft group was initialised. From now on, only `BeginMove` and `EndMove` move its
-    /// replicas.
+    /// Record that the shard's raft group was initialised. From now on, `Assign` cannot change its replicas.
     ShardCreated {
         /// The shard.
         shard: ShardId,

@@ -24,16 +24,14 @@ pub enum ControlChange {
     Pause,
     /// Run the jobs that `Pause` held back.
     Resume,
-    /// Discard the worker's messages and starts, including those in transit, until `Close`. Repeating it renews the
-    /// lease.
+    /// Discard the worker's messages and starts, including those in transit. Lasts until `Close`, or expires.
     Stop {
         /// Whether instances undo their sagas, and therefore still receive messages.
         undoes: bool,
     },
     /// Make starts of the worker, including those in transit, use this program until `Close`.
     Redirect(ProgramId),
-    /// End `Stop` or `Redirect`. They then apply only to work created up to this time, by which all shards had
-    /// finished.
+    /// Finish `Stop` or `Redirect`, which from then on apply only to messages and starts created up to this time.
     Close(HybridTime),
 }
 

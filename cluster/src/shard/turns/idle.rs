@@ -103,8 +103,7 @@ impl Workers {
         Ok(activity)
     }
 
-    /// Appends the reason to the error of a run that `idle` just cancelled. A run that is still undoing has no error
-    /// yet.
+    /// Appends the reason to the error of a run that `idle` just cancelled, unless the run is still undoing sagas.
     fn explain_cancellation(
         &mut self,
         address: &Address,
