@@ -5,7 +5,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use transport::Address;
 
-/// The cost of a turn beside its instructions, such as loading and storing the instance, expressed in instructions.
+/// The fixed cost of a worker handling one message, such as loading and storing its state, in VM instructions.
 const TURN_OVERHEAD_INSTRUCTIONS: u64 = 500;
 
 /// Histograms with two labels.
@@ -27,7 +27,7 @@ pub struct Latencies {
     pub commits: Histogram,
     /// Flushes of the log's files.
     pub flushes: Histogram,
-    /// Turns in the shards that this node leads.
+    /// The time that a worker takes to handle one message (a turn), in the shards that this node leads.
     pub turns: Histogram,
     /// Attempts of service requests, by namespace and service.
     pub service_calls: HistogramFamily,

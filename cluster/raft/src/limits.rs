@@ -1,7 +1,7 @@
 //! The limits of this crate, each with its unit, default and rationale.
 //!
-//! None of them affects the result of a turn; such limits are replicated through the log. Tests shrink them to reach
-//! edge cases quickly.
+//! None of them affects what a script computes, because limits that do must be replicated through the log. Tests shrink
+//! them to reach edge cases quickly.
 
 /// Limits of the segmented log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,8 +73,8 @@ pub struct MemoryLimits {
     /// The total size of decoded workers cached by all shards. Default 256 MiB, about 200,000 small workers. Others are
     /// loaded from disk on demand.
     pub worker_bytes_max: usize,
-    /// The amount of unflushed state above which client requests are rejected; at twice this amount apply blocks.
-    /// Default 64 MiB, several times the normal level. It uses about twice as much memory.
+    /// The amount of unflushed state above which client requests are rejected; at twice this amount, applying entries
+    /// blocks. Default 64 MiB, several times the normal level. The memory in use is about twice the amount.
     pub unflushed_bytes_max: u64,
 }
 
@@ -87,7 +87,7 @@ impl Default for MemoryLimits {
     }
 }
 
-/// The number of divergence evidence files retained per shard. Each has a few hundred bytes.
+/// The number of files retained per shard that describe a diverged replica. Each has a few hundred bytes.
 pub const EVIDENCE_MAX: usize = 8;
 
 /// The size of each spool file of an incoming snapshot. Files are preallocated, so that a full disk is detected early.
@@ -113,10 +113,10 @@ pub const PAYLOADS_REPLICATING_MAX: usize = 8;
 /// The number of entries by which the target of a leadership transfer may lag, to allow for entries in flight.
 pub const TRANSFER_LAG_MAX: u64 = 16;
 
-/// How long apply waits for a payload that no node provides before it stops the replica.
+/// How long a replica waits for an entry's missing payload file before it stops.
 pub const PAYLOAD_MISSING_MS: u64 = 600_000;
 
-/// Retention limits of external payloads.
+/// Retention limits of payloads, the files that store commands too large for the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PayloadLimits {
     /// How long an unreferenced payload is retained. Default 120,000 ms, far longer than it takes to commit the entry
@@ -174,20 +174,20 @@ impl Default for ProposerLimits {
     }
 }
 
-/// Limits and intervals of a shard's driver.
+/// Limits and intervals of the driver, which performs a shard's side effects on its leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DriverLimits {
     /// The number of events by which a subscriber may lag before it loses the oldest and must read the state. Default
     /// 512, preallocated per shard.
     pub event_capacity: usize,
-    /// The size of each channel's parcel buffer; further parcels are read from the store. Default 4 MiB.
+    /// The buffer size for messages to each other shard; further ones are read from the store. Default 4 MiB.
     pub channel_memory_bytes: usize,
-    /// The timeout for delivering one channel batch. Default 2,000 ms.
+    /// The timeout for delivering one batch of messages to another shard. Default 2,000 ms.
     pub channel_deadline_ms: u64,
     /// The delay before a failed batch is resent. Default 50 ms, so that the target's new leader is found quickly.
     pub channel_retry_ms: u64,
-    /// The interval at which a channel's progress is logged. Default 250 ms: nothing waits for it, and each pair of
-    /// shards has a channel.
+    /// How often a shard logs which of its messages another shard has received. Default 250 ms: nothing waits for these
+    /// entries, and every pair of shards writes them.
     pub channel_acknowledge_ms: u64,
     /// The timeout of an external service call under semantics version 1. Default 5,000 ms.
     pub service_deadline_ms: u64,
@@ -198,7 +198,7 @@ pub struct DriverLimits {
     pub service_retry_ms: u64,
     /// The minimum timeout of an `Http` request that specifies no `timeout`. Default 10,000 ms.
     pub http_deadline_ms: u64,
-    /// The maximum `timeout` of an `Http` request, which occupies one of its shard's slots. Default 120,000 ms.
+    /// The maximum `timeout` of an `Http` request, which holds a connection slot meanwhile. Default 120,000 ms.
     pub http_deadline_ms_max: u64,
     /// The maximum size of an `Http` response body. Default 512 KiB, because the decoded value may be larger and must
     /// fit in a message.
@@ -226,7 +226,7 @@ pub struct DriverLimits {
     pub history_check_ms: u64,
     /// The delay before the driver retries a failed proposal. Default 50 ms.
     pub propose_retry_ms: u64,
-    /// The turn limits that the leader proposes to its shard. By default the limits in the log are left unchanged.
+    /// The script execution limits that the leader proposes to its shard. By default they are left unchanged.
     pub turn: Option<vm::Limits>,
 }
 

@@ -11,7 +11,7 @@ use tracing::field::{Empty, display};
 
 use crate::types::{NodeId, SYSTEM};
 
-/// A macro, because a span's name must be a constant.
+/// Creates the root span of an operation. It is a macro because a span's name must be a constant.
 macro_rules! root_span {
     ($name:literal) => {
         tracing::info_span!(

@@ -13,7 +13,7 @@ use cluster::record::{MessageFate, TurnOutcome};
 use transport::span::{Attribute, Span, SpanSink};
 use transport::{HopKind, MessageId, ShardId, Stamp};
 
-/// Creates the span of one hop of a message.
+/// Creates the span of one stage (`hop`) in the handling of a message, such as its commit or delivery.
 pub(crate) fn hop(stamp: &Stamp, hop: HopKind, parent: Option<[u8; 8]>, times: (u64, u64)) -> Span {
     Span {
         hop,
@@ -27,23 +27,22 @@ pub(crate) fn hop(stamp: &Stamp, hop: HopKind, parent: Option<[u8; 8]>, times: (
     }
 }
 
-/// Returns whether a message's spans are recorded. The gateway has set the flag of the traces that it started. A shard
-/// cannot sample, because it is deterministic, so the traces of schedules and daemons are sampled here.
+/// Returns whether a message's spans are recorded. The gateway samples the traces that it starts. A shard must be
+/// deterministic and cannot sample, so traces that start in a shard (schedules, daemons) are sampled here.
 pub(crate) fn is_sampled(stamp: &Stamp, sink: &dyn SpanSink) -> bool {
     stamp.trace.is_sampled() && sink.samples(stamp)
 }
 
-/// Returns the span id of a hop of a message.
 fn id_of(message: MessageId, hop: HopKind) -> [u8; 8] {
     transport::trace::span_id(message, hop)
 }
 
-/// Returns the id of the span in which a message was processed: its turn, or the equivalent for other outcomes.
+/// Returns the id of the span in which a message was processed, whether or not a worker handled it.
 fn processing_id(message: MessageId) -> [u8; 8] {
     id_of(message, HopKind::Turn)
 }
 
-/// Returns a message's parent span: the processing of its cause, or else the root of its story.
+/// Returns a message's parent span: the processing of the message that caused it, or else the trace's root.
 fn cause_of(stamp: &Stamp) -> [u8; 8] {
     stamp.cause.map_or(stamp.trace.span_id, processing_id)
 }
@@ -126,7 +125,7 @@ fn commit(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     }
 }
 
-/// One leg of a message's route: the sending shard and the message's number in the channel.
+/// One shard-to-shard transfer of a message: the sending shard and the message's sequence number from that shard.
 pub(crate) type Leg = (ShardId, u64);
 
 /// Records the arrival at the target shard, as a child of the send span.
@@ -169,7 +168,7 @@ pub(crate) fn effect(
     }
 }
 
-/// Records a message that was settled without a turn, such as a service call, an output, a subscription or a dead
+/// Records the span of a message that no worker handled, such as a service call, an output, a subscription or a dead
 /// letter. The span starts when the message was sent.
 pub(crate) fn settled(event: &SettledEvent, times: (u64, u64), sink: &dyn SpanSink) {
     let stamp = &event.stamp;
@@ -211,7 +210,7 @@ fn outcome(fate: &MessageFate) -> (&'static str, Option<String>) {
     }
 }
 
-/// Records the root span of a story that a timer or a deploy started, in place of a gateway span.
+/// Records the root span of a trace that a timer or a deploy started, and that therefore has no gateway span.
 pub(crate) fn story_root(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     if is_sampled(stamp, sink) {
         let mut span = hop(stamp, HopKind::Timer, None, times);

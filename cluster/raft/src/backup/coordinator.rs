@@ -1,7 +1,7 @@
-//! Coordinates a backup: creates holds, commits the cut, and streams the file.
+//! Coordinates a backup: has nodes retain ("hold") a view of each shard, commits a marker (the "cut") to every shard's
+//! log, and streams the data up to that marker as a file. An interrupted download can resume for a limited time.
 //!
-//! Every shard view predates the cut, and the system group's view follows it, so no shard refers to system state that
-//! the backup lacks. Each backup has a unique cut number. An interrupted download can be resumed for a limited time.
+//! The system group is read after the cut, so no shard refers to system state that the backup lacks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,18 +28,17 @@ use crate::types::{HoldRequest, HoldStep, NodeId, SYSTEM, group_of};
 /// The number of attempts to start a backup. A leader change or a log compaction can fail an attempt.
 const ATTEMPTS: usize = 5;
 const PAUSE: Duration = Duration::from_millis(300);
-/// The timeout for committing the cut and for each request to a node.
+/// The timeout for committing the backup's marker to a log, and for each request to a node.
 const DEADLINE: Duration = Duration::from_secs(15);
-/// The timeout for checking that a node supports backups.
 const SUPPORT_CHECK_DEADLINE: Duration = Duration::from_secs(3);
-/// The interval at which holds are renewed.
+/// How often the nodes that retain data for a backup are asked to keep retaining it.
 const RENEW_INTERVAL: Duration = Duration::from_secs(15);
 
-/// A backup whose cut is committed and whose bytes can be read sequentially.
+/// A started backup, whose file can be read sequentially.
 pub struct Backup {
     backups: Backups,
     head: Header,
-    /// The groups of the file, in order, each with the node that holds it.
+    /// The raft groups in file order, each with the node that retains its data.
     parts: Vec<(GroupId, NodeId)>,
     /// The index of the current part and the offset within it.
     reading: (usize, u64),
@@ -65,16 +64,13 @@ enum Stage {
 #[derive(Clone)]
 pub(crate) struct Backups {
     pub(crate) router: Arc<Router>,
-    /// The local holds, including those for other coordinators.
+    /// The data that this node retains for backups, including backups that other nodes coordinate.
     pub(crate) holds: Arc<Holds>,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl Backups {
-    /// Holds a view of every shard and then commits the cut in all of them.
-    ///
-    /// # Errors
-    /// Fails if a shard has no leader or all attempts fail.
+    /// Starts a backup: retains a view of every shard, then commits the backup's marker (cut) to each shard's log.
     pub(crate) async fn start(&self, program: &str) -> Result<Backup, HoldError> {
         let operation = self.start_operation();
         match self
@@ -138,7 +134,7 @@ impl Backups {
         })
     }
 
-    /// Releases the holds of a backup that this node coordinates. Returns false if the backup is unknown.
+    /// Frees the data retained for a backup that this node coordinates. Returns false if the backup is unknown.
     pub(crate) fn release(&self, cut: u64) -> bool {
         let Some(groups) = self.holds.unfinished.finished(cut) else {
             return false;
@@ -165,7 +161,7 @@ impl Backups {
     }
 
     async fn try_backup(&self, program: &str) -> Result<Backup, HoldError> {
-        // System versions only increase, so this number is unique.
+        // The system state's version only increases, so it serves as a unique backup number.
         let number = self.commit_noop().await?;
         let state = Arc::clone(&self.router.states.borrow());
         if !self.holds.has_applied_cut()? {
@@ -199,7 +195,7 @@ impl Backups {
         Ok(backup)
     }
 
-    /// Checks that every member supports backups. An older version cannot decode a log that contains a cut.
+    /// Checks that every member supports backups. Older releases cannot decode the log entry that marks a backup.
     async fn check_support(&self, backup: u64, state: &SystemState) -> Result<(), HoldError> {
         let others = state.members.values();
         let others = others.filter(|member| member.id.0 != self.router.endpoint.local);
@@ -222,7 +218,7 @@ impl Backups {
         )))
     }
 
-    /// Commits the cut, then holds the entries up to it and the system state after it.
+    /// Commits the backup's marker (cut) to every shard, then retains the entries up to it and the system state.
     async fn cut(&self, backup: u64, held: &[(ShardId, NodeId)]) -> Result<(), HoldError> {
         try_join_all(held.iter().map(|(shard, _)| self.cut_shard(backup, *shard))).await?;
         let tails = held.iter().map(|(shard, node)| {
@@ -240,7 +236,7 @@ impl Backups {
         version.map_err(HoldError::new)
     }
 
-    /// Creates a hold for `shard`, on this node if it has a replica and otherwise on the leader.
+    /// Retains a view of `shard` for the backup, on this node if it has a replica and otherwise on the leader.
     async fn hold(&self, backup: u64, shard: ShardId) -> Result<(ShardId, NodeId), HoldError> {
         let node = match self.router.local(shard).is_some() {
             true => Some(self.router.endpoint.local),
@@ -369,7 +365,7 @@ impl Backup {
         }
     }
 
-    /// Periodically renews all holds, so that the last sections do not expire before they are read.
+    /// Periodically asks each node to keep retaining its data, so that none expires during a long download.
     async fn renew_holds(&mut self) -> Result<(), HoldError> {
         if self.renewed_at.elapsed() > RENEW_INTERVAL {
             self.renewed_at = Instant::now();
@@ -383,7 +379,7 @@ impl Backup {
         Ok(())
     }
 
-    /// Sends a step to a holder and retries once. Steps are idempotent.
+    /// Sends an idempotent request to a node that retains backup data, and retries once.
     async fn call_with_retry(&self, node: NodeId, step: HoldStep) -> Result<Bytes, HoldError> {
         let request = HoldRequest {
             backup: self.head.cut,

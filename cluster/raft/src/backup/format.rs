@@ -30,7 +30,7 @@ pub struct Header {
     pub name: String,
     /// The number of shards.
     pub shard_count: u32,
-    /// The number of the cut, which identifies the backup.
+    /// The backup's number. The log entry that marks the backup's point in time (the cut) carries it.
     pub cut: u64,
     /// The start time in Unix milliseconds, by the clock of the coordinating node.
     pub unix_ms: u64,
@@ -49,12 +49,12 @@ pub enum Record {
         group: u32,
         /// The group's incarnation at the time of the backup.
         incarnation: Incarnation,
-        /// The store unit (count of applied entries) that the pairs reflect.
+        /// The number of log entries that had been applied to the state in the following `Pairs` records.
         unit: u64,
     },
     /// A page of the group's key-value pairs, in ascending key order.
     Pairs(Vec<Pair>),
-    /// Log entries after that unit, each with its own unit, up to and including the cut.
+    /// The log entries to replay on that state, up to the backup's marker, each with its log index plus one.
     Entries(Vec<(u64, Bytes)>),
     /// The end of a group.
     GroupEnd {
@@ -254,7 +254,6 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Checks that `record` is valid at this position.
     fn check(
         &mut self,
         begin: u64,

@@ -1,7 +1,7 @@
 //! Retains the data of local replicas while a backup reads it.
 //!
-//! A hold consists of a store view from before the cut and the log entries up to the cut. It blocks neither the log nor
-//! apply, and expires if the coordinating node stops using it.
+//! A "hold" is a view of a shard's store plus the later log entries up to the backup's marker entry (the "cut"). It
+//! does not block writes, and expires if the coordinating node stops using it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,12 +24,11 @@ use crate::types::{HoldRequest, HoldStep, Payload, Reference, SYSTEM, group_of, 
 
 /// The interval between checks for expired holds.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
-/// The time allowed for a replica to apply a committed cut.
+/// The time allowed for a replica to apply the committed entry that marks a backup.
 const TAIL_TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of log bytes read at a time.
 const READ_BYTES: u64 = 4 << 20;
 
-/// An error from creating or reading a hold.
+/// An error from retaining or reading a replica's data for a backup.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct HoldError(String);
@@ -40,7 +39,7 @@ impl HoldError {
     }
 }
 
-/// This node's holds, by backup number.
+/// The replica data that this node retains for backups, by backup number.
 pub(crate) struct Holds {
     router: Arc<Router>,
     log: Log,
@@ -56,7 +55,6 @@ struct Held {
 }
 
 impl Holds {
-    /// Creates an empty set of holds.
     pub(crate) fn new(router: Arc<Router>, log: Log, payloads: Arc<PayloadStore>) -> Arc<Self> {
         Arc::new(Self {
             router,
@@ -128,10 +126,7 @@ fn not_held() -> HoldError {
 }
 
 impl Holds {
-    /// Handles a request from the coordinating node. Only `Step::Read` returns data.
-    ///
-    /// # Errors
-    /// Fails if the requested data is not on this node or cannot be read.
+    /// Handles a request from the node that coordinates a backup. Only `HoldStep::Read` returns data.
     pub(crate) async fn handle(self: &Arc<Self>, request: HoldRequest) -> Result<Bytes, HoldError> {
         let backup = request.backup;
         match request.step {
@@ -146,7 +141,7 @@ impl Holds {
         Ok(Bytes::new())
     }
 
-    /// Returns whether a local replica has applied a cut before, which proves that all members can decode cuts.
+    /// Returns whether a local replica has ever applied a backup marker, which proves that all members support them.
     pub(crate) fn has_applied_cut(&self) -> Result<bool, HoldError> {
         for local in self.router.locals() {
             if query::last_cut(&*local.reader).map_err(HoldError::new)? > 0 {
@@ -156,7 +151,7 @@ impl Holds {
         Ok(false)
     }
 
-    /// Holds a view of the local replica of `shard` from before the cut.
+    /// Retains a view of the local replica of `shard`, which must not have applied the backup's marker yet.
     async fn hold(self: &Arc<Self>, backup: u64, shard: ShardId) -> Result<(), HoldError> {
         // The read fails unless the replica is an active member of its group.
         let read = self.router.read(shard, false).await;
@@ -177,7 +172,7 @@ impl Holds {
         Ok(())
     }
 
-    /// Waits until the cut is applied locally, then adds the entries up to it to the shard's section.
+    /// Waits until the backup's marker is applied locally, then retains the entries between the view and the marker.
     async fn hold_tail(&self, backup: u64, shard: ShardId) -> Result<(), HoldError> {
         let section = self.section(backup, group_of(shard))?;
         let local = self.router.local(shard);
@@ -271,7 +266,7 @@ async fn take_view(reader: &Arc<dyn StateReader>) -> Result<Arc<dyn StoreView>, 
     Ok(Arc::from(taken))
 }
 
-/// Reads the command entries after unit `begin`, up to and including the cut, each with its unit. Blocks.
+/// Reads the commands from log index `begin` through the backup marker `cut`, each with its index plus one. Blocks.
 fn tail(
     (log, payloads): (&Log, &PayloadStore),
     (group, begin, end): (GroupId, u64, u64),
@@ -279,7 +274,7 @@ fn tail(
 ) -> Result<Vec<(u64, Bytes)>, HoldError> {
     let number = log::GroupId(u64::from(group.0));
     let mut tail = Vec::new();
-    // The entry of unit n has the index n - 1.
+    // `begin` counts applied entries, so it is also the index of the first unapplied one.
     let mut next = begin;
     while next < end {
         let read = log.read(number, next, end, READ_BYTES);
@@ -317,7 +312,7 @@ fn inline_payload(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldErr
     Ok(Bytes::from([stamp, &payload].concat()))
 }
 
-/// Returns whether `entry` contains the cut `cut` or a later one.
+/// Returns whether `entry` contains the marker of backup number `cut` or of a later backup.
 fn contains_cut(entry: &[u8], cut: u64) -> Result<bool, HoldError> {
     let entry = Entry::decode(entry).map_err(HoldError::new)?;
     let contains_cut =

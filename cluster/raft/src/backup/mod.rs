@@ -1,7 +1,7 @@
-//! Writes the state of all groups at one consistent cut to a file, and restores a cluster from such a file.
+//! Writes a consistent backup of all raft groups to a file, and restores a cluster from such a file.
 //!
-//! For each shard, the file contains a state from before the cut and the log entries from there to the cut, so taking a
-//! backup does not pause the cluster. A corrupt or truncated file is always detected.
+//! A marker entry (the "cut") in each shard's log defines the backup's point in time. The file has an earlier state of
+//! the shard and the entries up to the marker, so the cluster need not pause. Corruption is always detected.
 
 mod coordinator;
 pub mod format;

@@ -1,8 +1,8 @@
 //! Restores a backup into an empty data directory as a new single-node cluster.
 //!
-//! Each shard gets its state at the cut, plus any programs and names from the system group that it lacks. All groups
-//! start new incarnations, so messages in flight between shards are delivered once and messages from the old cluster
-//! are ignored. The caller must prevent a node from starting on a partially restored directory.
+//! Each shard gets its state as of the backup, plus any deploys that had not reached it yet. Every group gets a new
+//! incarnation number, so messages in flight between shards are delivered once and messages from the old cluster are
+//! ignored. The caller must prevent a node from starting on a partially restored directory.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub enum RestoreError {
     /// The raft metadata cannot be written to a store.
     #[error(transparent)]
     Machine(#[from] MachineError),
-    /// The programs and names that a shard lacks cannot be read.
+    /// The deployed programs and worker names that a shard has not received yet cannot be read.
     #[error(transparent)]
     Lack(#[from] cluster::shard::CatchUpError),
     /// The log failed.
@@ -74,7 +74,7 @@ pub struct RestorePorts {
     pub log_disk: Arc<dyn Disk>,
     /// The state stores.
     pub stores: Arc<dyn StoreProvider>,
-    /// The engine that runs turns.
+    /// The engine that runs worker code when log entries are replayed.
     pub engine: Arc<dyn Engine>,
     /// The source of new ids.
     pub entropy: Arc<dyn Entropy>,
@@ -163,7 +163,6 @@ fn inconsistent(reason: &str) -> RestoreError {
     RestoreError::Content(reason.to_owned())
 }
 
-/// The context shared by all groups being restored.
 struct Restorer<'a> {
     ports: &'a RestorePorts,
     incarnations: Incarnations,
@@ -246,7 +245,7 @@ impl Restorer<'_> {
         Ok(self.incarnations.record(group, assignment.incarnation)?)
     }
 
-    /// Applies the programs and names that a deploy had not yet delivered to the shard at the cut.
+    /// Applies the deploys that had not yet reached the shard when the backup was taken.
     fn complete(&self, core: &mut Shard, unit: u64, system: &System) -> Result<(), RestoreError> {
         let commands = core.missing_deploys(system)?;
         if commands.is_empty() {
@@ -267,7 +266,7 @@ impl Restorer<'_> {
         Ok(())
     }
 
-    /// Loads a group's pairs into its store.
+    /// Loads a group's key-value pairs from the backup into its store.
     fn load_pairs<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
@@ -298,7 +297,7 @@ impl Restorer<'_> {
         Ok((store, incarnation, unit))
     }
 
-    /// Commits a group's last unit and creates a log that starts there, with this node as the only member.
+    /// Commits the restored state as of `unit` entries and starts a log there, with this node as the only member.
     async fn close(
         &self,
         group: GroupId,

@@ -36,12 +36,12 @@ enum Next {
     Nothing,
 }
 
-/// The held data of one group and the read position in it.
+/// The data of one raft group that is retained for a backup, and the read position in it.
 pub(super) struct Section {
     group: u32,
     incarnation: Incarnation,
     view: Arc<dyn StoreView>,
-    /// The log entries after the view, each with its unit.
+    /// The log entries that `view` does not reflect yet, each with its log index plus one.
     pub(super) entries: Vec<(u64, Bytes)>,
     next: Next,
     after: Option<Bytes>,

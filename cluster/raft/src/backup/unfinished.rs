@@ -1,7 +1,6 @@
 //! Tracks the progress of backups so that an interrupted download can resume at the start of a group's section.
 //!
-//! A resumed download is byte-identical to an uninterrupted one. These records and the holds expire after the same
-//! time.
+//! A resumed download is byte-identical to an uninterrupted one. Progress expires together with the retained data.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,7 +12,7 @@ use tokio::time::Instant;
 use super::format::Header;
 use crate::types::NodeId;
 
-/// How long an unused backup and its holds are retained.
+/// How long a backup that is not being read remains resumable.
 pub(super) const RETENTION: Duration = Duration::from_secs(300);
 
 /// A position in the file at which a download can resume.
@@ -28,7 +27,7 @@ pub(super) struct ResumePoint {
 #[derive(Clone)]
 pub(super) struct Unfinished {
     pub(super) head: Header,
-    /// All groups of the file in order, each with the node that holds it.
+    /// The raft groups in file order, each with the node that retains its data.
     pub(super) groups: Vec<(GroupId, NodeId)>,
     /// The resume point of each group reached so far.
     pub(super) resume_points: Vec<ResumePoint>,

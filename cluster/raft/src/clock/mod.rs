@@ -17,13 +17,13 @@ use crate::types::NodeId;
 use peers::{Offset, PeerClocks, median, offset, wall};
 use slew::{Base, Nanos};
 
-/// How long the bounds are cached, so that the cost of a timestamp is independent of the cluster size.
+/// How long the range of trusted clock values is cached, so that a timestamp need not scan all peers' clocks.
 const BOUNDS_TTL: Nanos = 50_000_000;
 
 /// How long a starting node waits for a peer's report before it trusts its own clock.
 const ALONE_AFTER: Nanos = 5_000_000_000;
 
-/// The range of offsets in which a wall clock is trusted.
+/// The range around the cluster's median clock within which the local wall clock is trusted.
 #[derive(Debug, Clone, Copy)]
 struct Bounds {
     computed: Nanos,
@@ -46,7 +46,7 @@ pub struct NodeTime {
 }
 
 impl NodeTime {
-    /// Creates the view of node `local`. A peer's clock is ignored after `silent_after` without a report.
+    /// Creates the clock tracker of node `local`. A peer's clock is ignored after `silent_after` without a report.
     #[must_use]
     pub fn new(
         clock: Arc<dyn Clock>,
@@ -87,8 +87,8 @@ impl NodeTime {
         self.clock.unix_nanos()
     }
 
-    /// Returns the wall clock in milliseconds, clamped to the trusted range. Messages are stamped with it, so that one
-    /// wrong clock cannot advance every hybrid clock.
+    /// Returns the wall clock in milliseconds, clamped to the allowed skew around the cluster's median. Messages are
+    /// stamped with this value, so that one wrong clock cannot advance the hybrid logical clocks of all nodes.
     #[must_use]
     pub fn trusted_ms(&self) -> u64 {
         let target = self.target(self.clock.monotonic_nanos());
@@ -124,7 +124,7 @@ impl NodeTime {
         own.first().map(|offset| offset - median)
     }
 
-    /// Returns the wall clock clamped to the trusted range.
+    /// Returns the wall clock, clamped to the allowed skew around the cluster's median.
     fn target(&self, monotonic: Nanos) -> Option<Nanos> {
         let (low, high) = self.bounds(monotonic).trusted?;
         let own = offset(self.clock.unix_nanos(), monotonic);
@@ -170,7 +170,7 @@ impl NodeTime {
     }
 }
 
-/// The shard time of one group on this node.
+/// The source of one raft group's entry timestamps on this node. It never goes backwards.
 pub struct ShardTime {
     node: Arc<NodeTime>,
     base: Mutex<Base>,

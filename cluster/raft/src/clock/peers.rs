@@ -51,8 +51,8 @@ impl PeerClocks {
         }
     }
 
-    /// Returns the offset of each node that reported since `since` and satisfies `counts`. Delay only lowers an offset,
-    /// so a node's greatest sample is its most accurate.
+    /// Returns the clock offset of each node that reported since `since` and passes the filter `counts`. Network delay
+    /// only lowers an offset, so a node's greatest sample is its most accurate.
     pub fn offsets(&self, since: Nanos, counts: impl Fn(NodeId) -> bool) -> Vec<Offset> {
         let nodes = self.samples.iter().filter(|(node, _)| counts(**node));
         nodes

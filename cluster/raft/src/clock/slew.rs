@@ -1,6 +1,6 @@
-//! The arithmetic of shard time: the last timestamp plus elapsed monotonic time, slewed towards a target.
+//! Computes a shard's next timestamp: the last one plus elapsed time, adjusted gradually towards a target clock.
 //!
-//! Time never goes backwards or stops, and its lead over the target never grows.
+//! The result never goes backwards or stops. If it is ahead of the target, the gap never grows.
 
 /// Nanoseconds since 1970.
 pub type Nanos = u64;
@@ -8,8 +8,7 @@ pub type Nanos = u64;
 /// While off its target, time runs faster or slower by `1 / SLEW`.
 const SLEW: u64 = 8;
 
-/// The largest lag that is corrected by slewing. After a larger one (a restart, a suspended machine), time jumps to the
-/// target.
+/// The largest lag that is corrected gradually. After a larger one (restart, suspend), time jumps to the target.
 const STEP: Nanos = 500_000_000;
 
 /// A known shard time and the corresponding monotonic time.
@@ -22,7 +21,7 @@ pub struct Base {
 }
 
 impl Base {
-    /// Returns the base after applying `stamp`, which may come from another node. Older stamps are ignored.
+    /// Moves the base forward to an applied entry's timestamp, which may come from another node. Ignores older ones.
     #[must_use]
     pub fn after_stamp(self, stamp: Nanos, monotonic: Nanos) -> Self {
         match stamp > self.time {
@@ -34,7 +33,7 @@ impl Base {
         }
     }
 
-    /// Returns the current shard time as the next base, slewed towards `target` if there is one.
+    /// Returns a new base at the current time, adjusted gradually towards the clock `target` if there is one.
     #[must_use]
     pub fn advance(self, monotonic: Nanos, target: Option<Nanos>) -> Self {
         let elapsed = monotonic.saturating_sub(self.monotonic);

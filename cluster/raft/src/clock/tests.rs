@@ -12,7 +12,6 @@ const MS: u64 = 1_000_000;
 const HOUR_MS: u64 = 3_600_000;
 const START_MS: u64 = 1_700_000_000_000;
 
-/// A clock that only the test moves.
 struct ManualClock {
     wall: AtomicU64,
     monotonic: AtomicU64,

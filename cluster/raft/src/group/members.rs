@@ -31,7 +31,7 @@ impl Group {
         (nodes(voters).collect(), nodes(all).collect())
     }
 
-    /// Returns the replica on `node`. If an abandoned replica is still a member, returns the newer one.
+    /// Returns the id of the replica on `node`, or the newer id if a discarded replica is still listed as a member.
     pub(super) fn replica_of(&self, node: NodeId) -> Option<ReplicaId> {
         let (_, replicas) = self.replicas();
         replicas.into_iter().filter(|one| one.node() == node).max()
@@ -62,15 +62,12 @@ impl Group {
         added.map(drop).map_err(|error| self.write_error(&error))
     }
 
-    /// Returns whether the group is past its first incarnation.
+    /// Returns whether the group was ever force-recovered or restored, which raises its incarnation number above 1.
     pub(crate) fn is_recovered(&self) -> bool {
         self.inner.address.is_recovered()
     }
 
-    /// Advances the purge of the log up to the current membership entry. Call it repeatedly until it returns true.
-    ///
-    /// # Errors
-    /// `Stopped`.
+    /// Takes one step towards purging the log through the current membership entry. Call it until it returns true.
     pub(crate) async fn purge_earlier_memberships(&self) -> Result<bool, GroupError> {
         let metrics = self.metrics();
         let membership_id = *metrics.membership_config.log_id();

@@ -165,7 +165,8 @@ impl Group {
         self.inner.network.receiving(self.inner.address)
     }
 
-    /// Returns whether this replica still lacks entries that it once had, so that it must neither lead nor serve reads.
+    /// Returns whether this replica is refetching log entries that it lost. Until done, it must not lead or serve
+    /// reads.
     pub(crate) fn is_being_repaired(&self) -> bool {
         self.inner.network.repairs.is_running(self.inner.address)
     }
@@ -183,7 +184,7 @@ impl Group {
         &self.inner.raft
     }
 
-    /// Returns the host of the state machine.
+    /// Returns the wrapper that owns the state machine and applies entries to it.
     #[must_use]
     pub fn host(&self) -> &Arc<Host> {
         &self.inner.host
@@ -220,10 +221,10 @@ impl Group {
     }
 
     /// Replicates and applies an entry, and returns the state machine's encoded response. Retries while a new leader
-    /// has no lease, because such an entry was not accepted.
+    /// has no lease yet, which is safe because openraft rejects the entry without appending it.
     ///
     /// # Errors
-    /// `NotLeader`, `Stopped`, `Deadline`. Unless `unsent`, the entry may still be committed.
+    /// `NotLeader`, `Stopped`, `Deadline`. The entry may still be committed, unless the error has `unsent` set.
     pub async fn write(&self, data: EntryData, deadline: Duration) -> Result<Vec<u8>, GroupError> {
         let expires_at = tokio::time::Instant::now() + deadline;
         let late = || GroupError::Deadline {
@@ -298,8 +299,8 @@ impl Group {
         Some(read.ok()?.read_log_id().committed_leader_id().term)
     }
 
-    /// Records that a request on another node is waiting for `units` to be applied, so that the commit index is sent
-    /// without delay.
+    /// Records that a request on a follower waits for `units` entries to be applied, so followers learn of the commit
+    /// without the usual delay.
     pub(crate) fn awaited_elsewhere(&self, units: u64) {
         self.inner.awaited.raise(units);
     }
@@ -363,7 +364,7 @@ impl Group {
         })
     }
 
-    /// Starts an election as soon as the lease guard allows it. Does nothing while the replica is being repaired.
+    /// Starts an election once any read lease granted before a restart has expired. Does nothing during a log repair.
     ///
     /// # Errors
     /// `Stopped`.
@@ -391,7 +392,7 @@ impl Group {
         }
     }
 
-    /// Returns the number of applied entries (units).
+    /// Returns the number of applied entries.
     #[must_use]
     pub fn applied(&self) -> u64 {
         *self.inner.host.watch_applied().borrow()
@@ -498,8 +499,8 @@ fn stopped(group: GroupId, error: &Fatal<Config>) -> GroupError {
     }
 }
 
-/// Runs a group's housekeeping: enables elections after the lease guard, disables ticks for a single-member leader, and
-/// triggers snapshots by bytes applied.
+/// Runs a group's housekeeping: enables elections once any read lease from before a restart has expired, disables ticks
+/// for a single-member leader, and triggers a snapshot when enough bytes have been applied.
 async fn housekeeping(
     raft: Raft,
     host: Arc<Host>,

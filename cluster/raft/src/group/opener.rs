@@ -50,10 +50,10 @@ pub struct Opener {
 }
 
 impl Opener {
-    /// Starts a replica on its log.
+    /// Starts a replica from the node's log and the state machine in `host`.
     ///
     /// # Errors
-    /// `Stopped`, in particular if the log was purged past the store's last entry. The store was then lost, and
+    /// `Stopped`, in particular if the log was purged past the store's last entry. That means the store was lost, and
     /// applying the remaining entries would produce a wrong state.
     pub(crate) async fn open(
         &self,
@@ -84,7 +84,7 @@ impl Opener {
         Group::open(address, &self.timing, &self.network, log, host).await
     }
 
-    /// Decides to rebuild a damaged replica, which must be closed. [`Opener::prepare`] carries the decision out.
+    /// Records that a damaged replica, which must be closed, is to be rebuilt. [`Opener::prepare`] discards its data.
     ///
     /// # Errors
     /// `Stopped` if the log cannot be read or the decision cannot be recorded.
@@ -104,8 +104,8 @@ impl Opener {
             .map_err(failed)
     }
 
-    /// Must precede the opening of a replica's store. If the replica is to be rebuilt, discards its state and its log
-    /// and keeps its vote. Every step can be repeated after a crash.
+    /// Discards the state and log of a replica that is marked for a rebuild, but keeps its vote. Call this before
+    /// opening any replica's store. Every step can be repeated after a crash.
     ///
     /// # Errors
     /// `Stopped` if the log or the store has failed.
@@ -199,7 +199,6 @@ fn stopped(group: GroupId, error: &dyn std::error::Error) -> GroupError {
     GroupError::Stopped { group, reason }
 }
 
-/// Converts a group id to the log's id type.
 fn number(id: GroupId) -> log::GroupId {
     log::GroupId(u64::from(id.0))
 }

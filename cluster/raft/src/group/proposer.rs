@@ -1,8 +1,8 @@
 //! Batches commands into entries and proposes them to a group.
 //!
 //! Commands that arrive during an append share the next entry, in arrival order. Entries get their timestamp and random
-//! seed only here. Each proposal receives its own outcomes. A slice of background work is paced (`pacing`) and gets its
-//! own entry.
+//! seed only here. Background work is split into "slices" with an instruction budget; each slice is throttled by
+//! `pacing` and gets its own entry.
 
 mod pacing;
 
@@ -30,18 +30,18 @@ use crate::types::EntryData;
 use pacing::Meter;
 pub use pacing::Pacer;
 
-/// How often a backlog checks whether the state store has caught up.
+/// How often paused background work checks whether the state store's flushes have caught up.
 const DISK_POLL: Duration = Duration::from_millis(10);
 
-/// The outcomes of some commands, and the cost of their entry.
+/// The outcomes of a proposal's commands, and the cost of applying the entry that contained them.
 type ProposalResult<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
 
 struct Proposal<P: Protocol> {
     commands: Vec<P::Command>,
     bytes: usize,
-    /// The commands as an external payload that is already on a quorum. Such a proposal gets its own entry.
+    /// Set if the commands are too large for the log and are already stored on a quorum. They get their own entry.
     external: Option<Claim>,
-    /// A slice has an entry of its own, so that its cost can be measured.
+    /// Whether this is a slice of background work, which gets its own entry so that its cost can be measured.
     is_slice: bool,
     reply: oneshot::Sender<ProposalResult<P>>,
 }
@@ -135,7 +135,7 @@ impl<P: Protocol> Proposer<P> {
         kind: Background,
         mut commands: Vec<P::Command>,
     ) -> Result<Vec<P::Outcome>, ProposeError> {
-        // Clients are rejected while flushing lags, so a backlog must not add to the lag.
+        // Client requests are rejected while flushing lags, so queued background work must not add to the lag.
         while kind == Background::Backlog && self.memory.behind().is_some() {
             tokio::time::sleep(DISK_POLL).await;
         }
@@ -191,7 +191,7 @@ impl<P: Protocol> Proposer<P> {
         receiver.await.map_err(|_| closed(group))?
     }
 
-    /// Stores the commands on a quorum as an external payload. Small proposals continue meanwhile.
+    /// Stores large commands in a file on a quorum, outside the log. Small proposals continue meanwhile.
     async fn replicate_payload(&self, commands: &[P::Command]) -> Result<Claim, ProposeError> {
         if !self.group.leads() {
             return Err(ProposeError::NotLeader {
@@ -275,7 +275,7 @@ async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Propo
         Ok((outcomes, cost)) => {
             let mut outcomes = outcomes.into_iter();
             for (count, reply) in replies {
-                // A caller that stopped waiting retries with the same sequence number.
+                // Sending fails if the caller stopped waiting. Its retry is deduplicated by sequence number.
                 let _ = reply.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
             }
         }

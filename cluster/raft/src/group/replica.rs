@@ -42,7 +42,7 @@ pub struct LocalShard {
     pub proposer: Proposer<ShardProtocol>,
     /// Read access to the state.
     pub reader: Arc<dyn StateReader>,
-    /// This replica's status in the comparison of state hashes.
+    /// Whether this replica's state hash matches those of the other replicas.
     pub agreement_status: Arc<AgreementStatus>,
     /// The load counters.
     pub load: Arc<Load>,
@@ -110,7 +110,6 @@ impl LocalShard {
     }
 }
 
-/// The replicas that are open.
 #[derive(Default)]
 pub struct OpenReplicas {
     system: RwLock<Option<LocalSystem>>,
@@ -118,13 +117,11 @@ pub struct OpenReplicas {
 }
 
 impl OpenReplicas {
-    /// Registers the system group.
     pub(crate) fn set_system(&self, system: LocalSystem) {
         let mut current = self.system.write().unwrap_or_else(PoisonError::into_inner);
         *current = Some(system);
     }
 
-    /// Returns the system group, if it is open.
     pub(crate) fn system(&self) -> Option<LocalSystem> {
         let system = self.system.read().unwrap_or_else(PoisonError::into_inner);
         system.clone()

@@ -31,8 +31,8 @@ pub struct Timing {
     /// How long after a quorum's acknowledgement a leader serves reads without confirmation. Must not exceed the lease
     /// of any node.
     pub read_lease: Duration,
-    /// How long a restarted replica that had a leader blocks elections. Must be at least the `read_lease` of every
-    /// node.
+    /// How long a restarted replica blocks elections, because it may have granted a lease before the restart. Must be
+    /// at least the `read_lease` of every node.
     pub lease_guard: Duration,
     /// The number of applied bytes that triggers a snapshot and log compaction.
     pub snapshot_bytes: u64,
@@ -113,7 +113,8 @@ impl Timing {
             // A restarted leader may not know the commit index, so it must win a new election.
             enable_leader_restore: Some(false),
             enable_pre_vote: Some(true),
-            // `replication::client` passes a reversion on only after the follower has recorded and reported it.
+            // A follower may lose acknowledged entries. `replication::client` accepts that only if the follower reports
+            // it.
             allow_log_reversion: Some(true),
             backoff: "50ms 100ms 200ms ...500ms".to_owned(),
             ..openraft::Config::default()

@@ -14,7 +14,7 @@ use crate::routing::Router;
 /// The error code that a node logs when its clock is skewed.
 pub const CLOCK_WRONG: &str = "E-clock-wrong";
 
-/// The number of consecutive checks required to change the verdict.
+/// The number of consecutive checks required to declare the clock skewed, or correct again.
 const CONFIRMATIONS: u32 = 3;
 
 /// Debounces skew measurements.
@@ -25,7 +25,7 @@ struct SkewDetector {
 }
 
 impl SkewDetector {
-    /// Records the measured skew `ahead` against the limit `most`. Returns true if the verdict changes.
+    /// Compares the measured skew `ahead` with the limit `most`. Returns true if `is_wrong` changes.
     fn observe(&mut self, ahead: Offset, most: Offset) -> bool {
         // Hysteresis keeps a clock near the limit from flapping.
         let bound = if self.is_wrong { most / 2 } else { most };

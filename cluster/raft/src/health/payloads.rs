@@ -1,7 +1,4 @@
-//! Garbage-collects external payloads.
-//!
-//! A payload is deleted only after it has been unreferenced by every log, and unused, for some time. A log that refers
-//! to too many payload bytes is purged up to its snapshot.
+//! Garbage-collects payloads, the files that store commands too large for the log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +12,7 @@ use crate::payloads::PayloadStore;
 use crate::ports::blocking;
 use crate::routing::Router;
 
-/// Collects payloads periodically until the node stops.
+/// Deletes payloads that have been unused and unreferenced by any log for some time. Runs until the node stops.
 pub(crate) async fn run(store: Arc<PayloadStore>, log: Log, router: Arc<Router>) {
     loop {
         let look_ms = store.limits.collect_interval_ms;
@@ -43,7 +40,7 @@ async fn collect_garbage(store: &Arc<PayloadStore>, log: &Log, router: &Router) 
     }
 }
 
-/// Purges a log that refers to too many payload bytes. Entries before the snapshot only serve lagging followers.
+/// Purges a log up to its snapshot if it refers to too many payload bytes. Only lagging followers need those entries.
 async fn purge_if_large(log: &Log, group: &Group, named_bytes_max: u64) {
     let GroupId(number) = group.id();
     let referenced = log.payloads_of(log::GroupId(u64::from(number)));

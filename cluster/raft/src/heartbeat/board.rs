@@ -21,7 +21,7 @@ pub type Leader = (Incarnation, u64, NodeId);
 /// The identity of this process in its reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Process {
-    /// The node's incarnation.
+    /// The number of times the node has started.
     pub incarnation: u32,
     /// A random number chosen at startup.
     pub number: u64,
@@ -36,7 +36,7 @@ struct Received<T> {
 struct BoardState {
     seeking: BTreeMap<NodeId, Received<Seeking>>,
     reports: BTreeMap<NodeId, Received<Report>>,
-    /// From the last report of each node whose release sends it.
+    /// The health in each node's last report. Nodes that run older releases send none.
     health: BTreeMap<NodeId, Health>,
     cluster: Option<ClusterId>,
     /// The report of another process with this node's id.
@@ -136,8 +136,8 @@ impl HeartbeatBoard {
         }
     }
 
-    /// Returns whether `report` comes from another process with this node's id. Delayed reports of earlier incarnations
-    /// are ignored, so of two running processes the older one detects the newer.
+    /// Returns whether `report` comes from another process with this node's id. Delayed reports from before this node's
+    /// last restart are ignored, so only the older of two running processes detects the other.
     fn is_duplicate(&self, report: &Report) -> bool {
         report.process != self.own.number && report.incarnation >= self.own.incarnation
     }

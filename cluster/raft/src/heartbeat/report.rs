@@ -39,9 +39,9 @@ pub struct Seeking {
     pub node: NodeId,
     /// Its name and address.
     pub info: NodeInfo,
-    /// The number of bootstrap proposals that it has made.
+    /// The number of times it has proposed to form a new cluster.
     pub rounds: u64,
-    /// The bootstrap proposal that it has accepted: proposer, round and cluster.
+    /// The proposal to form a cluster that it has accepted, as proposer, round and cluster id.
     pub promise: Option<(NodeId, u64, ClusterId)>,
     /// Its wall clock at the time of sending, in Unix nanoseconds.
     pub clock: u64,
@@ -56,11 +56,11 @@ pub struct Report {
     pub info: NodeInfo,
     /// Its cluster.
     pub cluster: ClusterId,
-    /// The node's incarnation.
+    /// The number of times the node has started.
     pub incarnation: u32,
     /// A random number that distinguishes two processes with the same node id.
     pub process: u64,
-    /// Whether the node has finished starting. Only serving nodes establish which cluster is on the bus.
+    /// Whether the node has finished starting. Only such nodes prove that their cluster already exists on the bus.
     pub serving: bool,
     /// Whether its disk is full, so that it keeps its replicas but accepts no new work.
     pub full: bool,
@@ -76,10 +76,10 @@ pub struct Report {
     pub wrong_clock: bool,
 }
 
-/// Follows a [`Report`] in the same message. Releases that do not know it ignore the trailing bytes.
+/// A node's health, sent after its [`Report`] in the same message. Older releases ignore these trailing bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
-    /// The contents of the node's cluster.
+    /// The size of the node's cluster and whether it has data.
     pub weight: Weight,
     /// The groups whose replica on this node is damaged, stopped or being rebuilt.
     pub damaged: Vec<u32>,
@@ -93,7 +93,7 @@ impl Health {
     }
 }
 
-/// Decides which of two clusters with the same name stays on the bus.
+/// The facts that decide which of two clusters with the same name may stay on a bus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weight {
     /// Whether a program was ever deployed. Without one there are no instances and no messages.
@@ -103,7 +103,7 @@ pub struct Weight {
 }
 
 impl Weight {
-    /// Returns whether this cluster must yield to `other`. A cluster with data never yields.
+    /// Returns whether this cluster must leave the bus to `other`. A cluster with data never has to.
     pub(crate) fn yields_to(self, other: Self) -> bool {
         !self.has_data && (other.has_data || other.members > self.members)
     }
@@ -141,15 +141,15 @@ pub struct ShardReport {
     pub receiving: Option<u64>,
     /// The commands applied per second.
     pub load: u64,
-    /// The unit and state hash of this replica's last checkpoint. A follower reports it only until the verdict is
-    /// known.
+    /// The applied-entry count and state hash at the last checkpoint, where replicas compare their states. A follower
+    /// reports them only until the leader has logged the majority's hash.
     pub checkpoint: Option<(u64, StateHash)>,
-    /// On the leader, the unit of the last verdict and the majority's hash. The hash is absent if there was no majority
-    /// and the shard has halted.
+    /// On the leader, the applied-entry count and the majority's hash at the last completed state comparison. The hash
+    /// is absent if there was no majority and the shard has halted.
     pub agreed: Option<(u64, Option<StateHash>)>,
 }
 
-/// Returns the last verdict in the form of `ShardReport::agreed`.
+/// Returns the result of the last state comparison in the form of `ShardReport::agreed`.
 pub(crate) fn agreed(agreement: &Agreement) -> Option<(u64, Option<StateHash>)> {
     (agreement.count > 0).then_some((agreement.unit, agreement.hash))
 }

@@ -1,8 +1,8 @@
-//! Sends the parcels of one channel to the target shard, in order, until the target has committed them.
+//! Sends messages ("parcels") from this shard to one other shard, in order, until the target has committed them.
 //!
-//! One batch is in flight at a time. The target's response determines the next parcel, which is read from the store if
-//! it is not buffered. Progress is recorded lazily in the source's log. Batches and acknowledgements carry the last
-//! backup cut of their shard. The target deduplicates (`Deliver`).
+//! One batch is in flight at a time, and the target discards duplicates. Its response names the next parcel to send,
+//! which is read from the store if it is not buffered. Progress is recorded lazily in this shard's log. Batches and
+//! acknowledgements carry their shard's last backup number ("cut"), which keeps backups consistent across shards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use transport::{Incarnation, ShardId};
 use super::{DriverParts, log_unreadable};
 use crate::spans;
 
-/// Parcels that an applied entry added to a channel.
+/// Messages that an applied entry queued for delivery to another shard.
 pub(super) struct Announced {
     pub(super) batch: ChannelBatch,
     /// The time at which the entry was applied, in Unix nanoseconds.
@@ -30,7 +30,7 @@ pub(super) struct Announced {
 /// A channel's target: shard and incarnation.
 type Target = (ShardId, Incarnation);
 
-/// Sends announced parcels while this node is the leader.
+/// Delivers the messages from `announced` to the shard `target` while this node is the leader.
 pub(super) async fn run(
     parts: Arc<DriverParts>,
     target: Target,
@@ -105,19 +105,19 @@ struct Pump {
     target: Target,
     announced: mpsc::UnboundedReceiver<Announced>,
     buffer: ParcelBuffer,
-    /// The number of the next parcel to send, or 0 before the first announcement.
+    /// The sequence number of the next message to send, or 0 before the first batch is queued.
     next: u64,
-    /// One after the last parcel that was announced.
+    /// The sequence number of the last queued message, plus one.
     end: u64,
     /// The number of the last parcel recorded as delivered.
     acknowledged: u64,
     acknowledge_at: Option<Instant>,
     at_unix_nanos: u64,
-    /// The last cut of this shard seen in a batch.
+    /// The number of the last backup that this shard is known to have marked in its log.
     own_cut: u64,
-    /// The last cut that the target reported.
+    /// The number of the last backup that the target shard has marked in its log.
     target_cut: u64,
-    /// Whether the store may have unannounced parcels. A new leader is only notified of a channel's first batch.
+    /// Whether the store may have more messages to send. A new leader is only notified of the first batch.
     has_unannounced: bool,
 }
 
@@ -148,7 +148,7 @@ impl Pump {
         Some(())
     }
 
-    /// Loads unannounced parcels from the store.
+    /// Loads from the store the next messages that were queued before this node became the leader.
     fn load_unannounced(&mut self) {
         let (target, incarnation) = self.target;
         let reader = &*self.parts.reader;
@@ -188,7 +188,7 @@ impl Pump {
         };
         let spans = &self.parts.spans;
         let traced = spans.is_enabled().then(|| parcels.clone());
-        // A target that has already made the cut needs no marker.
+        // Send this shard's backup marker only if the target has not logged it yet.
         let cut = match self.own_cut > self.target_cut {
             true => self.own_cut,
             false => 0,

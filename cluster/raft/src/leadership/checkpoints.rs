@@ -1,4 +1,4 @@
-//! Periodically proposes a checkpoint, collects the replicas' state hashes, and logs the verdict.
+//! Detects diverged replicas: proposes a checkpoint, at which all hash their state, and logs the majority's hash.
 //!
 //! The task runs on every replica and acts only on the leader. An idle shard gets no checkpoints. A new leader
 //! completes an undecided checkpoint, and a halted shard resumes once a majority agrees.
@@ -15,11 +15,11 @@ use transport::{NodeId, ShardId};
 
 use super::DriverParts;
 
-/// Proposes checkpoints and verdicts while this node is the leader.
+/// Periodically compares the replicas' state hashes while this node is the leader.
 pub(crate) async fn run(parts: Arc<DriverParts>) {
     let every = Duration::from_millis(parts.limits.checkpoint_ms);
     let poll_interval = Duration::from_millis(parts.limits.agreement_poll_ms);
-    // The unit up to which the state needs no further checkpoint.
+    // The number of applied entries that the last checkpoint covers.
     let mut hashed = parts.group.applied();
     let mut next = Instant::now() + every;
     let mut open = PendingCheckpoint::default();
@@ -52,8 +52,8 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
     }
 }
 
-/// Returns the applied unit if only this task's own entry was applied since `before`. Otherwise returns `before`, so
-/// that the other entries get a checkpoint.
+/// Returns how many entries count as checked: all applied ones if only this task's own entry was applied since
+/// `before`, and otherwise `before`, so that the other entries get a checkpoint.
 fn own_unit(parts: &DriverParts, before: u64) -> u64 {
     let now = parts.group.applied();
     if now == before + 1 { now } else { before }
@@ -94,7 +94,7 @@ impl PendingCheckpoint {
         }
     }
 
-    /// Returns whether this checkpoint blocks the next one. It does until it has a verdict or times out.
+    /// Returns whether this checkpoint blocks the next one, which it does until it is decided or times out.
     fn is_awaited(&self, parts: &DriverParts) -> bool {
         let (open, undecided) = (self.checkpoint, parts.agreement_status.undecided());
         let is_same = open.map(|(unit, _)| unit) == undecided.map(|(unit, _)| unit);
@@ -102,7 +102,7 @@ impl PendingCheckpoint {
     }
 }
 
-/// Proposes a verdict if enough hashes are known. Returns whether it did.
+/// Proposes the result of comparing the state hashes, if enough replicas have reported. Returns whether it did.
 async fn settle(
     parts: &DriverParts,
     checkpoint: (u64, StateHash),
@@ -137,7 +137,7 @@ async fn settle(
     true
 }
 
-/// Returns the state hashes that the replicas have reported for `unit`.
+/// Returns the state hashes that the replicas have reported for the checkpoint after `unit` entries.
 fn reported_hashes(parts: &DriverParts, unit: u64, own: StateHash) -> BTreeMap<NodeId, StateHash> {
     let router = &parts.router;
     let mut reported_hashes = BTreeMap::from([(NodeId(router.endpoint.local), own)]);

@@ -1,5 +1,4 @@
-//! Performs service calls for shards that use the service queues of semantics version 1. `requests` serves later
-//! versions.
+//! Performs service calls for shards that still run semantics version 1. Later versions use the `requests` module.
 //!
 //! A call ends within its deadline with a reply, an acknowledgement or no response. The message id is the idempotency
 //! key. The shard schedules retries.
@@ -105,7 +104,7 @@ async fn record(parts: Arc<DriverParts>, call: ServiceCall, result: EffectResult
     parts.propose(Command::EffectDone(done)).await;
 }
 
-/// Calls a service on the bus. The string is the error for the span.
+/// Calls an external service over the bus. Also returns the error message, if any, for the call's trace span.
 async fn call_external(parts: &DriverParts, call: &ServiceCall) -> (EffectResult, Option<String>) {
     match request_on_bus(parts, call).await {
         Ok(result) => (result, None),

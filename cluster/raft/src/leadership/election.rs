@@ -1,7 +1,7 @@
 //! Notifies a shard's state machine when this node gains or loses leadership.
 //!
-//! Leadership takes effect only after all previously committed entries are applied. A new incarnation from the shard
-//! map starts before the shard accepts work.
+//! Leadership takes effect only after all previously committed entries are applied. After a recovery or restore, the
+//! shard logs its new incarnation number before it accepts work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ const LEADERSHIP_TIMEOUT: Duration = Duration::from_millis(500);
 const LEADERSHIP_RETRY: Duration = Duration::from_millis(10);
 const LEADERSHIP_CHECK: Duration = Duration::from_secs(3600);
 
-/// Proposes the start of `incarnation` until the shard's log has started it.
+/// Proposes the shard's new incarnation number, assigned by a recovery or restore, until it is applied.
 pub(crate) async fn begin_incarnation(
     proposer: Proposer<ShardProtocol>,
     agreement_status: Arc<AgreementStatus>,
@@ -37,8 +37,8 @@ pub(crate) async fn begin_incarnation(
     }
 }
 
-/// Forwards leadership changes to the state machine. Pending actions can only be derived once all committed entries are
-/// applied.
+/// Forwards leadership changes to the state machine. A new leader first applies all committed entries, because it
+/// derives its unfinished work from the state.
 pub(crate) async fn watch_leadership(group: Group, host: Arc<Host>) {
     let mut metrics = group.raft().server_metrics();
     let mut leading_term = None;

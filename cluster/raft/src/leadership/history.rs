@@ -87,7 +87,7 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
             Pruned {
                 next: Some(next), ..
             } => from = Some(next),
-            // A pass is complete and made progress, so start another.
+            // The scan reached the end and pruned something, so scan again.
             Pruned { next: None, .. } if pruned_in_pass > 0 => pruned_in_pass = 0,
             Pruned { next: None, .. } => return false,
         }

@@ -1,5 +1,5 @@
-//! Announces a shard's new incarnation to another shard (`Handshake`) and records the response (`HandshakeAck`), retrying until it
-//! succeeds.
+//! After a recovery or restore, sends a shard's new incarnation number to another shard (`Handshake`) and logs the
+//! response (`HandshakeAck`). Retries until it succeeds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +21,8 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
             Ok(None) => return,
             Err(error) => return log_unreadable(parts.shard, "incarnations", &error),
         };
-        // Read the cut after the announcement. Send it even if it is 0, because the response carries the other shard's
-        // cut.
+        // Read the last backup number after building the handshake, so that it is at least as recent. Send it even if
+        // it is 0, because the response carries the other shard's backup number.
         let cut = match query::last_cut(&*parts.reader) {
             Ok(cut) => cut,
             Err(error) => return log_unreadable(parts.shard, "incarnations", &error),

@@ -1,7 +1,7 @@
-//! The driver: performs a shard leader's actions after commit.
+//! The driver, which performs the side effects of a shard's committed entries on the leader.
 //!
-//! It sends parcels, fires timers, calls services, publishes outputs and continues queued work. It runs only while this
-//! node is the leader. A new leader derives the pending actions from the state, so no work is lost on failover.
+//! It sends messages to other shards, fires timers, calls services, publishes outputs and continues queued work. A new
+//! leader derives the pending actions from the state, so no work is lost on failover.
 
 mod channels;
 pub(crate) mod checkpoints;
@@ -45,7 +45,7 @@ use crate::state_machine::shard::{DriverEvent, ShardProtocol};
 use channels::Announced;
 use requests::Requests;
 
-/// The dependencies of a shard's driver.
+/// The dependencies of the driver, which performs a shard's side effects on its leader.
 pub struct DriverParts {
     /// The shard.
     pub shard: ShardId,
@@ -67,11 +67,11 @@ pub struct DriverParts {
     pub http: Arc<dyn HttpClient>,
     /// The permissions of workers on the bus.
     pub bus_permissions: Arc<dyn BusPermissions>,
-    /// Shard time, for timers.
+    /// The shard's clock, which decides when timers are due.
     pub time: Arc<ShardTime>,
     /// The sink for message spans.
     pub spans: Arc<dyn SpanSink>,
-    /// This replica's status in the comparison of state hashes.
+    /// Whether this replica's state hash matches those of the other replicas.
     pub agreement_status: Arc<AgreementStatus>,
     /// The worker statistics.
     pub activity: Arc<Activity>,
@@ -135,7 +135,7 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
     }
 }
 
-/// Proposes `Continue` for queued work. Requests made during a proposal are coalesced.
+/// Proposes `Continue`, which runs queued work, whenever `more` is notified. Concurrent notifications coalesce.
 async fn continue_queued_work(parts: Arc<DriverParts>, more: Arc<Notify>) {
     loop {
         more.notified().await;
@@ -193,7 +193,6 @@ impl Leadership {
                     self.timer.send_replace(Some(at_ms));
                 }
                 Action::Perform(call) if effects::is_ordered(&call) => {
-                    // The receiver lives as long as this leadership.
                     let _ = self.ordered.send(call);
                 }
                 Action::Perform(call) => {
@@ -202,7 +201,7 @@ impl Leadership {
                     self.tasks.spawn(effects::perform(parts, calls, call));
                 }
                 Action::Dispatch(mut request) => {
-                    // The service receives the flag in `traceparent`.
+                    // The service receives the sampling decision in the `traceparent` header.
                     let is_sampled = spans::is_sampled(&request.stamp, &*self.parts.spans);
                     request.stamp.trace.set_sampled(is_sampled);
                     self.requests.send(request);
@@ -210,7 +209,6 @@ impl Leadership {
                 Action::AbandonRequest(request) => self.requests.abort(request),
                 Action::Continue => self.more.notify_one(),
                 Action::Output(output) => {
-                    // The receiver lives as long as this leadership.
                     let _ = self.outputs.send(output);
                 }
                 Action::Turn(turn) => {
@@ -251,7 +249,6 @@ impl Leadership {
             tasks.spawn(channels::run(Arc::clone(parts), channel, announced));
             announce
         });
-        // The receiver lives as long as this leadership.
         let _ = pump.send(Announced {
             batch,
             at_unix_nanos,

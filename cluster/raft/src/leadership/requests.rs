@@ -1,8 +1,8 @@
-//! Sends a shard's service requests and records the services' reports in its log.
+//! Sends a shard's requests to services, and logs what the services report: replies, errors and progress.
 //!
-//! A request is attempted only while the shard still needs it. A reply is recorded regardless of the attempt it belongs
-//! to. A service that asks for confirmation gets it once a quorum has flushed the reply, and learns whether the call
-//! was still open. The shard owns the queues, the ordering and the backoff.
+//! A request is sent only while its caller still waits. A reply to any attempt is accepted. On request, a service is
+//! notified once a quorum has flushed its reply, and learns whether the caller was still waiting. Queueing, ordering
+//! and backoff are up to the shard's state machine.
 
 mod admission;
 mod bus;
@@ -31,21 +31,21 @@ pub(super) struct Requests {
     parts: Arc<DriverParts>,
     pending: Arc<PendingRequests>,
     http: http::Attempts,
-    /// `Bus` and `Log` have a queue each, so that an outage of the bus does not delay the log.
+    /// The `Bus` and `Log` services have separate queues, so that an outage of the bus does not delay logging.
     bus: mpsc::UnboundedSender<Dispatch>,
     log: mpsc::UnboundedSender<Dispatch>,
     tasks: JoinSet<()>,
 }
 
-/// The bus requests that are waiting for a report.
+/// The requests sent over the bus that are waiting for their service to respond.
 struct PendingRequests {
     listens: watch::Sender<bool>,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
 }
 
-/// A notification to a waiting attempt.
+/// An event for the task that waits for a service's response.
 enum Notification {
-    /// A report arrived and is being recorded. Contains the error message, if it is an error.
+    /// The service responded, and the response is being committed. Contains the error message if it failed.
     Reported(Option<String>),
     /// The request's subject has no subscribers.
     NoSubscribers,
@@ -79,7 +79,7 @@ impl Requests {
         while self.tasks.try_join_next().is_some() {}
         let parts = Arc::clone(&self.parts);
         match BuiltIn::of(request.service.name()) {
-            // The tasks of the queues end only with this leadership.
+            // Sending cannot fail: the receiving tasks run until this node loses leadership.
             Some(BuiltIn::Bus) => drop(self.bus.send(request)),
             Some(BuiltIn::Log) => drop(self.log.send(request)),
             Some(BuiltIn::Http) => {
@@ -183,7 +183,7 @@ fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Opti
     }
 }
 
-/// Commits a service's report. Returns whether the call was still open, or `None` if leadership was lost.
+/// Commits a service's response. Returns whether the caller was still waiting, or `None` if leadership was lost.
 async fn record(parts: &DriverParts, request: MessageId, report: RequestEvent) -> Option<bool> {
     let command = Command::ServiceReport(ServiceReport {
         request,

@@ -1,6 +1,4 @@
-//! Proposes the cluster's semantics version and this node's turn limits to a shard's log.
-//!
-//! The version comes from the system state, so every member supports it.
+//! Proposes the cluster's script semantics version and this node's script execution limits to a shard's log.
 
 use std::sync::Arc;
 
@@ -26,7 +24,7 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
     }
 }
 
-/// Wraps background work in a slice if the semantics version supports slices.
+/// Gives a background command an instruction budget, if the cluster's semantics version supports budgets.
 pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
     match vm::semantics::schedules_fairly(parts.router.states.borrow().semantics) {
         true => command.sliced(),

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use super::DriverParts;
 
-/// The longest sleep before shard time is read again, because it may be slewed meanwhile.
+/// The longest sleep before the shard's clock is read again, because it may be adjusted meanwhile.
 const STEP_MS: u64 = 1_000;
 
 /// Fires the timer in `due`; each new value replaces the previous one. Returns when the sender is dropped.

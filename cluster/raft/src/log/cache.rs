@@ -90,8 +90,7 @@ impl Cache {
         self.runs.remove(&group);
     }
 
-    /// Evicts the oldest entries until at most `bytes_max` remain, stopping at the first for which `is_waiting` is
-    /// true.
+    /// Evicts the oldest entries until at most `bytes_max` remain. Stops at the first unflushed one (`is_waiting`).
     pub(super) fn evict(&mut self, bytes_max: u64, is_waiting: impl Fn(GroupId, u64) -> bool) {
         while self.bytes > bytes_max
             && let Some((group, index)) = self.order.front().copied()

@@ -1,7 +1,7 @@
 //! The checkpoint record at the start of each segment, which makes older segments removable.
 //!
-//! It repeats each group's vote, purge marker, commit marker and index range. Of the records before it, only the
-//! entries in those ranges are still needed.
+//! It repeats each group's vote, purge marker, commit marker and range of entry indexes. Older segments are then only
+//! needed for the entries in those ranges.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ pub(super) struct WrittenGroup {
     pub(super) marks: Marks,
     /// Index of the first entry.
     first: u64,
-    /// One past the last entry; equal to `first` for none.
+    /// The index after the last entry, or `first` if there are no entries.
     next: u64,
 }
 

@@ -1,5 +1,4 @@
-//! Compacts the log: rewrites the few live entries of the oldest segment at the head, so that the segment can be
-//! reused.
+//! Compacts the log: copies the oldest segment's few live entries to the newest, so that the oldest can be reused.
 //!
 //! Each batch moves a bounded number of bytes. Compaction stops if most of the log is live.
 
@@ -12,7 +11,6 @@ use super::read::DiskEntry;
 use super::state::State;
 use crate::limits::LogLimits;
 
-/// An entry to rewrite.
 pub(super) struct Move {
     pub(super) source: DiskEntry,
 }
@@ -77,7 +75,7 @@ impl Compaction {
         let Some(oldest) = state.segments.keys().next() else {
             return false;
         };
-        // If more than half is live, moving would write more than it frees.
+        // If more than half of the closed segments' bytes are live, compaction would write more than it frees.
         let closed_bytes = used.saturating_sub(1) * u64::from(limits.segment_bytes);
         used > u64::from(limits.segments_pinned_max)
             && *oldest != active

@@ -22,7 +22,7 @@ pub struct LogConfig {
 pub struct LogStatistics {
     /// Flushes that completed requests: one per batch.
     pub flushes: u64,
-    /// Requests completed by them.
+    /// Requests completed by those flushes.
     pub requests: u64,
     /// Entries written, excluding those rewritten by compaction.
     pub entries: u64,

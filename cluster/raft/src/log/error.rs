@@ -89,7 +89,7 @@ pub enum LogError {
     /// The log is closed.
     #[error("E-log-closed: the raft log is closed; the node is stopping")]
     Closed,
-    /// The limits contradict each other.
+    /// The configured log limits are inconsistent.
     #[error("E-log-limits: {contradiction}")]
     Limits {
         /// A description of the conflict.

@@ -10,12 +10,12 @@ use crc32fast::Hasher;
 
 use super::GroupId;
 
-/// Version of everything in this file.
+/// The format version of segment headers and records.
 pub(super) const VERSION: u16 = 1;
 pub(super) const HEADER_BYTES: usize = 64;
-/// Bytes of a record besides its payload.
+/// The size of a record without its payload.
 pub(super) const RECORD_BYTES: usize = 25;
-/// Bytes of a `Batch` record: mark, previous segment, its end.
+/// The size of a `Batch` record, whose payload is a `BatchHead`.
 pub(super) const BATCH_BYTES: usize = RECORD_BYTES + 16;
 
 const MAGIC: [u8; 8] = *b"TRPRAFTL";
@@ -28,7 +28,7 @@ pub(super) struct SegmentHeader {
     pub(super) sequence: u32,
     /// The node that writes this log.
     pub(super) node: u64,
-    /// The time at which the log that created the segment was opened.
+    /// The time at which the log was last opened before this segment was created.
     pub(super) stamp: u64,
     /// Length of the file.
     pub(super) segment_bytes: u32,
@@ -99,7 +99,6 @@ impl SegmentHeader {
     }
 }
 
-/// The type of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
@@ -114,9 +113,9 @@ pub(super) enum Kind {
     Purge = 5,
     /// The group's vote.
     Vote = 6,
-    /// The group's committed mark; empty for none.
+    /// The id of the group's last committed entry. The payload is empty if there is none.
     Committed = 7,
-    /// Vote, purge and committed mark of all groups.
+    /// The vote, last purged entry and last committed entry of every group, repeated at the start of each segment.
     Checkpoint = 8,
     /// Removes the group and all its data.
     RemoveGroup = 9,
@@ -159,11 +158,11 @@ impl Record {
 /// The payload of a `Batch` record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BatchHead {
-    /// Equal to the segment's mark.
+    /// A copy of `SegmentHeader::mark`, which lets recovery find this record after a damaged one.
     pub(super) mark: u64,
-    /// In the first batch of a segment: the segment before it, 0 for none.
+    /// The previous segment's number. It is 0 if there is none, or if this is not a segment's first batch.
     pub(super) previous_sequence: u32,
-    /// In the first batch of a segment: where the segment before it ends.
+    /// The previous segment's end offset. Set only in a segment's first batch.
     pub(super) previous_end: u32,
 }
 
@@ -312,17 +311,15 @@ pub(super) fn segment_name(sequence: u32) -> String {
     format!("raft-{sequence:010}.log")
 }
 
-/// Returns the name of a spare file: a future or a retired segment.
+/// Returns the name of a spare file, which is a new or retired file that can become a segment.
 pub(super) fn spare_name(sequence: u32) -> String {
     format!("spare-{sequence:010}.log")
 }
 
-/// Parses the sequence number from a segment's file name.
 pub(super) fn segment_sequence(name: &str) -> Option<u32> {
     sequence_between(name, "raft-")
 }
 
-/// Parses the sequence number from a spare's file name.
 pub(super) fn spare_sequence(name: &str) -> Option<u32> {
     sequence_between(name, "spare-")
 }

@@ -74,8 +74,8 @@ impl<R> Debug for GroupLog<R> {
 impl<R: AsyncRuntime> GroupLog<R> {
     /// Drops log entries that conflict with the applied state.
     ///
-    /// The state may become durable before the local log does, so a crash can resurrect entries that had been replaced.
-    /// The lost replacements were never acknowledged by this node.
+    /// The state can reach the disk before the log does, so after a crash the log may again contain entries that a new
+    /// leader had overwritten. This node never acknowledged the overwriting entries, so losing them is safe.
     ///
     /// # Errors
     /// Fails if the log has failed.

@@ -1,7 +1,7 @@
 //! The handle through which groups submit requests to the node's log.
 //!
-//! A rejected request changes nothing, and its completion is not called. An accepted request is readable immediately
-//! and completes exactly once, in acceptance order within its group.
+//! A rejected request changes nothing, and its `done` callback is not called. An accepted request is visible to reads
+//! immediately, and its callback is called exactly once, in submission order within its group.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -24,11 +24,11 @@ pub struct GroupState {
     pub first: u64,
     /// Index of the last entry, if there is one.
     pub last: Option<u64>,
-    /// The last purged index, with the marker that was given for it.
+    /// The last purged index, with the marker (an encoded log id) that was passed to `purge`.
     pub purged: Option<(u64, Bytes)>,
-    /// The vote as it was saved.
+    /// The encoded vote.
     pub vote: Option<Bytes>,
-    /// The committed mark as it was saved.
+    /// The encoded id of the last committed entry.
     pub committed: Option<Bytes>,
 }
 
@@ -62,8 +62,8 @@ impl Log {
         self.append_decided(group, first, entries, done)
     }
 
-    /// Like `append`, but may use the disk's reserve. Raft has already accepted these entries and would stop
-    /// permanently if they were rejected, so proposals are throttled earlier, by `check_accepting`.
+    /// Like `append`, but may use the reserved free disk space. Raft stops permanently if an append fails, so a full
+    /// disk must instead reject new proposals, through `check_accepting`.
     ///
     /// # Errors
     /// As for `append`, except `DiskFull`.
@@ -155,8 +155,8 @@ impl Log {
         })
     }
 
-    /// Replaces the group's commit marker. It is written with the next batch or on close, so a crash may restore an
-    /// older one.
+    /// Saves the id of the group's last committed entry. It is only written with the next batch or on close, so a crash
+    /// may restore an older id.
     ///
     /// # Errors
     /// `Poisoned`, `Closed`.
@@ -270,7 +270,7 @@ impl Log {
         self.shared.waker.wake();
     }
 
-    /// Measures the disk again only if it was full, so the normal case costs nothing.
+    /// Fails if the disk is full. Measures free space only if it was full before, so the normal case costs nothing.
     fn check_space(&self) -> Result<(), LogError> {
         if self.shared.lock().shortage.is_none() {
             return Ok(());
@@ -320,7 +320,7 @@ impl State {
         })
     }
 
-    /// Queues an append in parts that each fit in one write. The last part carries the completion.
+    /// Queues an append in parts that each fit in one write. `done` is called after the last part.
     fn accept_append(
         &mut self,
         group: GroupId,

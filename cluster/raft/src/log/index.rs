@@ -1,5 +1,4 @@
-//! The in-memory index of a group's entries, with twelve bytes per entry. Entries are consecutive, and unflushed ones
-//! come last.
+//! The in-memory index of a group's entries, at twelve bytes each. Entries are consecutive; unflushed ones come last.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,14 +11,14 @@ use crate::types::Reference;
 pub(super) struct Location {
     /// The segment's sequence number, or 0 if the entry is unflushed or absent.
     pub(super) segment: u32,
-    /// The record's offset, or the ticket of its request while it is unflushed.
+    /// The record's offset in the segment or, while it is unflushed, the id (ticket) of its append request.
     pub(super) offset: u32,
-    /// Bytes of the record, its frame included.
+    /// The record's size in bytes, including its length and checksum fields.
     pub(super) length: u32,
 }
 
 impl Location {
-    /// A gap, which exists only during replay.
+    /// A placeholder for an entry whose record has not been found yet while the log is read at startup.
     pub(super) const ABSENT: Self = Self {
         segment: 0,
         offset: 0,
@@ -83,7 +82,7 @@ impl GroupIndex {
         self.first
     }
 
-    /// One past the last entry.
+    /// Returns the index after the last entry.
     pub(super) fn next(&self) -> u64 {
         self.first + self.slots.len() as u64
     }
@@ -161,7 +160,6 @@ impl GroupIndex {
         dropped
     }
 
-    /// Drops the unflushed entries.
     pub(super) fn drop_waiting(&mut self) {
         while self.slots.back().is_some_and(|slot| !slot.is_flushed()) {
             self.slots.pop_back();
@@ -169,7 +167,7 @@ impl GroupIndex {
         drop(self.references.split_off(&self.next()));
     }
 
-    /// Inserts a location during replay, marking any gap as absent.
+    /// Inserts a location while the log is read at startup, filling any gap with `Location::ABSENT`.
     pub(super) fn insert(&mut self, index: u64, location: Location) {
         while index < self.first {
             self.slots.push_front(Location::ABSENT);
@@ -179,14 +177,13 @@ impl GroupIndex {
         self.set(index, location);
     }
 
-    /// Extends the index to `next` (exclusive) with absent entries during replay.
+    /// Appends `Location::ABSENT` placeholders until the next index is `next`.
     pub(super) fn extend_absent(&mut self, next: u64) {
         while self.next() < next {
             self.slots.push_back(Location::ABSENT);
         }
     }
 
-    /// All entries with their locations, in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, Location)> + '_ {
         (self.first..).zip(self.slots.iter().copied())
     }

@@ -33,7 +33,6 @@ enum Source {
     Disk(DiskEntry),
 }
 
-/// Entries with their indexes.
 type Entries = Vec<(u64, Bytes)>;
 
 impl Log {
@@ -111,7 +110,7 @@ pub(super) fn read_location(stored: &DiskEntry) -> Result<Option<Bytes>, LogErro
     Ok(entry_in(&span, stored.location.offset, stored))
 }
 
-/// Executes a read plan. The inner error is the first position that does not contain its entry.
+/// Reads the planned entries. The inner error is the first entry that is no longer intact at its disk position.
 fn fetch(plan: &[Source]) -> Result<Result<Entries, DiskEntry>, LogError> {
     let mut entries = Vec::with_capacity(plan.len());
     let mut span = Bytes::new();

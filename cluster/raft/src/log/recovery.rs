@@ -27,11 +27,10 @@ struct SegmentFile {
     name: String,
     file: Arc<dyn DiskFile>,
     header: SegmentHeader,
-    /// The head of its first batch, if it has one.
+    /// The payload of the segment's first `Batch` record, if it is intact.
     head: Option<BatchHead>,
 }
 
-/// The progress of the scan.
 #[derive(Default)]
 struct Scan {
     replay: Replay,
@@ -42,8 +41,7 @@ struct Scan {
 }
 
 impl Log {
-    /// Opens the log, or creates it on an empty disk. The caller must run or step the writer; `start` does so on
-    /// threads.
+    /// Opens the log, or creates it on an empty disk. The caller must drive the writer; `start` does so on a thread.
     ///
     /// # Errors
     /// `Corrupt`, `Foreign`, `Version`, `Limits`, `Io`, or `DiskFull` on an empty disk. The log is then unchanged.
@@ -156,7 +154,7 @@ fn count_filled(found: &[SegmentFile]) -> Result<usize, LogError> {
     }
 }
 
-/// Returns a segment's end offset as recorded by its successor.
+/// Returns a segment's end offset, as recorded in the first batch of the next segment.
 fn expected_end(filled: &[SegmentFile], number: usize) -> Result<Option<usize>, LogError> {
     let Some(next) = filled.get(number + 1) else {
         return Ok(None);
@@ -225,7 +223,7 @@ impl Scan {
         Ok(())
     }
 
-    /// A segment without a first record must not have later ones.
+    /// Checks that a segment whose first record is unreadable has no later writes, which would indicate corruption.
     fn check_empty(&self, found: &SegmentFile) -> Result<(), LogError> {
         let buffer = read_whole(found)?;
         let last_batch = self.batch.unwrap_or(0) + 1;
@@ -284,7 +282,7 @@ fn repair_tail(found: &SegmentFile, start: usize, end: usize) -> Result<(), LogE
     found.file.sync_data().map_err(failed)
 }
 
-/// Assembles the log from the scan. Nothing is written before this point.
+/// Builds the log from the scanned segments. This is the first step of opening that writes to the disk.
 fn assemble(
     disk: Arc<dyn Disk>,
     config: LogConfig,
@@ -329,7 +327,7 @@ fn assemble(
     finish(disk, config, state, active, scan.batch.unwrap_or(0))
 }
 
-/// Turns an unneeded prepared segment into a spare and frees its sequence number.
+/// Turns an unneeded, empty segment into a spare file for later reuse, and frees its sequence number.
 fn retire_prepared(
     disk: &dyn Disk,
     segment: &SegmentFile,
@@ -415,7 +413,7 @@ fn count_live(state: &mut State) {
 fn next_sequence(names: &[String], found: &[SegmentFile]) -> u32 {
     let segments = found.last().map_or(0, |last| last.header.sequence);
     let spares = names.iter().filter_map(|name| spare_sequence(name)).max();
-    // Without segments, the spares show which numbers have been used.
+    // Without segments, the names of the spare files show which sequence numbers have been used.
     if found.is_empty() {
         spares.unwrap_or(0) + 1
     } else {

@@ -1,7 +1,7 @@
-//! Rebuilds the groups' state from records in log order.
+//! Rebuilds each group's entry index and metadata at startup, from the log's records in order.
 //!
-//! The result does not depend on which old segments were removed: checkpoints supply the markers, moved entries fill
-//! the gaps, and a remaining gap is reported.
+//! The result does not depend on which old segments were removed: checkpoint records supply the metadata, and entries
+//! copied by compaction fill the gaps. A remaining gap is reported as corruption.
 
 use std::collections::BTreeMap;
 
@@ -90,7 +90,7 @@ impl Group {
             return;
         }
         if is_new && index < self.index.next() {
-            // The truncation record was rejected or lost, but the replacing entry was written.
+            // A new entry at an existing index implies a truncation, even if the truncation's own record was lost.
             self.index.truncate_from(index);
         }
         if self.index.is_empty() && purged.is_none() {

@@ -1,4 +1,4 @@
-//! Prepares the next segment file ahead of time, and retires dead segments.
+//! Prepares the next segment file ahead of time, and recycles or deletes ("retires") those without live entries.
 //!
 //! It runs on the housekeeper thread, or on the writer if there is none. A segment gets its name only after its header
 //! is flushed. Segments are retired oldest first, each durably before the next.
@@ -14,9 +14,9 @@ use crate::ports::disk::{DiskFile, Fill};
 /// The urgency of creating a new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
-    /// Create it only if the disk's reserve stays free.
+    /// The file is prepared in advance, so create it only if the reserved disk space stays free.
     Ahead,
-    /// Create it even from the reserve, because an accepted request needs it.
+    /// An accepted request needs the file, so create it even if that uses the reserved disk space.
     Now,
 }
 

@@ -16,14 +16,13 @@ use super::index::{Dropped, GroupIndex};
 use super::{GroupId, LogError};
 use crate::ports::disk::{Disk, DiskFile};
 
-/// The shared part of a log.
 pub(super) struct Shared {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) config: LogConfig,
     state: Mutex<State>,
     /// The writer's thread waits here for requests.
     pub(super) work: Condvar,
-    /// The housekeeper waits here for files to prepare or reuse, the writer for a prepared one.
+    /// Signals the housekeeper thread that files need maintenance, and the writer that a new segment is ready.
     pub(super) files: Condvar,
     /// Wakes a writer that is driven as a task.
     pub(super) waker: AtomicWaker,
@@ -47,14 +46,13 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes the writer's thread or task.
     pub(super) fn wake_writer(&self) {
         self.work.notify_one();
         self.waker.wake();
     }
 }
 
-/// The part under the lock.
+/// The mutable state of a log, guarded by the lock in `Shared`.
 #[derive(Default)]
 pub(super) struct State {
     pub(super) groups: BTreeMap<GroupId, Group>,
@@ -114,7 +112,7 @@ pub(super) struct Group {
     pub(super) marks: Marks,
 }
 
-/// The small state of a group that checkpoints repeat.
+/// A group's metadata, which is repeated at the start of each segment so that older segments can be removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Marks {
     pub(super) vote: Option<Bytes>,
@@ -143,7 +141,6 @@ pub(super) struct Request {
     pub(super) done: Option<Completion>,
 }
 
-/// An operation to write to the log.
 pub(super) enum Operation {
     Append {
         first: u64,

@@ -37,7 +37,6 @@ pub(super) fn config(limits: LogLimits) -> LogConfig {
     }
 }
 
-/// Runs a future to its end on this thread.
 pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

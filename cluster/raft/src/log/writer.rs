@@ -26,7 +26,7 @@ use crate::ports::disk::DiskFile;
 pub(super) struct Active {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) header: SegmentHeader,
-    /// Where the next batch goes.
+    /// The offset at which the next batch is written.
     pub(super) end: u32,
     /// Whether the segment has no batch yet.
     pub(super) fresh: bool,
@@ -63,7 +63,7 @@ pub struct LogWriter {
     pub(super) shared: Arc<Shared>,
     pub(super) active: Active,
     pub(super) batch: u64,
-    /// All groups as of the last write.
+    /// The metadata of each group as of the last write, for the checkpoint record of the next segment.
     pub(super) written: BTreeMap<GroupId, WrittenGroup>,
     /// Whether the writer also maintains the files, because there is no housekeeper.
     pub(super) maintains_files: bool,
@@ -108,7 +108,7 @@ impl LogWriter {
         };
         self.commit(batch);
         if self.maintains_files && self.shared.lock().needs_maintenance() {
-            // A failure is stored in `shortage` and rejects later appends.
+            // A failure is stored in `State::shortage`, which makes later appends fail.
             let _ = self.shared.maintain(Need::Ahead);
         }
         true
@@ -202,7 +202,7 @@ impl LogWriter {
         Some(batch)
     }
 
-    /// Reads the entries to move. Unreadable ones stay in place.
+    /// Reads the entries that compaction will copy. Unreadable ones stay in their old segment.
     fn read_moves(&mut self, moves: Vec<Move>) -> Vec<(Move, Bytes)> {
         let mut read = Vec::with_capacity(moves.len());
         for moved in moves {
@@ -295,7 +295,7 @@ impl LogWriter {
             );
         }
         let mut batch_locations = BatchLocations::default();
-        // Moves come first, because a later record of this batch may drop their entries.
+        // Entries copied by compaction come first, because a later record of this batch may drop them.
         for (moved, bytes) in &batch.moves {
             let (group, index) = (moved.source.group, moved.source.index);
             batch_locations
@@ -357,7 +357,7 @@ impl LogWriter {
 
     fn write(&mut self) -> Result<(), LogError> {
         let active = &mut self.active;
-        // Recovery erases this many bytes after the last intact record.
+        // Recovery erases only this many bytes of a torn write, so no write may be larger.
         let reach = 2 * active.header.write_bytes_max as usize;
         if self.buffer.len() > reach {
             return Err(LogError::Limits {
@@ -413,7 +413,7 @@ impl LogWriter {
         state.statistics.bytes += self.buffer.len() as u64;
         state.evict(self.shared.config.limits.cache_bytes_max);
         state.retire_dead_segments();
-        // Prepare the next file at a quarter full: an idle node never needs it, and a busy one gets it in time.
+        // Prepare the next segment once this one is a quarter full: soon enough for a busy node, never for an idle one.
         state.files.wanted = self.active.end >= self.active.header.segment_bytes / 4;
         let maintain = state.needs_maintenance();
         drop(state);

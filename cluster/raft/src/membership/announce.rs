@@ -1,5 +1,4 @@
-//! Updates this node's member record if its name, address or supported semantics versions have changed. Its drain state
-//! is preserved.
+//! Updates this node's member record if its name, address or supported script semantics versions have changed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +11,7 @@ use crate::types::{NodeId, NodeInfo};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Retries until the member record is up to date.
+/// Retries until the member record is up to date. A draining node stays marked as draining.
 pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantics) {
     let deadline = Duration::from_millis(router.limits.request_ms);
     loop {

@@ -1,7 +1,7 @@
 //! Finds an existing cluster on the bus, or forms a new one with other nodes.
 //!
-//! A node durably promises itself to one proposal at a time. Only the proposer executes a proposal, and only after all
-//! its members have promised. A proposer records durably that it abandons a proposal before it releases the others.
+//! One node proposes a cluster, and forms it only after every proposed member has durably promised to join. A node has
+//! at most one promise at a time. A proposer that abandons its proposal records that before it releases the others.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -103,7 +103,7 @@ pub enum Discovered {
     Join(ClusterId),
 }
 
-/// Handles a proposal: promises this node to it, unless it is already a member or promised to another proposal.
+/// Handles a proposal to form a cluster: promises to join, unless this node has a cluster or another promise.
 #[must_use]
 pub(crate) fn promise(identity_store: &IdentityStore, proposal: &Proposal) -> Response {
     let response = identity_store.change(|identity| {
@@ -150,7 +150,7 @@ pub struct Bootstrap<'a> {
     pub progress: &'a Progress,
 }
 
-/// How long a proposer waits for promises before it abandons its proposal.
+/// How long a node that proposed a new cluster waits for the other members to accept.
 const PROMISE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Bootstrap<'_> {
@@ -207,7 +207,7 @@ impl Bootstrap<'_> {
         heartbeat::broadcast(self.endpoint, &Heartbeat::Seeking(seeking)).await;
     }
 
-    /// Abandons this node's own proposal. One from before a crash was never executed, or this node would be a member.
+    /// Withdraws this node's proposal for a new cluster. It cannot have succeeded, or this node would be a member.
     fn abandon_own_proposal(&self) -> Result<(), BootstrapError> {
         self.identity_store.change(|identity| {
             let node = identity.node;
@@ -235,7 +235,7 @@ impl Bootstrap<'_> {
         let Some(report) = recent.iter().find(|report| report.serving) else {
             return Ok(None);
         };
-        // This node is promised to a proposer, which will either release it or form its cluster.
+        // This node promised to join a proposed cluster, so it waits until that cluster is formed or abandoned.
         if promise.is_some_and(|promise| !is_void(&promise, &reports)) {
             return Ok(None);
         }
@@ -244,7 +244,7 @@ impl Bootstrap<'_> {
         Ok(Some(Discovered::Join(report.cluster)))
     }
 
-    /// Drops this node's promise if the proposer has abandoned the proposal.
+    /// Drops this node's promise to join a proposed cluster if the proposer has abandoned it.
     fn check_released(&self) -> Result<(), BootstrapError> {
         let Some(promise) = self.identity_store.get().promise else {
             return Ok(());
@@ -273,7 +273,7 @@ impl Bootstrap<'_> {
         if is_bound || searched < Duration::from_millis(self.limits.discovery_ms) {
             return None;
         }
-        // Members that wait for their quorum do not serve yet, but their cluster exists.
+        // Any status report proves that a cluster exists, even if its members are still waiting for a quorum.
         if !self.board.recent_reports().is_empty() {
             return None;
         }
@@ -288,7 +288,7 @@ impl Bootstrap<'_> {
         Some(all.take(count).collect())
     }
 
-    /// Proposes a cluster with `others` and collects their promises. Returns `None` if the proposal is abandoned.
+    /// Proposes a cluster with `others` and waits until all accept. Returns `None` if the proposal is abandoned.
     async fn try_to_form(
         &self,
         others: &BTreeMap<NodeId, NodeInfo>,
@@ -338,7 +338,7 @@ impl Bootstrap<'_> {
             .ok()
     }
 
-    /// Makes a proposal and promises this node to it.
+    /// Creates a proposal for a new cluster, and durably records that this node accepts it.
     fn propose(&self, others: &BTreeMap<NodeId, NodeInfo>) -> Result<Proposal, BootstrapError> {
         let mut cluster = [0; 16];
         self.entropy.fill(&mut cluster);
@@ -362,7 +362,7 @@ impl Bootstrap<'_> {
 /// The maximum age of a heartbeat that counts during discovery.
 const RECENT: Duration = Duration::from_secs(1);
 
-/// Returns whether the proposer has joined another cluster, which voids its proposal.
+/// Returns whether the node that proposed a new cluster has joined another one, which voids its proposal.
 fn is_void(promise: &Proposal, reports: &[Report]) -> bool {
     let own = |report: &&Report| report.node == promise.proposer;
     reports

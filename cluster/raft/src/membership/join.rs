@@ -25,11 +25,11 @@ use crate::types::{NodeInfo, Proposal};
 /// The way in which this node becomes a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum JoinMode {
-    /// It forms the cluster.
+    /// This node forms a new cluster.
     Form(Proposal),
-    /// It is a member already.
+    /// This node is already a member.
     Member,
-    /// It must ask to join.
+    /// This node must ask an existing cluster to admit it.
     Join(ClusterId),
 }
 
@@ -143,7 +143,7 @@ impl Joining<'_> {
             router.board.set_cluster(own);
             let is_known = state.members.contains_key(&transport::NodeId(node));
             let is_current = is_known && self.is_caught_up(started_at) && !router.is_removed();
-            // Check for rivals last, so that every report counted above has been checked.
+            // Check for another cluster of the same name last, so that the check covers every report used above.
             is_member = rivals::awaited(router, own, is_current)?.is_none() && is_current;
         }
         check_version(&router.board)?;
@@ -191,11 +191,11 @@ impl Joining<'_> {
         let Some(system) = router.system() else {
             return false;
         };
-        // A later incarnation may have different members than the local state.
+        // The system group was recovered since, so the local member list may be obsolete.
         if router.board.system_incarnation() > system.incarnation {
             return false;
         }
-        // The entries being replayed may contain outdated memberships.
+        // A replica under repair replays old entries, which may contain outdated memberships.
         if system.group.is_being_repaired() {
             return false;
         }
@@ -205,8 +205,8 @@ impl Joining<'_> {
         match self.discovery {
             Discovery::Alone => true,
             Discovery::Expect(_) if is_sole_voter => listened,
-            // Raft's stored leader predates the restart, so use a current report. The local shard map must be as new as
-            // that leader's.
+            // The leader that raft stored may be outdated after a restart, so rely on current heartbeats. This node
+            // must have applied as many entries as the leader reports.
             Discovery::Expect(_) if system.group.leads() => true,
             Discovery::Expect(_) => {
                 let leaders = router.board.system_applied();

@@ -1,8 +1,8 @@
 //! Decides between two clusters that have the same name on one bus.
 //!
-//! An empty node that starts while all members are down cannot know that its cluster exists, and founds another. When
-//! the members return, the empty cluster dissolves and its nodes join theirs. A cluster into which a
-//! program was ever deployed never dissolves; a node that starts beside such a cluster is refused.
+//! A new node that starts while all members are down cannot know that its cluster exists, and forms another. When the
+//! members return, the empty cluster dissolves and its nodes join the original one. A cluster that has ever had a
+//! deploy never dissolves; a node of another cluster with its name fails to start.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::fatal::Fatal;
 use crate::records::identity::IdentityStore;
 use crate::routing::Router;
 
-/// The code with which a node ends after its empty cluster has dissolved. Its next start joins the other cluster.
+/// The error code with which a node exits after its empty cluster dissolves. Its next start joins the other cluster.
 pub const DISSOLVED: &str = "E-cluster-dissolved";
 
 /// For a starting node, returns the empty cluster of the same name that must dissolve first. `is_current` is whether
@@ -42,7 +42,7 @@ pub(super) fn awaited(
     Ok(awaited)
 }
 
-/// Stops a serving node if its cluster must yield to another.
+/// Stops a running node if its cluster is empty and must dissolve in favour of another with the same name.
 pub(crate) async fn watch(
     router: Arc<Router>,
     identity_store: Arc<IdentityStore>,
@@ -69,10 +69,10 @@ pub(crate) async fn watch(
     }
 }
 
-/// Returns a cluster to which this node's cluster must yield.
+/// Returns a cluster of the same name that takes precedence over this node's empty cluster.
 fn stronger(router: &Router, own: ClusterId) -> Option<ClusterId> {
     let system = router.system()?.group;
-    // An entry that is not applied yet could be a deploy.
+    // The cluster is not certainly empty while an unapplied entry could be a deploy.
     if system.applied() < system.log_length() || system.is_being_repaired() {
         return None;
     }

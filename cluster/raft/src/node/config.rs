@@ -35,11 +35,11 @@ pub struct Config {
     pub log_limits: LogLimits,
     /// The limits on proposals.
     pub proposer_limits: ProposerLimits,
-    /// The retention of external payloads.
+    /// The retention of payload files, which store commands too large for the log.
     pub payload_limits: PayloadLimits,
     /// The memory limits.
     pub memory_limits: MemoryLimits,
-    /// The limits of the shard drivers.
+    /// The limits on the side effects that shard leaders perform, such as service calls.
     pub driver_limits: DriverLimits,
     /// The intervals and timeouts between nodes.
     pub cluster_limits: ClusterLimits,

@@ -20,7 +20,7 @@ pub enum StartError {
     /// The log cannot be used.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The quarantine records cannot be read.
+    /// The records of diverged replicas cannot be read.
     #[error(transparent)]
     Quarantine(#[from] QuarantineError),
     /// The node cannot find, form or join a cluster.

@@ -111,7 +111,7 @@ impl Groups {
         self.router().endpoint.local
     }
 
-    /// Returns this node's incarnation, which is part of every gateway sequence number.
+    /// Returns how often this node has started. Sequence numbers of client requests include it, to stay unique.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.inner.parts.identity_store.incarnation()
@@ -123,7 +123,7 @@ impl Groups {
         self.inner.parts.identity_store.cluster()
     }
 
-    /// Returns the wall clock in Unix milliseconds, clamped to the trusted range, for message stamps.
+    /// Returns the time for message stamps: Unix milliseconds, clamped to the allowed skew from the cluster's median.
     #[must_use]
     pub fn wall_ms(&self) -> u64 {
         self.router().board.time().trusted_ms()
@@ -148,7 +148,7 @@ impl Groups {
     }
 
     /// Proposes to a shard's leader on any node, retrying until `deadline`. The commands may be committed more than
-    /// once, so they must be idempotent or carry a gateway sequence number.
+    /// once, so they must be idempotent or carry a sequence number by which the shard deduplicates them.
     ///
     /// # Errors
     /// `TooLarge` and `Overloaded` immediately; otherwise the last error before the deadline.
@@ -196,8 +196,8 @@ impl Groups {
         local.is_some_and(|local| local.group.leads())
     }
 
-    /// Returns the term in which this node holds the shard's read lease, if it does. No node holds a lease after one of
-    /// a later term has been held.
+    /// Returns the raft term in which this node holds the shard's read lease, if it does. Once a lease of a later term
+    /// has been granted, no lease of an earlier term is valid.
     pub fn lease(&self, shard: ShardId) -> BoxFuture<'_, Option<u64>> {
         Box::pin(async move {
             let local = self.router().local(shard)?;
@@ -291,7 +291,7 @@ impl Groups {
         self.inner.parts.overview.health().problems
     }
 
-    /// Adds the problems that `source` lists to every report of this node. Only the first source is used.
+    /// Registers a source of extra health problems for this node's status reports. Only the first call has an effect.
     pub fn set_problem_source(&self, source: ProblemSource) {
         let _ = self.inner.parts.overview.other_problems.set(source);
     }
@@ -545,7 +545,7 @@ impl Groups {
         self.inner.parts.backups.resume(cut, offset)
     }
 
-    /// Releases the data held for a downloaded backup. Returns false if the backup is unknown.
+    /// Frees the data retained for the downloaded backup number `cut`. Returns false if the backup is unknown.
     #[must_use]
     pub fn release_backup(&self, cut: u64) -> bool {
         self.inner.parts.backups.release(cut)

@@ -28,7 +28,6 @@ use crate::state_machine::memory::Memory;
 use crate::status::Overview;
 
 pub(super) struct Parts {
-    /// This node's identity.
     pub(super) identity_store: Arc<IdentityStore>,
     /// Opens groups, and owns the log, network and memory budget that they share.
     pub(super) opener: Arc<Opener>,
@@ -60,7 +59,7 @@ pub(super) fn router(
     })
 }
 
-/// Creates the backup coordinator and the holds.
+/// Creates the backup coordinator and the registry of data retained for backups.
 pub(super) fn backups(ports: &Ports, prepared: &Prepared, router: &Arc<Router>) -> Backups {
     let payloads = Arc::clone(&prepared.network.payloads.store);
     Backups {

@@ -28,11 +28,11 @@ pub struct Ports {
     pub log_disk: Arc<dyn Disk>,
     /// The directory for incoming snapshots, which is emptied at startup.
     pub spool_disk: Arc<dyn Disk>,
-    /// The directory of external payloads.
+    /// The directory of payload files, which store commands too large for the log.
     pub payload_disk: Arc<dyn Disk>,
     /// State stores.
     pub stores: Arc<dyn StoreProvider>,
-    /// The engine that runs turns: `cluster::engine::script::ScriptEngine`, or a model in tests.
+    /// The engine that runs worker code: `cluster::engine::script::ScriptEngine`, or a model in tests.
     pub engine: Arc<dyn Engine>,
     /// The threads that apply entries.
     pub apply: Arc<dyn ApplyThreads>,

@@ -52,7 +52,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
         limits: config.log_limits.clone(),
     };
     let disk = Arc::clone(&ports.log_disk);
-    // Reads the whole log, so it must not run on a thread of the runtime.
+    // Opening reads the whole log, so it must not block a thread of the async runtime.
     let apply = Arc::clone(&ports.apply);
     let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
     let (log, threads) = opened.map_err(|error| StartError::System(error.to_string()))??;

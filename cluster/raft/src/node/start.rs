@@ -1,7 +1,7 @@
 //! Starts a node: identity and log, discovery, the system group, membership, then the shard replicas.
 //!
-//! Only the proposer of a fully promised proposal forms a cluster. The node reports that it is serving only once its
-//! replicas are open.
+//! A new cluster is formed only by the node that proposed it, after all proposed members have accepted. The node
+//! reports that it is serving only once its replicas are open.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -165,5 +165,5 @@ async fn form_cluster(
     Ok(())
 }
 
-/// How long startup waits for the first election before leaving the rest to the placement controller.
+/// How long startup waits for a new cluster's first leader. After that, the placement controller initialises it.
 const FIRST_ELECTION_TIMEOUT: Duration = Duration::from_millis(500);

@@ -46,7 +46,7 @@ impl Startup {
 
     /// Makes the node's status and statistics available.
     pub(super) fn attach(&self, overview: &Arc<Overview>, memory: &Arc<Memory>) {
-        // A retried start uses a new `Startup`.
+        // Setting twice cannot happen, because a retried start uses a new `Startup`.
         let _ = self
             .sources
             .set((Arc::downgrade(overview), Arc::downgrade(memory)));

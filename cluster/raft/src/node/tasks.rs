@@ -37,7 +37,7 @@ impl Running {
         let groups = locals.iter().map(|local| local.group.clone());
         let all: Vec<Group> = groups.chain(system).collect();
         join_all(all.iter().map(Group::close)).await;
-        // Waits for the writer, so it must not run on a thread of the runtime.
+        // Closing waits for the log's writer, so it must not block a thread of the async runtime.
         let closed = blocking::run(move || self.threads.close()).await;
         if closed.is_err() {
             tracing::error!("the log did not close cleanly");

@@ -1,4 +1,4 @@
-//! Reference counts that protect a payload from garbage collection until the log contains its entry.
+//! Reference counts ("claims") that protect a payload file from garbage collection until a log entry refers to it.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

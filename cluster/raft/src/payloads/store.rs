@@ -1,7 +1,7 @@
-//! Stores payloads in files named by their hash. All I/O blocks.
+//! Stores payloads (commands too large for the log) in files named by their hash. All I/O blocks.
 //!
 //! A payload is durable when `put` returns. A file that fails its hash check is removed and treated as missing. The
-//! disk's reserve is never used.
+//! reserved free disk space is never used.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -81,13 +81,13 @@ pub struct PayloadStore {
     free_bytes_min: u64,
     pub(crate) limits: PayloadLimits,
     held: Mutex<BTreeMap<[u8; 32], StoredPayload>>,
-    /// Changed only while `held` is locked.
+    /// The payloads that are protected from garbage collection. Changed only while `held` is locked.
     claims: Claims,
     /// Limits concurrent replications, to bound memory.
     pub(super) replicating: Semaphore,
     /// Serializes the transfers to each node, so that a later one can skip a payload that was just sent.
     lanes: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
-    /// The payloads that other nodes have confirmed, and when.
+    /// When each other node last confirmed that it stores each payload.
     confirmations: Mutex<BTreeMap<([u8; 32], NodeId), Instant>>,
     partial: AtomicU64,
     removed: AtomicU64,
@@ -171,7 +171,7 @@ impl PayloadStore {
             .map_err(PayloadError::io("writing"))
     }
 
-    /// Returns whether a payload is stored, and restarts its grace period.
+    /// Returns whether a payload is stored, and if so postpones its garbage collection by the grace period.
     pub fn has(&self, reference: Reference) -> bool {
         match self.lock().get_mut(&reference.hash) {
             Some(held) if held.length == reference.length => {
@@ -182,7 +182,7 @@ impl PayloadStore {
         }
     }
 
-    /// Claims the given payloads. Returns `None` if one of them is not stored.
+    /// Protects the given payloads from garbage collection. Returns `None` if one of them is not stored.
     pub(crate) fn claim(
         self: &Arc<Self>,
         references: impl IntoIterator<Item = Reference>,
@@ -200,7 +200,7 @@ impl PayloadStore {
         references.into_iter().map(claim).collect()
     }
 
-    /// Releases a claim and restarts the payload's grace period.
+    /// Ends one `Claim` on a payload, which may then be collected after the grace period.
     fn release(&self, reference: Reference) {
         let mut held = self.lock();
         if let Some(one) = held.get_mut(&reference.hash) {
@@ -234,7 +234,7 @@ impl PayloadStore {
         }
     }
 
-    /// Removes unclaimed payloads that are not in `referenced` and whose grace period has ended.
+    /// Removes the payloads that have no `Claim`, are not in `referenced`, and were unused for the grace period.
     ///
     /// # Errors
     /// Stops at the first I/O error.
@@ -279,7 +279,7 @@ impl PayloadStore {
         confirmations.insert((reference.hash, node), now);
     }
 
-    /// Returns whether `node` confirmed the payload so recently that it still has it.
+    /// Returns whether `node` confirmed storing the payload so recently that it cannot have collected it yet.
     pub(super) fn is_confirmed(&self, node: NodeId, reference: Reference) -> bool {
         let confirmations = self.lock_confirmations();
         let confirmed_at = confirmations.get(&(reference.hash, node));
@@ -291,7 +291,7 @@ impl PayloadStore {
         self.lock_confirmations().retain(|(_, at), _| *at != node);
     }
 
-    /// A confirmation is trusted for a quarter of the grace period.
+    /// Returns whether a peer's confirmation made `at` is still trusted: for a quarter of the grace period.
     fn is_recent(&self, at: Instant) -> bool {
         at.elapsed() < Duration::from_millis(self.limits.grace_ms / 4)
     }

@@ -1,7 +1,5 @@
-//! Copies payloads between nodes: to a quorum before proposing, to a follower before replicating, and back if one is
-//! missing locally.
-//!
-//! A node confirms a payload only after flushing it. Received payloads are verified against their hash.
+//! Copies payloads (commands too large for the log) between nodes: to a quorum before their entry is proposed, to a
+//! follower before it receives the entry, and from any node if the local copy is missing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +32,7 @@ pub struct Payloads {
 }
 
 impl Payloads {
-    /// Stores a payload locally and on a quorum of `voters`, and returns a claim on it.
+    /// Stores a payload locally and on a quorum of `voters`. The result protects it from garbage collection.
     ///
     /// # Errors
     /// `Full` or `Unavailable`. No entry may refer to the payload then.
@@ -52,7 +50,7 @@ impl Payloads {
         let permit = tokio::time::timeout_at(end, store.replicating.acquire());
         let _permit = permit.await.map_err(|_| late())?;
         let reference = store_verified(store, payload.clone(), None).await?;
-        // Claim it now, because the entry may be queued for a long time.
+        // Protect the payload from garbage collection now, because its entry may be queued for a long time.
         let claim = store
             .claim(reference)
             .and_then(|claims| claims.into_iter().next());
@@ -216,7 +214,7 @@ impl Payloads {
         Ok(None)
     }
 
-    /// Handles a payload request from another node.
+    /// Handles a payload request from another node. A received payload is verified and flushed before the response.
     pub(crate) async fn handle(&self, request: Request) -> Result<Response, ProposeError> {
         match request {
             Request::HasPayload(reference) => Ok(Response::HasPayload(self.store.has(reference))),

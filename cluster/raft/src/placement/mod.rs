@@ -105,7 +105,7 @@ fn supported_by_all(state: &SystemState) -> Option<SystemCommand> {
     (to > state.semantics).then_some(SystemCommand::RaiseSemantics { to })
 }
 
-/// Initialises the cluster from the proposal that its founding members promised.
+/// Initialises the cluster's state with the founding members that were agreed during discovery.
 pub(crate) async fn initialise_cluster(
     router: &Router,
     identity_store: &IdentityStore,
@@ -245,7 +245,7 @@ fn abandoned_moves(
     commands
 }
 
-/// Returns the nodes whose clock is skewed, which should lead nothing.
+/// Returns the nodes whose clock is skewed, which should not lead any shard.
 fn wrong_clocks(overview: &Overview) -> Vec<NodeId> {
     let local = overview.router.endpoint.local;
     let own = overview.time.is_wrong().then_some(local);
@@ -284,7 +284,7 @@ pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Placement)> {
     placement::balance_by_load(&view, &loads.collect())
 }
 
-/// Returns a command that clears the rebalance placements that have been reached.
+/// Returns a command that clears the target placements of a rebalance for the shards that now match them.
 fn reached(view: &View) -> Option<SystemCommand> {
     let is_reached = |shard: &&ShardView| {
         let requested = shard.placement.as_ref();

@@ -77,7 +77,7 @@ impl MoveSpans {
         let (name, from, to) = match step {
             Move::AddReplica { node, .. } => ("add_replica", local, Some(node.0)),
             Move::RemoveReplica { node, .. } => ("remove_replica", node.0, None),
-            // The previous leader has recorded the transfer to this node.
+            // The previous leader has already recorded a span for the transfer to this node.
             Move::TransferLeadership { to, .. } if to.0 == local => return Span::none(),
             Move::TransferLeadership { to, .. } => ("transfer_leadership", local, Some(to.0)),
         };
@@ -94,7 +94,7 @@ impl MoveSpans {
     /// Ends the span of `step` if `result` has ended the move.
     fn record(&mut self, step: Move, result: &Result<bool, GroupError>) {
         let operation = match result {
-            // Keep the entry: the local shard map may list the move a little longer.
+            // Keep the map entry, or a second span would start while the local shard map still lists the move.
             Ok(true) => self
                 .0
                 .get_mut(&step.shard())
@@ -142,7 +142,6 @@ impl LoggedFailures {
         self.0.insert(step.shard(), now.clone()) != Some(now)
     }
 
-    /// Clears the shard's last failure.
     fn clear(&mut self, step: Move) {
         self.0.remove(&step.shard());
     }
@@ -176,8 +175,8 @@ impl LocalAssignment<'_> {
     }
 }
 
-/// Returns whether the local assignment is still current. A shard leader's system state may lag, and repeating an old
-/// step would undo later ones.
+/// Returns whether this node's copy of a shard's assignment is current. The copy may lag behind the system leader's,
+/// and repeating an old move would undo later ones.
 async fn is_current(router: &Router, known: LocalAssignment<'_>) -> bool {
     let deadline = Duration::from_millis(router.limits.request_ms);
     let version = match router.system_version(deadline).await {
@@ -229,7 +228,7 @@ async fn execute(
         }
         Ok(false) => {}
         Err(error) if matches!(step, Move::TransferLeadership { .. }) => {
-            // Ending the move lets the controller choose again.
+            // Ending the move lets the placement controller choose another target.
             match logged.is_new(step, &error.to_string()) {
                 true => tracing::info!(move_ = %step, %error, "leadership transfer failed"),
                 false => tracing::debug!(move_ = %step, %error, "leadership transfer failed again"),

@@ -14,14 +14,14 @@ use transport::Namespace;
 /// The error code for a malformed request to a built-in service.
 pub(crate) const BAD_REQUEST: &str = "E-service-request";
 
-/// One request.
+/// An HTTP request made by a worker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRequest {
     /// The namespace of the calling worker.
     pub namespace: Namespace,
     /// `GET`, `POST`, …
     pub method: String,
-    /// Absolute, `http` or `https`.
+    /// The absolute `http` or `https` URL.
     pub url: String,
     /// The headers, with lower-case names.
     pub headers: Vec<(String, String)>,
@@ -61,7 +61,7 @@ pub struct HttpResponse {
     pub body: Bytes,
 }
 
-/// Parses a `Retry-EngineState` value (seconds or an HTTP date) into milliseconds from `now_ms`.
+/// Parses a `Retry-After` value (seconds or an HTTP date) into milliseconds from `now_ms`.
 pub(crate) fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<u64>() {
@@ -117,7 +117,7 @@ pub enum HttpError {
         /// The name.
         secret: String,
     },
-    /// A secret may be sent only to its own hosts, and only encrypted.
+    /// The secret is not configured for this host, or the connection is not encrypted.
     #[error("the secret `{secret}` may not be sent to {host}: {why}")]
     SecretHost {
         /// The name.

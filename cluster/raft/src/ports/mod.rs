@@ -1,4 +1,4 @@
-//! The ports that this crate defines: clocks, randomness, disks, HTTP, bus permissions and blocking work.
+//! Interfaces to the environment, which tests can replace: clocks, randomness, disks, HTTP and bus permissions.
 
 pub(crate) mod blocking;
 pub mod bus_permissions;

@@ -1,4 +1,4 @@
-//! The node's durable identity: its id, incarnation, cluster and bootstrap promise.
+//! The node's durable identity: its id, its start count, and the cluster that it belongs to or has agreed to form.
 //!
 //! The file is replaced atomically and is durable when `save` returns. An id is only ever used with one log.
 
@@ -42,9 +42,9 @@ pub struct Identity {
     pub incarnation: u32,
     /// The cluster that it is a member of.
     pub cluster: Option<ClusterId>,
-    /// The bootstrap proposal that it has promised itself to.
+    /// The proposal for a new cluster that this node has accepted.
     pub promise: Option<Proposal>,
-    /// The number of bootstrap proposals that it has made.
+    /// The number of times this node has proposed a new cluster.
     pub rounds: u64,
     /// Whether the log has been created, so that an empty log directory means data loss.
     pub log_used: bool,
@@ -77,7 +77,7 @@ impl Identity {
         self.only_joins && self.cluster.is_none() && self.promise.is_none()
     }
 
-    /// Returns the node's incarnation.
+    /// Returns the number of times the node has started.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         Incarnation(self.incarnation)
@@ -159,7 +159,7 @@ impl IdentityStore {
         self.lock().cluster
     }
 
-    /// Returns the node's incarnation.
+    /// Returns the number of times the node has started.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.lock().incarnation()

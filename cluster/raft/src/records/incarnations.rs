@@ -1,7 +1,7 @@
 //! The file `identity/lives`, which records the incarnation and replica number that each group's local data belongs to.
 //!
-//! Values are recorded durably after the replica's data has been prepared for them. An unlisted group is in incarnation
-//! 1 and has replica number 0.
+//! The incarnation (default 1) increases when a group is recovered or restored, and the replica number (default 0) when
+//! a shard is assigned to this node again. Each is recorded only after the local data has been prepared for it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,8 +14,7 @@ use crate::ports::disk::{Disk, Fill};
 
 const FILE: &str = "lives";
 const NEXT_FILE: &str = "lives.next";
-/// The format with only incarnations. It is written until a replica number is recorded, so that older releases can read
-/// it.
+/// The format without replica numbers. It is written as long as there are none, so that older releases can read it.
 const UNNUMBERED: u8 = 1;
 /// The format with incarnations and replica numbers.
 const NUMBERED: u8 = 2;
@@ -34,7 +33,6 @@ pub enum IncarnationsError {
     Corrupt(String),
 }
 
-/// The content of the file, by group.
 #[derive(Clone, Default)]
 struct IncarnationRecord {
     incarnations: BTreeMap<u32, u32>,

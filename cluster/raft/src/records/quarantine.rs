@@ -1,7 +1,7 @@
-//! Durable records of diverged replicas: a fence that keeps each out of its group, and evidence for the operator.
+//! Durable records of replicas whose state diverged: a "fence" file that keeps each out of its group, and "evidence"
+//! files that describe the divergence to the operator.
 //!
-//! A fence survives a crash and is lifted only after the replica's log is removed. A limited number of evidence files
-//! is retained.
+//! A fence is removed only after the replica's log. A limited number of evidence files is retained.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -20,13 +20,11 @@ use crate::types::{DIVERGED, Divergence, NodeId, group_of};
 /// The backoff before rebuilding a replica that has diverged for the second time.
 const BACKOFF: Duration = Duration::from_secs(30);
 
-/// The name prefix of fence files.
 const FENCE: &str = "fence-";
-/// The name prefix of evidence files.
 const EVIDENCE: &str = "evidence-";
 const VERSION: u8 = 1;
 
-/// An error from reading or writing fences.
+/// An error from reading or writing the records of diverged replicas.
 #[derive(Debug, thiserror::Error)]
 pub enum QuarantineError {
     /// The disk failed.
@@ -45,7 +43,7 @@ pub enum QuarantineError {
     },
 }
 
-/// All fences of a node.
+/// The diverged replicas on this node, which are barred ("fenced") from their groups.
 pub struct Quarantine {
     disk: Arc<dyn Disk>,
     local: NodeId,
@@ -53,7 +51,7 @@ pub struct Quarantine {
 }
 
 impl Quarantine {
-    /// Reads the fences of node `local`. Fences of an earlier node id are removed, because that id's data is gone.
+    /// Loads the quarantine records. Removes those written under a previous node id, whose data was discarded.
     ///
     /// # Errors
     /// See [`QuarantineError`]. The node must not start then.
@@ -80,22 +78,22 @@ impl Quarantine {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns whether the local replica of `shard` is fenced.
+    /// Returns whether the local replica of `shard` is quarantined because its state diverged.
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
         self.held().contains_key(&shard)
     }
 
-    /// Returns the fenced shards.
+    /// Returns the shards whose local replica is quarantined.
     #[must_use]
     pub fn shards(&self) -> Vec<ShardId> {
         self.held().keys().copied().collect()
     }
 
-    /// Durably sets a fence and writes the evidence.
+    /// Durably quarantines a diverged replica, and writes a file that describes the divergence.
     ///
     /// # Errors
-    /// Any I/O error. The fence is then not set.
+    /// Any I/O error. The replica is then not quarantined.
     pub fn set(&self, divergence: &Divergence) -> Result<(), QuarantineError> {
         write(
             &*self.disk,
@@ -124,10 +122,10 @@ impl Quarantine {
         since.is_none_or(|since| since.elapsed() >= backoff(times))
     }
 
-    /// Lifts a fence and keeps the evidence.
+    /// Ends a replica's quarantine, but keeps the files that describe its divergence.
     ///
     /// # Errors
-    /// Any I/O error. The fence then remains set.
+    /// Any I/O error. The replica then stays quarantined.
     pub fn lift(&self, shard: ShardId) -> Result<(), QuarantineError> {
         remove(&*self.disk, &file_name(shard))?;
         self.disk.sync_directory()?;

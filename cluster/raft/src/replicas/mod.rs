@@ -32,10 +32,10 @@ pub(crate) struct Replicas {
     pub(crate) router: Arc<Router>,
     pub(crate) open: Arc<OpenReplicas>,
     pub(crate) opener: ReplicaOpener,
-    /// Removes and claims logs.
+    /// Used to delete a group's log, or to make this node its only member during a recovery.
     pub(crate) groups: Arc<Opener>,
     pub(crate) stores: Arc<dyn StoreProvider>,
-    /// The replicas that must not participate.
+    /// The diverged replicas, which must not participate in their groups.
     pub(crate) quarantine: Arc<Quarantine>,
     /// The incarnations that the local logs belong to.
     pub(crate) incarnations: Arc<Incarnations>,

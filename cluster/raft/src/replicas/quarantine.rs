@@ -1,7 +1,7 @@
 //! Takes a diverged replica out of service and later resets it.
 //!
-//! From the moment it applies the verdict, the replica neither votes nor serves, even after a restart. Once placement
-//! has removed it from its group, its state is set aside so that it can rejoin as a learner.
+//! Once a replica learns that its state hash differs from the majority's, it neither votes nor serves, even after a
+//! restart. After it is removed from its group, its state is set aside so that it can rejoin as a learner.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +12,12 @@ use super::Replicas;
 use crate::group::replica::LocalShard;
 use crate::types::{Divergence, group_of};
 
-/// The polling interval for replicas whose alarm was missed because they were not open yet.
+/// How often to check for replicas that diverged while opening, whose notification is missed.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Quarantines diverged replicas until the node stops.
 pub(crate) async fn run(replicas: Arc<Replicas>) {
     loop {
-        // Check after a timeout too.
         let _ = tokio::time::timeout(POLL_INTERVAL, replicas.opener.alarm.notified()).await;
         for local in replicas.open.shards() {
             if let Some(divergence) = local.agreement_status.divergence() {
@@ -29,7 +28,7 @@ pub(crate) async fn run(replicas: Arc<Replicas>) {
 }
 
 impl Replicas {
-    /// Fences and closes a replica whose state machine has already stopped.
+    /// Quarantines and closes a diverged replica, whose state machine has already stopped.
     async fn isolate(&self, local: &Arc<LocalShard>, divergence: &Divergence) {
         let shard = local.id;
         let flushed = local.group.host().with(|machine| machine.store().flush());
@@ -55,8 +54,8 @@ impl Replicas {
         }
     }
 
-    /// Sets the state aside and removes the log. Every step can be repeated after a crash, and the fence is lifted
-    /// last.
+    /// Moves a diverged state aside, removes the log, and ends the quarantine last, so it can be repeated after a
+    /// crash.
     async fn reset(&self, shard: ShardId) {
         let group = group_of(shard);
         match self.stores.set_aside(group) {

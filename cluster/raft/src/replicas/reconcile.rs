@@ -18,8 +18,8 @@ use super::{ReplicaError, Replicas};
 use crate::group::replica::LocalShard;
 use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 
-/// How long a replica that is no longer in the shard map waits for its group to confirm that. The map is updated after
-/// the group, so it is safe to close the replica without confirmation.
+/// How long a replica that was removed from the shard map waits to see its removal in its own raft membership. The map
+/// is updated after the membership, so closing the replica after this timeout is safe.
 const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replicas {
@@ -134,9 +134,9 @@ impl Replicas {
 
     /// Prepares the local data for the incarnation and replica number in the shard map.
     ///
-    /// In a new incarnation, the recovery source becomes the group's only member, and other nodes set their state
-    /// aside. The data of an earlier replica is removed. Every step can be repeated after a crash, and progress is
-    /// recorded last.
+    /// If the shard was recovered, the node chosen as the source becomes the group's only member, and other nodes set
+    /// their state aside. If the shard was assigned to this node again, the data of the previous replica is removed.
+    /// Progress is recorded last, so every step can be repeated after a crash.
     async fn prepare_data(
         &self,
         shard: ShardId,
@@ -167,12 +167,12 @@ impl Replicas {
     async fn elect_if_sole_voter(&self, local: &LocalShard) {
         let (voters, _) = local.group.members();
         if voters.len() == 1 && voters.contains(&self.local().0) {
-            // A stopped group is reported when it is used.
+            // This only fails if the group has stopped, which is reported when the group is used.
             let _ = local.group.elect().await;
         }
     }
 
-    /// Marks the shards that this node leads as created in the shard map.
+    /// In the shard map, sets the `created` flag of each shard led by this node.
     async fn record_created(&self, state: &SystemState) {
         let made = state
             .shards
@@ -190,8 +190,8 @@ impl Replicas {
         }
     }
 
-    /// Reports a replica number that the system state lacks, because it is lagging or was recovered from a lagging
-    /// node. The replica opens only after that.
+    /// Sends the local replica's number to the system group, whose state has an older one because it is lagging or was
+    /// recovered from a lagging node. The replica cannot open until the numbers match.
     async fn report_number(&self, shard: ShardId, number: u16) {
         let node = self.local();
         let known = SystemCommand::RecordReplica {

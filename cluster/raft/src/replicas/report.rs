@@ -92,7 +92,7 @@ fn of_shard(local: &LocalShard, silent_after: Duration, now_ms: u64) -> ShardRep
         held: local.group.log_length(),
         receiving: local.group.receiving(),
         load: local.load.per_second(now_ms),
-        // A follower's hash is not needed once there is a verdict.
+        // A follower reports its state hash only until the leader has logged the majority's.
         checkpoint: agreement_status
             .own()
             .filter(|_| leads)

@@ -1,5 +1,4 @@
-//! Opens this node's replica of the system group in its recorded incarnation, at startup and after a recovery or
-//! rebuild.
+//! Opens this node's replica of the system group, at startup and after a recovery or rebuild.
 
 use std::sync::Arc;
 
@@ -28,7 +27,6 @@ pub(crate) struct SystemGroup {
     pub(crate) apply: Arc<dyn ApplyThreads>,
     pub(crate) incarnations: Arc<Incarnations>,
     pub(crate) time: Arc<NodeTime>,
-    /// Publishes the system state.
     pub(crate) states: watch::Sender<Arc<SystemState>>,
 }
 

@@ -14,7 +14,7 @@ use crate::errors::GroupError;
 use crate::routing::Router;
 use crate::types::{NodeInfo, SYSTEM};
 
-/// The polling interval for a newer incarnation while no heartbeats arrive.
+/// How often to check whether another node has recovered the system group, if no heartbeat arrives sooner.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl SystemGroup {
@@ -32,8 +32,8 @@ impl SystemGroup {
         self.open().await
     }
 
-    /// Resets the local replica for `incarnation`. Every step can be repeated after a crash, and the incarnation is
-    /// recorded last.
+    /// Discards the local replica and reopens it empty, to join the recovered system group. `incarnation` is recorded
+    /// last, so every step can be repeated after a crash.
     async fn rejoin(&self, incarnation: Incarnation) -> Result<(), ReplicaError> {
         if let Some(system) = self.replicas.system() {
             system.group.close().await;
@@ -46,8 +46,7 @@ impl SystemGroup {
     }
 }
 
-/// Restarts as a learner when a newer incarnation is reported, and rebuilds a damaged replica, for as long as
-/// this node runs.
+/// Runs until the node stops: rejoins the system group after another node recovers it, and repairs a damaged replica.
 pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
     let board = &router.board;
     loop {

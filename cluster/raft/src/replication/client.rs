@@ -94,7 +94,7 @@ impl RaftNetworkFactory<Config> for Clients {
     }
 }
 
-/// The owned context of one append.
+/// The parts of a `Client` that an append needs, owned so that several appends can be in flight.
 #[derive(Clone)]
 struct Appender {
     network: Arc<Network>,
@@ -151,9 +151,9 @@ impl Appender {
         })
     }
 
-    /// Handles an append while no quorum is responding. The leader sends only probes, because heartbeats or entries
-    /// would keep followers that can still receive them from electing a new leader. After a while it steps down and
-    /// releases them.
+    /// Fails an append while no quorum is responding. The leader sends only probes, because heartbeats or entries would
+    /// keep the followers that it still reaches from electing a new leader. After a while it steps down and notifies
+    /// them, so that they need not wait for its lease.
     fn suspend(&self, vote: Vote) -> RPCError<Config> {
         self.network.probe(self.peer.node());
         if self.purpose == Purpose::Heartbeat {
@@ -200,7 +200,7 @@ impl Appender {
     }
 }
 
-/// The last entry that a peer acknowledged to a leader, over all clients that this group had for it.
+/// The last entry that a peer acknowledged, with the leader's vote. All of a group's clients for that peer share it.
 #[derive(Clone, Default)]
 struct Acknowledged(Arc<Mutex<(Option<Vote>, Option<LogId>)>>);
 
@@ -322,7 +322,7 @@ impl RaftNetworkV2<Config> for Client {
         let appender = self.appender();
         let in_flight = self.network.timing.appends_in_flight;
         let preparing = appender.clone();
-        // Every node waits for the system state, so its commits are never delayed.
+        // Every node waits for changes to the system state, so the system group never delays its commit index.
         let linger = match self.group.group() == SYSTEM {
             true => Duration::ZERO,
             false => self.network.timing.commit_linger,
@@ -365,7 +365,7 @@ impl RaftNetworkV2<Config> for Client {
         request: VoteRequest<Config>,
         option: RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
-        // A pre-vote names the next term.
+        // A pre-vote request carries the next term, so the sender's actual term is one lower.
         let next = request.vote.leader_id;
         let own = Vote::new(next.term.saturating_sub(1), next.node_id);
         let request = Request::PreVote(WireVoteRequest::new(&request));

@@ -16,7 +16,7 @@ use crate::types::{Config, LogId, units};
 
 type Append = AppendEntriesRequest<Config>;
 
-/// The highest unit that a request on another node is waiting for. Commits up to it are sent immediately.
+/// The highest applied-entry count that a request on a follower waits for. Commits up to it are sent immediately.
 #[derive(Debug, Clone)]
 pub(crate) struct Awaited(watch::Sender<u64>);
 
@@ -27,7 +27,7 @@ impl Default for Awaited {
 }
 
 impl Awaited {
-    /// Records that a request is waiting for `units`.
+    /// Records that a request is waiting until `units` entries are applied.
     pub(crate) fn raise(&self, units: u64) {
         self.0.send_if_modified(|awaited| {
             let is_more = units > *awaited;
@@ -37,8 +37,8 @@ impl Awaited {
     }
 }
 
-/// Passes on the requests of `input`, advancing the commit index at most once per `linger` while entries arrive more
-/// often than that.
+/// Forwards the append requests of `input`. While entries arrive less than `linger` apart, advances the commit index at
+/// most once per `linger`.
 pub(super) fn coalesce<S>(
     input: S,
     awaited: &Awaited,
@@ -66,13 +66,13 @@ struct Coalescer<S> {
     awaited: Awaited,
     changes: watch::Receiver<u64>,
     linger: Duration,
-    /// When the last entry passed.
+    /// When the last entry was forwarded.
     last_entry: Option<Instant>,
-    /// Whether it closely followed the previous one, so that another is likely.
+    /// Whether the last two entries were at most `linger` apart, so that another is likely soon.
     is_busy: bool,
     /// The commit index last sent to the peer.
     sent: Option<LogId>,
-    /// The time at which it was sent.
+    /// When the commit index was last sent.
     sent_at: Option<Instant>,
     /// The delayed commit index, as an empty request that follows all sent entries.
     delayed: Option<Append>,
@@ -281,7 +281,7 @@ mod tests {
         let before = Instant::now();
         peer.submit((6, None, 5));
         assert!(peer.holds().await);
-        // Unit 7 holds the entry of index 6.
+        // Waiting for 7 applied entries means waiting for index 6.
         peer.awaited.raise(7);
         assert_eq!(peer.next().await, (6, None, 5));
         let sent = (6, Some(7), 6);

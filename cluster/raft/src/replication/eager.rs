@@ -1,6 +1,6 @@
-//! Polls a future once immediately, so that it enters its queue in call order.
+//! Polls a future once immediately, so that any queue it sends to receives its item in call order.
 //!
-//! This keeps messages to the bus and requests to a group's core ordered without waiting for their responses.
+//! This keeps messages to the bus and requests to openraft ordered without waiting for their responses.
 
 use std::future::Future;
 use std::pin::Pin;

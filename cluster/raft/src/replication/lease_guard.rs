@@ -1,8 +1,8 @@
 //! Preserves a leader's lease across a follower's restart.
 //!
 //! A follower that acknowledges a leader must not help elect another during that leader's lease. After a restart it
-//! does not know when it last acknowledged, so it blocks elections for a full lease. A leader that serves reads from
-//! its lease therefore has no successor.
+//! does not know when it last acknowledged, so it blocks elections for a full lease. No new leader can therefore be
+//! elected while the old one serves reads from its lease.
 
 use std::time::Duration;
 

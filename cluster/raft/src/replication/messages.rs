@@ -15,11 +15,11 @@ use crate::types::{
     AppliedEntry, Entry, EntryData, LeaderId, LogId, NodeInfo, Payload, ReplicaId, Vote,
 };
 
-/// The address of a replica on a node: group, replica number and incarnation. Messages for another incarnation or an
-/// earlier replica are not delivered.
+/// The address of a replica on a node: its group, replica number and incarnation. A message is delivered only if all
+/// three match, so it cannot cross a recovery or reach a replica that replaced its addressee.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReplicaAddress {
-    /// The group, and above `GROUP_BITS` the number of the replica.
+    /// The group id in the low `GROUP_BITS` bits, and the replica number in the bits above.
     group: u32,
     incarnation: u32,
 }
@@ -50,7 +50,7 @@ impl ReplicaAddress {
         GroupId(self.group & ((1 << GROUP_BITS) - 1))
     }
 
-    /// Returns whether the group is past its first incarnation.
+    /// Returns whether the group was ever force-recovered or restored, which raises its incarnation number above 1.
     pub(crate) const fn is_recovered(self) -> bool {
         self.incarnation > 1
     }
@@ -60,7 +60,6 @@ impl ReplicaAddress {
     }
 }
 
-/// The content of an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum WirePayload {
     Blank,
@@ -68,7 +67,6 @@ enum WirePayload {
     Membership(WireMembership),
 }
 
-/// An entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct WireEntry {
     log_id: WireLogId,
@@ -117,7 +115,7 @@ impl TryFrom<WireEntry> for Entry {
     }
 }
 
-/// Entries to append; none for a heartbeat.
+/// A request to append entries. A heartbeat has no entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireAppend {
     vote: WireVote,
@@ -320,8 +318,7 @@ pub enum Response {
 }
 
 impl Response {
-    /// Converts openraft's response to an append. `is_awaited` is whether a local request is waiting for entries to be
-    /// applied.
+    /// Converts openraft's response to an append. Set `is_awaited` if a local request waits for entries to be applied.
     pub fn appended<C: RaftConfig>(
         result: &openraft::raft::AppendEntriesResponse<C>,
         is_awaited: bool,

@@ -52,10 +52,10 @@ pub struct NetworkTiming {
     /// The time without a response from a quorum after which a leader stops sending heartbeats and entries.
     pub quorum_silence: Duration,
     /// The time without a response from a quorum after which a leader steps down and lets the others elect immediately.
-    /// It exceeds the lease, because a shorter silence may be a pause of this process.
+    /// It exceeds the lease, because a shorter gap may just be a pause of this process.
     pub release_after: Duration,
-    /// The maximum delay of the commit index in a busy group. Followers apply that much later, unless a request is
-    /// waiting there.
+    /// How long the leader of a busy group may delay sending the commit index. Followers apply entries that much later.
+    /// There is no delay if a request on a follower is waiting.
     pub commit_linger: Duration,
     /// The timeout of one snapshot chunk. For the last chunk it includes the installation.
     pub chunk_deadline: Duration,
@@ -97,7 +97,7 @@ pub struct Network {
     liveness: Liveness,
     incoming: Mutex<BTreeMap<ReplicaAddress, Incoming>>,
     pieces: Pieces,
-    /// The external payloads.
+    /// The files that store commands too large for the log.
     pub(crate) payloads: Arc<Payloads>,
     /// Replicas of this node that are damaged or being repaired.
     pub(crate) repairs: Arc<Repairs>,
@@ -132,7 +132,7 @@ impl Network {
         })
     }
 
-    /// Routes requests for `group` to `raft` from now on, subject to the lease guard.
+    /// Routes requests for `group` to `raft` from now on. Vote requests are rejected while `lease_guard` is active.
     pub(crate) fn attach(
         &self,
         group: ReplicaAddress,
@@ -151,8 +151,7 @@ impl Network {
         );
     }
 
-    /// Responds to requests for `group` with `NoGroup` from now on, unless a rebuilt replica with another host has
-    /// taken over the address.
+    /// Stops routing requests for `group`, unless a rebuilt replica with a different `host` now has that address.
     pub(crate) fn detach(&self, group: ReplicaAddress, host: &Arc<Host>) {
         let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
         if groups
@@ -218,7 +217,7 @@ impl Network {
             let network = Arc::clone(self);
             tokio::spawn(async move {
                 let response = network.call(node, RaftChannel::Vote, &[], PROBE_DEADLINE);
-                // `send` records a successful response.
+                // Only failures need handling here, because `send` records a successful response.
                 if let Err(CallError::Bus(BusError::NoResponders { .. })) = response.await {
                     network.liveness.record_down(node);
                 }
@@ -251,7 +250,7 @@ impl Network {
         });
     }
 
-    /// Accepts a piece. Returns the request once it is complete, and otherwise the response to send.
+    /// Buffers one piece of an oversized request. Returns the request once complete, or else the response to send.
     fn accept_piece(&self, piece: &pieces::Piece) -> Result<(ReplicaAddress, Request), Response> {
         match self.pieces.accept(piece) {
             Reassembly::Part => Err(Response::Part),

@@ -13,11 +13,10 @@ use crate::types::{NodeId, ReplicaId};
 /// The interval between probes of a silent node, shared by all groups.
 const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 
-/// The number of unanswered probes, over at least 4/3 of the silence threshold, after which a node is lost. A process
-/// that was merely paused has probed only once and has the responses queued.
+/// The number of unanswered probes after which a node counts as lost, if they span at least 4/3 of `silence`. If this
+/// process was merely paused, it has sent only one probe, whose response is already queued.
 const LOST_PROBES: u32 = 4;
 
-/// The liveness of other nodes.
 pub(super) struct Liveness {
     /// The time without a response after which a node is silent.
     silence: Duration,
@@ -83,8 +82,8 @@ impl Liveness {
         sets.iter().all(has_majority)
     }
 
-    /// Returns whether a probe of `node` is due, and counts it. Probes that cannot leave this node are not held against
-    /// the other.
+    /// Returns whether a probe of `node` is due, and counts it. If this node is disconnected from the bus (`can_leave`
+    /// is false), unanswered probes do not count against `node`.
     pub(super) fn should_probe(&self, node: NodeId, can_leave: bool) -> bool {
         let mut others = self.others();
         let other = others.entry(node).or_default();
@@ -103,7 +102,7 @@ impl Liveness {
         is_time
     }
 
-    /// Records that `node` has no subscription. Unanswered probes then do not indicate a network fault.
+    /// Records that `node` is not on the bus at all, so its unanswered probes do not indicate a network partition.
     pub(super) fn record_down(&self, node: NodeId) {
         if let Some(other) = self.others().get_mut(&node) {
             other.reset_probes();
@@ -165,7 +164,7 @@ mod tests {
         assert!(!liveness.has_quorum_contact(1, &both, None));
         liveness.record_response(3);
         assert!(liveness.has_quorum_contact(1, &both, None));
-        // A leader that is leaving does not count itself.
+        // A leader that is being removed does not count towards the new voter set.
         let leaving = [voters([1, 2, 3]), voters([2, 3])];
         assert!(!liveness.has_quorum_contact(1, &leaving, None));
         liveness.record_response(2);

@@ -1,7 +1,7 @@
 //! Steps down when a leader receives no responses, and lets its followers elect immediately.
 //!
 //! Under a one-way partition the followers may still receive the leader's messages and would wait for it. The leader
-//! steps down before it releases them, so it never relies on a lease that they no longer honour.
+//! steps down before it notifies them, so it never relies on a lease that they no longer honour.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::state_machine::host::Raft;
 use crate::types::{Config, ReplicaId, Vote};
 
 impl Network {
-    /// Steps down from `group` if the node of `lost` is lost and no quorum has responded for `release_after`.
+    /// Steps down from `group` if the peer `lost` has missed many probes and no quorum responded for `release_after`.
     pub(super) fn release(self: &Arc<Self>, group: ReplicaAddress, lost: ReplicaId, vote: Vote) {
         let release_after = Some(self.timing.release_after);
         if !self.liveness.is_lost(lost.node()) || self.has_quorum_contact(group, release_after) {
@@ -32,7 +32,7 @@ impl Network {
                 .filter(|voter| voter.node() != self.endpoint.local)
                 .collect()
         };
-        // Spread the groups over the voters.
+        // Choose by group id, so that different groups get different successors.
         let chosen = group.group().0 as usize % voters.len().max(1);
         let Some(successor) = voters.get(chosen).copied() else {
             return;
@@ -47,8 +47,7 @@ impl Network {
         });
     }
 
-    /// Notifies the voters that they need not wait for the leader of `vote`. Those that miss it elect after their
-    /// timeout.
+    /// Notifies the voters that the leader of `vote` stepped down. A voter that misses this elects after its timeout.
     async fn notify_voters(
         &self,
         group: ReplicaAddress,
@@ -75,8 +74,8 @@ impl Network {
     }
 }
 
-/// Makes the leader of `vote` step down by voting for `successor` in the next term, exactly as if it had requested the
-/// vote. Returns whether the vote was granted.
+/// Makes this leader step down by handing its own raft a vote request from `successor` for the next term. Returns
+/// whether the vote was granted.
 async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
     if !raft.is_leader() || raft.server_metrics().borrow_watched().vote != vote {
         return false;
@@ -91,11 +90,11 @@ async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
     voted.is_ok_and(|response| response.vote_granted)
 }
 
-/// Returns the vote that a replica whose vote is `own` should adopt from the `answer` of `peer`.
+/// Returns the vote that this replica, whose vote is `own`, should adopt from `peer`'s response `answer`.
 ///
-/// After [`step_down`], a peer holds a vote for a successor that never requested it. If that successor is itself a
-/// stale leader or candidate, openraft would adopt the vote as its own candidacy and keep its role of the earlier term.
-/// A vote for the peer in the same term makes it a follower instead.
+/// After [`step_down`], a former leader holds a vote for a successor that never requested it. If this replica is that
+/// successor and is a stale leader or candidate, openraft would adopt the vote as its own candidacy and keep its role
+/// from the earlier term. Substituting a vote for `peer` in the same term makes it a follower instead.
 pub(super) fn without_unrequested_vote(own: Vote, answer: Vote, peer: ReplicaId) -> Vote {
     let (own, named) = (own.leader_id, answer.leader_id);
     match named.node_id == own.node_id && named.term > own.term {

@@ -23,7 +23,7 @@ use crate::records::file;
 use crate::rpc::encoding::{self, WireLogId, WireVote};
 use crate::types::{LogId, NodeId, Problem, Vote};
 
-/// The code of a replica that has lost acknowledged entries.
+/// The error code for a replica that has lost acknowledged entries.
 pub(super) const LOG_REVERTED: &str = "E-log-reverted";
 
 const FILE: &str = "repairs";
@@ -83,7 +83,7 @@ pub struct Repairs {
 }
 
 impl Repairs {
-    /// Reads the repairs that node `local` has not finished. Those of an earlier id ended with that id's log.
+    /// Loads the unfinished repairs. Ignores those recorded under a previous node id, whose log was discarded.
     pub(crate) fn open(
         disk: Arc<dyn Disk>,
         stores: Arc<dyn StoreProvider>,
@@ -169,7 +169,7 @@ impl Repairs {
         );
         let repair = Repair {
             replica,
-            // It may have acknowledged more to earlier leaders; any such entry that mattered is committed.
+            // The replica may also have lost entries acknowledged to earlier leaders, so cover all committed ones.
             through: acknowledged.max(committed).map(Into::into),
             discard: None,
             cause,
@@ -196,7 +196,7 @@ impl Repairs {
         let (mut state, group) = (self.state(), replica.group());
         let known = state.of(replica);
         if known.is_some_and(|known| known.discard.is_some()) {
-            // The log may be gone already, and the vote with it.
+            // Keep the existing record: the log, and the vote stored in it, may already have been removed.
             return Ok(());
         }
         let repair = Repair {
@@ -214,7 +214,7 @@ impl Repairs {
         Ok(())
     }
 
-    /// Returns the data to keep, if the replica still has to discard its state and its log.
+    /// Returns the vote to preserve, if a rebuild has yet to discard the replica's state and log.
     pub(crate) fn pending_discard(&self, replica: ReplicaAddress) -> Option<Discard> {
         self.state().of(replica)?.discard
     }
@@ -299,7 +299,7 @@ impl Repairs {
         last.is_some_and(|(at, _)| at.elapsed() < REBUILD_BACKOFF)
     }
 
-    /// Returns those of `groups` whose local replica is damaged or being repaired.
+    /// Returns the members of `groups` whose local replica is damaged or being repaired.
     pub(crate) fn damaged(&self, groups: &[GroupId]) -> BTreeSet<GroupId> {
         let is_damaged = |group: &GroupId| {
             self.damage(*group).is_some() || self.state().running.contains_key(group)
@@ -345,7 +345,6 @@ fn start_operation(group: GroupId, local: NodeId) -> Operation {
 }
 
 impl State {
-    /// Returns the span of a group's running repair.
     fn span(&self, group: GroupId) -> Span {
         self.operations
             .get(&group)

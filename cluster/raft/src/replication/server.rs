@@ -1,6 +1,6 @@
 //! Receives raft requests from the bus and dispatches them to the groups.
 //!
-//! A sender's requests reach a group's core in arrival order, without waiting for each other's responses.
+//! A sender's requests reach openraft in arrival order, without waiting for each other's responses.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::rpc::encoding;
 use crate::state_machine::host::{Host, Raft};
 use crate::types::{Config, Reference};
 
-/// Messages of one channel taken from the bus at a time.
+/// The maximum number of messages taken from a subscription at a time.
 const BATCH: usize = 256;
 
 /// The receiving tasks, which are aborted on drop.
@@ -101,14 +101,14 @@ async fn respond(
     }
 }
 
-/// A request that is queued at its group's core or already complete.
+/// A request that is queued in openraft or already complete.
 enum Started {
     Done(Response),
     Waiting(PendingFuture<Response>),
 }
 
 impl Started {
-    /// Enqueues the request at the group's core before returning, which preserves the order.
+    /// Queues the request in openraft before returning, so that requests keep their order.
     async fn new(
         network: &Arc<Network>,
         channel: RaftChannel,
@@ -214,8 +214,9 @@ async fn append_entries(
     };
     let repairs = &network.repairs;
     match response {
-        // Only heartbeats use this channel, and a heartbeat refers to the last entry that this replica acknowledged.
-        // The leader discards that position when it receives the conflict, so the replica must record it first.
+        // Appends on the vote channel are heartbeats, which refer to the last entry that this replica acknowledged, so
+        // a conflict means that it lost entries. Record that before responding, because the leader then forgets the
+        // position.
         Response::Conflict if channel == RaftChannel::Vote => {
             if let Err(error) = repairs.begin_after_reversion(replica, previous, committed) {
                 return Response::Failed(error.to_string());

@@ -59,7 +59,7 @@ pub(super) struct Outgoing {
     sending: AtomicU64,
     waited: AtomicU64,
     bytes_per_second: u64,
-    /// When the next chunk may go.
+    /// The earliest time at which the rate limit allows the next chunk.
     due: Mutex<Option<Instant>>,
 }
 
@@ -75,7 +75,7 @@ impl Outgoing {
         }
     }
 
-    /// Waits for a slot. The counter guard comes first, so that it is dropped before the permit.
+    /// Waits until another snapshot may be sent. The counter guard is returned first, so it is dropped first.
     async fn acquire_slot(&self) -> (Counted<'_>, SemaphorePermit<'_>) {
         if self.slots.available_permits() == 0 {
             self.waited.fetch_add(1, Ordering::Relaxed);
@@ -280,7 +280,7 @@ fn failed(error: &impl std::fmt::Display) -> Response {
     Response::Failed(error.to_string())
 }
 
-/// Appends a chunk to its transfer's spool and returns the transfer.
+/// Appends a chunk to the on-disk buffer of its incoming snapshot, and returns the transfer's state.
 async fn store(
     network: &Network,
     group: ReplicaAddress,
@@ -328,7 +328,7 @@ fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Opti
     known.filter(|one| one.transfer == chunk.transfer && one.next == chunk.number)
 }
 
-/// Puts a transfer back, unless a later one has started meanwhile.
+/// Restores the transfer that `take_out` removed, unless a later transfer has started meanwhile.
 fn put_back(network: &Network, group: ReplicaAddress, incoming: Incoming) {
     if network.member(group).is_none() {
         return;

@@ -1,6 +1,6 @@
 //! The retry policy for requests to a group's leader: the next target, the timeout of each attempt, and the backoff.
 //!
-//! A search ends by its deadline. If an attempt may have taken effect, the final error reports an unknown outcome.
+//! Retries end at a deadline. If any attempt may have taken effect, the final error reports an unknown outcome.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::limits::ClusterLimits;
 use crate::rpc::pieces;
 use crate::types::NodeId;
 
-/// A search for a leader, until a deadline.
+/// The retry state of one request to a group's leader.
 pub(super) struct LeaderSearch {
     end: Instant,
     /// The extra time per attempt for a large request.
     extra_time: Duration,
     pub(super) tries: usize,
-    /// Whether a hint has already been followed without a pause.
+    /// Whether a `NotLeader` redirect has already been followed without backing off.
     followed: bool,
     hint: Option<NodeId>,
     // The error of an attempt that may have taken effect. A later rejection does not override it.
@@ -42,13 +42,12 @@ impl LeaderSearch {
         }
     }
 
-    /// Returns whether no attempt has been made.
     pub(super) const fn is_new(&self) -> bool {
         self.tries == 0
     }
 
-    /// Returns the next target: a hinted node, or else the known leader. Every third attempt goes to another node that
-    /// may know more.
+    /// Returns the node to try next: the one that the last error named, or else the known leader. Every third attempt
+    /// goes to one of `others`, which may know of a newer leader.
     pub(super) fn target(&mut self, leader: Option<NodeId>, others: &[NodeId]) -> Option<NodeId> {
         let other = || others.get((self.tries / 3) % others.len().max(1)).copied();
         let target = match self.hint.take() {
@@ -69,7 +68,7 @@ impl LeaderSearch {
         left.min(Duration::from_millis(wait_ms.min(limits.request_ms)) + self.extra_time)
     }
 
-    /// Returns the final result if the search is over. Otherwise backs off and returns `None`.
+    /// Processes an attempt's result. Returns the final result, or backs off and returns `None` to request a retry.
     pub(super) async fn conclude<T>(
         &mut self,
         tried: Result<T, ProposeError>,
@@ -88,7 +87,7 @@ impl LeaderSearch {
             | ProposeError::Behind { retry_after_ms, .. } => *retry_after_ms,
             _ => limits.submit_retry_ms,
         });
-        // Only another attempt can resolve an earlier unknown outcome.
+        // A rejection is final only if no earlier attempt may have taken effect; otherwise retry to find out.
         let is_refused = error.is_unsent() && self.unknown.is_none();
         let is_over = is_refused || Instant::now() + pause >= self.end;
         match &error {
@@ -97,7 +96,7 @@ impl LeaderSearch {
             _ if is_over => return Some(Err(self.unknown.take().unwrap_or(error))),
             _ => {}
         }
-        // Follow only the first hint immediately, because stale hints can form a loop.
+        // Follow only the first redirect immediately, because nodes with stale information can redirect in a loop.
         let follows = hinted.is_some() && !std::mem::replace(&mut self.followed, true);
         if !follows {
             tokio::time::sleep(pause).await;

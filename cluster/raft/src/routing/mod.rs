@@ -49,9 +49,9 @@ impl Router {
         self.open.system()
     }
 
-    /// Returns the weight of this node's cluster, as known locally.
+    /// Returns this cluster's size and whether it has data, which decide between two clusters of the same name.
     pub(crate) fn weight(&self) -> Weight {
-        // Raft knows the members before the state does.
+        // Count raft's members, because the system state may not list them yet.
         let members = self.system().map_or(0, |one| one.group.members().1.len());
         Weight {
             has_data: !self.states.borrow().programs.is_empty(),

@@ -13,8 +13,8 @@ pub const REMOVED: &str =
     "this node was removed from the cluster: start it with an empty data directory";
 
 impl Router {
-    /// Notifies each non-member that reports as a member. Only the system leader may call this, because its member list
-    /// is the newest.
+    /// Sends a removal notice to each node that sends member heartbeats but is not a member. Only the system group's
+    /// leader may call this, because its member list is the newest.
     pub(crate) async fn notify_removed(&self, state: &SystemState) {
         let (Some(cluster), Some(system)) = (state.cluster, self.system()) else {
             return;

@@ -1,5 +1,4 @@
-//! The encoding of messages between nodes, and of raft's records in the state store: a version byte followed by
-//! postcard.
+//! Encodes messages between nodes, and raft's records in the state store, as a version byte followed by postcard.
 //!
 //! Raft's types have their own wire structs here, so the format is independent of openraft. Decoding never panics.
 

@@ -1,5 +1,4 @@
-//! Requests between nodes: forwarded proposals, read indexes, joins, bootstrap promises, payloads, backups and server
-//! calls.
+//! Requests between nodes: forwarded proposals, reads, cluster formation, payloads, backups and HTTP server calls.
 //!
 //! A request ends within its deadline, which grows for large requests, and gets at most one response. Large requests
 //! and responses are sent in pieces. Callers handle retries.
@@ -51,7 +50,7 @@ pub enum Request {
         /// The cluster that it wants to join.
         cluster: ClusterId,
     },
-    /// Promise to a bootstrap proposal.
+    /// Agree to join the proposed new cluster, and no other.
     Promise(Proposal),
     /// A call to the server's `CallHandler`.
     Call(Bytes),
@@ -92,9 +91,9 @@ pub enum Response {
     ReadIndex(u64),
     /// The sender is a member.
     Joined,
-    /// The node has promised.
+    /// The node has agreed to join the proposed cluster.
     Promised,
-    /// The node is promised to a proposal of this other proposer.
+    /// The node has already agreed to join a cluster proposed by the given node.
     PromisedElsewhere(NodeId),
     /// The node is already a member of this cluster.
     Member(ClusterId),
@@ -174,7 +173,6 @@ pub async fn serve(
     Ok(RpcServer { task })
 }
 
-/// The state shared by the request tasks.
 struct Receiver {
     local: NodeId,
     bus: Arc<dyn Bus>,

@@ -42,7 +42,6 @@ pub enum Reassembly {
     Lost,
 }
 
-/// The buffer of one transfer.
 struct Transfer {
     bytes: BytesMut,
     length: usize,

@@ -12,7 +12,7 @@ use transport::{Address, Namespace, RunId};
 /// The counters of one worker name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkerActivity {
-    /// Turns.
+    /// Turns executed. In a turn, an instance handles one message or timer.
     pub turns: u64,
     /// Turns that failed or were reverted.
     pub failures: u64,
@@ -36,7 +36,7 @@ pub struct WorkerActivity {
 
 type Names = BTreeMap<Namespace, BTreeMap<String, WorkerActivity>>;
 
-/// The counts of a node.
+/// The per-worker counters of a node.
 #[derive(Debug, Default)]
 pub struct Activity(Mutex<Names>);
 

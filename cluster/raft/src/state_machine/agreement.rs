@@ -1,7 +1,7 @@
-//! Tracks whether a replica agrees with the majority: its state hash at the last checkpoint, and the last verdict.
+//! Tracks whether a replica's state matches the majority's. All replicas hash their state at a "checkpoint" entry, and
+//! the leader logs the majority's hash as the "verdict".
 //!
-//! The hash is stored atomically with the checkpoint, so it survives a restart. `cluster::agreement` decides verdicts,
-//! and `replicas::quarantine` handles a diverged replica.
+//! The replica's own hash is stored atomically with the checkpoint, so it survives a restart.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -20,7 +20,7 @@ use crate::types::{DIVERGED, Divergence, NodeId};
 /// The key of the replica's own hash. It is not part of the replicated state.
 const OWN_KEY: &[u8] = &[RAFT_KEY_PREFIX, b'c'];
 
-/// The value of `OWN_KEY`: the node that computed the hash, the checkpoint's unit, and the hash.
+/// The value of `OWN_KEY`: the node that computed the hash, the number of entries applied then, and the hash.
 type OwnRecord = (NodeId, u64, StateHash);
 
 #[derive(Default)]
@@ -28,11 +28,11 @@ struct State {
     own: Option<(u64, StateHash)>,
     agreement: Agreement,
     divergence: Option<Divergence>,
-    /// Whether the log has yet to start the assigned incarnation.
+    /// Whether the shard was recovered or restored and has not applied its new incarnation number yet.
     awaits_incarnation: bool,
 }
 
-/// A replica's status in the comparison of state hashes.
+/// Whether a replica's state hash matches those of the shard's other replicas.
 pub struct AgreementStatus {
     shard: ShardId,
     local: NodeId,
@@ -57,19 +57,19 @@ impl AgreementStatus {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the unit and this replica's hash of the last checkpoint.
+    /// Returns the number of applied entries and this replica's state hash at the last checkpoint.
     #[must_use]
     pub fn own(&self) -> Option<(u64, StateHash)> {
         self.state().own
     }
 
-    /// Returns the last verdict.
+    /// Returns the result of the last comparison of the replicas' state hashes.
     #[must_use]
     pub fn agreement(&self) -> Agreement {
         self.state().agreement.clone()
     }
 
-    /// Returns the last checkpoint if it has no majority verdict yet.
+    /// Returns the last checkpoint's entry count and local hash, if no majority has agreed on a hash for it yet.
     #[must_use]
     pub fn undecided(&self) -> Option<(u64, StateHash)> {
         let state = self.state();
@@ -80,7 +80,7 @@ impl AgreementStatus {
         state.own.filter(|(unit, _)| !decided(*unit))
     }
 
-    /// Returns whether the shard has halted because there is no majority.
+    /// Returns whether the shard has halted because no majority of its replicas has the same state.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.state().agreement.is_stopped()
@@ -92,14 +92,14 @@ impl AgreementStatus {
         self.state().divergence.clone()
     }
 
-    /// Updates the status after the shard is opened or has started an incarnation.
+    /// Updates the status after the shard is opened, or has applied a new incarnation number.
     pub(crate) fn begin_incarnation(&self, agreement: &Agreement, awaits_incarnation: bool) {
         let mut state = self.state();
         state.agreement = agreement.clone();
         state.awaits_incarnation = awaits_incarnation;
     }
 
-    /// Returns whether the incarnation in the shard map has yet to start here.
+    /// Returns whether the shard was recovered or restored and has not applied its new incarnation number yet.
     #[must_use]
     pub fn awaits_incarnation(&self) -> bool {
         self.state().awaits_incarnation
@@ -108,7 +108,7 @@ impl AgreementStatus {
     /// Checks that the shard accepts work.
     ///
     /// # Errors
-    /// `Halted` if there is no majority, `Unavailable` before its incarnation has started.
+    /// `Halted` if no majority of replicas has the same state, `Unavailable` until a recovery takes effect.
     pub fn check(&self) -> Result<(), ProposeError> {
         if self.awaits_incarnation() {
             return Err(ProposeError::Unavailable {
@@ -145,14 +145,14 @@ impl AgreementStatus {
         Ok(())
     }
 
-    /// Records the hash of a checkpoint. Returns the key and value to store in the same unit.
+    /// Records this replica's state hash at a checkpoint. Returns the key and value to commit with that entry.
     pub(crate) fn record_hash(&self, unit: u64, hash: StateHash) -> (&'static [u8], Bytes) {
         self.state().own = Some((unit, hash));
         let record: OwnRecord = (self.local, unit, hash);
         (OWN_KEY, encoding::encode(&record))
     }
 
-    /// Compares this replica's hash with an applied verdict.
+    /// Compares this replica's state hash with the majority's hash in `verdict`.
     ///
     /// # Errors
     /// `Diverged` if this replica is in the minority.

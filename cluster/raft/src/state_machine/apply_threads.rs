@@ -1,6 +1,6 @@
 //! The threads that apply entries, separate from those of raft and the bus.
 //!
-//! The jobs of one lane run sequentially, in order, on one thread. A panicking job does not affect other jobs.
+//! Each group has a job queue ("lane") that runs in order on one thread. A panicking job does not affect other jobs.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,10 +14,10 @@ use tokio::sync::oneshot;
 use crate::log::{Log, LogConfig, LogError, LogThreads};
 use crate::ports::disk::Disk;
 
-/// A job to run on a lane.
+/// A job to run on an apply thread.
 pub type Job = Box<dyn FnOnce() + Send>;
 
-/// The port that runs the jobs of lanes.
+/// An executor that runs the jobs of each queue ("lane") in order. Each raft group has one lane.
 pub trait ApplyThreads: Send + Sync + 'static {
     /// Queues `job` after all earlier jobs of `lane`, and returns immediately.
     fn run(&self, lane: u32, job: Job);

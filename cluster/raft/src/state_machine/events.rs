@@ -14,7 +14,7 @@ use transport::{Address, MessageId};
 /// An event of a shard.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ShardEvent {
-    /// A turn was executed.
+    /// A worker instance handled a message or timer.
     Turn(Arc<TurnEvent>),
     /// A run ended.
     RunEnded(Arc<RunEnded>),
@@ -41,7 +41,7 @@ impl ShardEvent {
 /// A subset of a shard's events.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
-    /// The turn of a message.
+    /// The event for the worker's handling of the given message.
     Turn(MessageId),
     /// The ends of an instance's runs.
     Ends(Address),

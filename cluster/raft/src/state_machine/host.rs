@@ -1,8 +1,8 @@
 //! Implements openraft's state machine on top of a `Machine`.
 //!
-//! The last applied log id and the membership are stored in the same unit as the entries' changes, and responses are
-//! sent only after that unit is committed. A snapshot is a view of the flushed store, so the log is never purged beyond
-//! durable state.
+//! The last applied log id and the membership are committed to the store atomically with the entries' changes, and
+//! responses are sent only after that commit. A snapshot is a view of the flushed store, so the log is never purged
+//! beyond durable state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -40,10 +40,9 @@ pub type Snapshot = openraft::storage::Snapshot<LeaderId, ReplicaId, NodeInfo, S
 /// openraft's metadata of a snapshot.
 pub type SnapshotMeta = openraft::storage::SnapshotMeta<LeaderId, ReplicaId, NodeInfo>;
 
-/// The key of the `AppliedRecord`.
 const APPLIED_KEY: &[u8] = &[RAFT_KEY_PREFIX, b'a'];
 
-/// The maximum number of entries committed to the store as one unit.
+/// The maximum number of entries whose changes are committed to the store together.
 const UNIT_ENTRIES: usize = 64;
 
 /// The content of a snapshot.
@@ -54,7 +53,7 @@ pub enum SnapshotData {
     Received(Spool, Span),
 }
 
-/// The adapter's own record in the store.
+/// The last applied log id and the membership, as stored under `APPLIED_KEY`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct AppliedRecord {
     last: Option<WireLogId>,
@@ -68,7 +67,7 @@ struct Applied {
     membership: StoredMembership,
 }
 
-/// A state machine with its raft metadata, shared by the adapter, snapshots and queries.
+/// A state machine with its raft metadata, shared by openraft, snapshots and queries.
 pub struct Host {
     machine: Mutex<Box<dyn Machine>>,
     applied: Mutex<Applied>,
@@ -79,13 +78,12 @@ pub struct Host {
     memory: Option<Arc<Memory>>,
     /// The source of external payloads, set when the group is opened.
     payloads: OnceLock<Arc<Payloads>>,
-    /// The shard's event board.
     events: OnceLock<Arc<EventBoard>>,
     failed_write: OnceLock<String>,
 }
 
 impl Host {
-    /// Creates the host of an open machine that runs on `lane`. `memory` limits its unflushed state; the system group
+    /// Wraps an open state machine whose jobs run on `lane`. `memory` limits its unflushed state; the system group
     /// changes little and has no limit.
     pub fn new(
         mut machine: Box<dyn Machine>,
@@ -121,7 +119,7 @@ impl Host {
         let _ = self.events.set(Arc::clone(events));
     }
 
-    /// Returns whether any subscriber is waiting for applied entries.
+    /// Returns whether anything on this node subscribes to the shard's events, and so needs commits without delay.
     pub(crate) fn is_watched(&self) -> bool {
         self.events.get().is_some_and(|events| events.is_watched())
     }
@@ -199,7 +197,7 @@ impl Host {
         self.applied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Applies entries as one unit, and sends the responses after its commit.
+    /// Applies a batch of entries, commits their changes to the store atomically, and then sends the responses.
     fn apply(&self, batch: Vec<EntryResponder<Config>>) -> Result<(), MachineError> {
         let mut machine = self.machine();
         let mut applied = self.applied().clone();
@@ -286,8 +284,8 @@ fn apply_entry(
     }
 }
 
-/// Rewrites a store's raft metadata for a new single-member group that has applied `unit` entries. The caller commits
-/// the unit.
+/// Rewrites a store's raft metadata for a new single-member group that has applied `unit` entries. The caller must
+/// commit the change.
 ///
 /// # Errors
 /// Fails if the previous metadata cannot be read.
@@ -408,8 +406,8 @@ impl RaftStateMachine<Config> for StateMachine {
                     batch.push((entry, responder));
                     continue;
                 };
-                // Apply it in its own unit, so that only one large payload is in memory. Apply earlier entries first,
-                // because they may change the members that can provide it.
+                // Apply an entry with an external payload alone, so that only one payload is in memory. Apply earlier
+                // entries first, because they may change the members from which the payload can be fetched.
                 self.apply_unit(std::mem::take(&mut batch)).await?;
                 entry.payload = self.0.inline_payload(entry.payload, reference).await?;
                 self.apply_unit(vec![(entry, responder)]).await?;

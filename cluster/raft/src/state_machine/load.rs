@@ -34,7 +34,7 @@ impl Load {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts an entry's commands. Each parcel of a delivery counts as one.
+    /// Counts an entry's commands. Each message in a batch from another shard counts as one command.
     pub(crate) fn count(&self, entry: &Entry) {
         let of = |command: &Command| match command {
             Command::Deliver(deliver) => deliver.parcels.len() as u64,
@@ -75,7 +75,6 @@ mod tests {
 
     use super::*;
 
-    /// The shard time at which the tests start.
     const NOW_MS: u64 = 1_700_000_000_000;
 
     fn entry(time_ms: u64, commands: usize) -> Entry {

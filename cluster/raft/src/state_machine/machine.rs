@@ -1,4 +1,4 @@
-//! The interface between raft's adapter (`host`) and the pure state machines of `cluster`.
+//! The interface between the openraft integration (`host`) and the deterministic state machines of `cluster`.
 //!
 //! A machine is called by one thread at a time, in log order.
 
@@ -8,19 +8,19 @@ use cluster::store::StateStore;
 
 use crate::errors::MachineError;
 
-/// The first byte of the keys that raft's adapter stores alongside the machine's own.
+/// The first byte of the keys under which raft's metadata is stored next to the state machine's own keys.
 pub const RAFT_KEY_PREFIX: u8 = cluster::keys::ADAPTER_PREFIX;
 
 /// A replicated state machine over a store.
 pub trait Machine: Send + 'static {
-    /// Applies the entry of unit `index` (1 for a log's first entry) without committing the unit. Returns the encoded
-    /// response for the proposer.
+    /// Applies entry number `index` (counted from 1) without committing the store. Returns the encoded response for the
+    /// proposer.
     ///
     /// # Errors
     /// Any error stops the group.
     fn apply(&mut self, index: u64, data: &[u8]) -> Result<Vec<u8>, MachineError>;
 
-    /// Signals that the units up to `index` are committed, so that their actions and events may be published.
+    /// Signals that the store has committed the first `index` entries, so their actions and events may be published.
     fn committed(&mut self, index: u64);
 
     /// Returns the machine's store.
@@ -42,10 +42,10 @@ pub trait Machine: Send + 'static {
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError>;
 }
 
-/// The kinds of work that are applied in slices.
+/// The kinds of background work, which is split into entries with an instruction budget ("slices").
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Background {
-    /// Deferred jobs.
+    /// Queued work that earlier entries deferred.
     Backlog,
     /// An operator's command for all instances of a worker.
     Sweep,
@@ -58,9 +58,9 @@ pub enum Background {
 /// The cost of applying an entry on this node.
 #[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Cost {
-    /// Time, in nanoseconds.
+    /// The time taken, in nanoseconds.
     pub nanos: u64,
-    /// Instructions of its last command.
+    /// The VM instructions that the entry's last command executed.
     pub instructions: u64,
 }
 
@@ -83,11 +83,11 @@ pub trait Protocol: Send + Sync + 'static {
     /// Returns the approximate encoded size of a command.
     fn size(command: &Self::Command) -> usize;
 
-    /// Returns whether the command comes from a client, which can retry. Only such commands are rejected while flushing
+    /// Returns whether the command comes from a client. Only those, which can be retried, are rejected if flushing
     /// lags.
     fn is_from_client(command: &Self::Command) -> bool;
 
-    /// Returns the kind and the budget of a slice of background work, or `None` for other commands.
+    /// Returns the kind and the instruction budget of a background command, or `None` for other commands.
     fn slice(_command: &mut Self::Command) -> Option<(Background, &mut u64)> {
         None
     }

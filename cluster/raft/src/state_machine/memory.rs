@@ -64,7 +64,7 @@ impl Memory {
         (bytes > self.limits.unflushed_bytes_max).then_some(bytes)
     }
 
-    /// Waits while the unflushed state exceeds twice the limit, which only internal work can cause.
+    /// Waits while unflushed state exceeds twice the limit. Only internal work gets that far, as clients are rejected.
     pub async fn wait_for_disk(&self) {
         while self.stores.unflushed_bytes() > 2 * self.limits.unflushed_bytes_max {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -83,7 +83,7 @@ impl Memory {
     }
 }
 
-/// One shard's share.
+/// One shard's share of the node's worker cache.
 pub struct Share {
     memory: Arc<Memory>,
     worker_bytes: usize,

@@ -1,7 +1,7 @@
 //! Runs a shard as a group's state machine.
 //!
-//! Actions reach the driver in log order, after their unit is committed, and only while this node is the leader. A new
-//! leader's first actions are derived from the state. An undecodable entry stops the group.
+//! On the leader, the side effects ("actions") of entries go to the driver in `leadership`, in log order and after the
+//! store has committed. A new leader derives the unfinished ones from the state. An undecodable entry stops the group.
 
 use std::sync::Arc;
 
@@ -26,18 +26,18 @@ use cluster::Command;
 /// The approximate encoded size of an outcome.
 const OUTCOME_BYTES: usize = 64;
 
-/// An event for the driver. Events arrive in log order.
+/// An event for the driver, which performs a shard's side effects on its leader. Events arrive in log order.
 #[derive(Debug)]
 pub enum DriverEvent {
     /// This node has become the leader. Contains all pending actions.
     BecameLeader(Vec<Action>),
-    /// The actions of one committed unit.
+    /// The side effects of a batch of entries that the store has committed.
     Actions {
         /// The actions, in order.
         actions: Vec<Action>,
-        /// The time before the unit's first entry, in Unix nanoseconds.
+        /// The time before the batch's first entry was applied, in Unix nanoseconds.
         start_unix_nanos: u64,
-        /// The time after its last entry.
+        /// The time after its last entry was applied.
         end_unix_nanos: u64,
     },
     /// This node is no longer the leader.
@@ -51,17 +51,17 @@ pub struct MachineParts {
     pub load: Arc<Load>,
     /// The latency histograms.
     pub latencies: Latencies,
-    /// The engine that runs turns.
+    /// The engine that runs worker code.
     pub engine: Arc<dyn Engine>,
-    /// The channel to the driver.
+    /// The channel to the driver, which performs the shard's side effects.
     pub driver_events: mpsc::UnboundedSender<DriverEvent>,
-    /// The board for subscribers.
+    /// The publisher of the shard's events to local subscribers.
     pub events: Arc<EventBoard>,
     /// The clock for spans and costs.
     pub clock: Arc<dyn Clock>,
     /// The shard time, which follows the applied timestamps.
     pub time: Arc<ShardTime>,
-    /// This replica's status in the comparison of state hashes.
+    /// Whether this replica's state hash matches those of the other replicas.
     pub agreement_status: Arc<AgreementStatus>,
     /// The node's memory budget.
     pub memory: Arc<Memory>,
@@ -74,7 +74,7 @@ pub struct ShardMachine {
     parts: MachineParts,
     share: Share,
     leading: bool,
-    /// Whether the driver is active: this node is the leader and the shard has not halted.
+    /// Whether side effects are being performed, which requires that this node leads and the shard has not halted.
     driving: bool,
     pending_actions: Vec<Action>,
     start_unix_nanos: u64,
@@ -114,7 +114,7 @@ impl ShardMachine {
             .expect("the shard is absent only while a snapshot is being installed")
     }
 
-    /// Updates the agreement status after a checkpoint, a verdict or a new incarnation.
+    /// Updates `AgreementStatus` if the entry hashed the state, logged the majority's hash, or began an incarnation.
     fn update_agreement(
         &mut self,
         index: u64,
@@ -163,7 +163,7 @@ impl ShardMachine {
         }
     }
 
-    /// Starts or stops the driver to match the leadership and the shard's status.
+    /// Starts or stops performing side effects, depending on the leadership and on whether the shard accepts work.
     fn drive(&mut self) -> Result<(), MachineError> {
         let leading = self.leading;
         let shard = self.shard();
@@ -241,7 +241,7 @@ impl Machine for ShardMachine {
         self.update_agreement(index, &entry, &applied.outcomes)?;
         self.pending_actions.extend(applied.actions);
         let outcomes = Vec::with_capacity(OUTCOME_BYTES * applied.outcomes.len() + 24);
-        // The response goes only to this node's proposer, so it may depend on the clock.
+        // The response is not replicated, so it may contain the measured apply time.
         postcard::to_extend(&(cost, &applied.outcomes), outcomes).map_err(broken)
     }
 

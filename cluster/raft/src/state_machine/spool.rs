@@ -27,7 +27,6 @@ pub fn sweep(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// One file of a spool.
 struct Part {
     name: String,
     file: Arc<dyn DiskFile>,
@@ -155,7 +154,7 @@ pub struct Pairs<'a> {
 }
 
 impl Pairs<'_> {
-    /// Reads the next chunk. False at the end.
+    /// Reads the next chunk. Returns false at the end.
     fn next_chunk(&mut self) -> Result<bool, StoreError> {
         while let Some(part) = self.spool.parts.get(self.part) {
             let Some((chunk, next)) = Spool::read(part, self.offset)? else {
@@ -219,7 +218,7 @@ mod tests {
         let mut spool = spool(&disk);
         assert_eq!(spool.pairs().count(), 0);
         let mut all = Vec::new();
-        // The third is larger than a whole file.
+        // The third chunk is larger than a whole spool file.
         for (number, value_bytes) in [(1, 100), (2, 3 << 20), (3, 9 << 20), (4, 0)] {
             let pairs = chunk(number, 3, value_bytes);
             spool.append(&pairs).unwrap();

@@ -31,8 +31,8 @@ pub struct ShardStatus {
     pub applied: u64,
     /// The current state hash of the local replica, or else the hash of the leader's last checkpoint.
     pub state_hash: Option<StateHash>,
-    /// The unit of the last verdict and the majority's hash. The hash is absent if there was no majority and the shard
-    /// has halted.
+    /// The applied-entry count and the majority's hash at the last comparison of the replicas' states. The hash is
+    /// absent if there was no majority and the shard has halted.
     pub agreed: Option<(u64, Option<StateHash>)>,
     /// The nodes whose replica has diverged and is quarantined.
     pub fenced: Vec<NodeId>,
@@ -79,7 +79,7 @@ pub struct NodeStatus {
     pub silence: Duration,
     /// Whether it counts as silent.
     pub is_silent: bool,
-    /// Whether its clock is skewed beyond the limit, so that it should lead nothing.
+    /// Whether its clock is skewed beyond the limit, so that it should not lead any shard.
     pub has_wrong_clock: bool,
     /// How far its clock is ahead of the median, in milliseconds, if it reported recently.
     pub clock_ahead_ms: Option<i64>,

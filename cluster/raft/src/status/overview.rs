@@ -18,17 +18,17 @@ use crate::replication::repairs::Repairs;
 use crate::routing::Router;
 use crate::types::{NodeId, Problem, group_of};
 
-/// The lag in entries above which a replica is shown as catching up. It exceeds the difference between two reports
-/// taken half a second apart under load.
+/// The lag in entries above which a replica is shown as catching up. It is large because the reports of two nodes can
+/// be half a second apart, which under load looks like lag.
 const BEHIND_UNITS: u64 = 2_000;
 
-/// Lists the current problems of the parts of a node above this crate.
+/// A callback that lists health problems found outside this crate, such as by the server.
 pub type ProblemSource = Box<dyn Fn() -> Vec<Problem> + Send + Sync>;
 
 /// The sources of this node's view of the cluster.
 pub(crate) struct Overview {
     pub(crate) router: Arc<Router>,
-    /// The local replicas that must not participate.
+    /// The local replicas that have diverged.
     pub(crate) quarantine: Arc<Quarantine>,
     pub(crate) log: Log,
     pub(crate) time: Arc<NodeTime>,
@@ -107,7 +107,7 @@ impl Overview {
         }
     }
 
-    /// Returns the newest verdict on `shard` that any node has reported.
+    /// Returns the newest result of comparing the state hashes of `shard` that any node has reported.
     fn agreed(&self, shard: ShardId) -> Option<(u64, Option<StateHash>)> {
         let own = self.router.local(shard);
         let own = own.map(|local| agreed(&local.agreement_status.agreement()));
@@ -205,7 +205,7 @@ impl Overview {
             load: led().map(|shard| shard.load).sum(),
             problems: match health {
                 Some(health) => health.problems.clone(),
-                // An older release reports nothing but a full disk.
+                // Nodes on older releases send no health report, only a flag for a full disk.
                 None if silence <= limit && !board.has_free_space(node) => {
                     vec![Problem::error(
                         "disk",

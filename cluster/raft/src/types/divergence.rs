@@ -14,13 +14,13 @@ pub const DIVERGED: &str = "E-diverged";
 pub struct Divergence {
     /// The shard.
     pub shard: ShardId,
-    /// The unit of the checkpoint: the index of its entry, plus one.
+    /// The number of applied entries at which the states were hashed.
     pub unit: u64,
     /// The hash that this replica computed.
     pub own: StateHash,
     /// The hash that the majority computed.
     pub majority: StateHash,
-    /// The hashes of all replicas in the verdict.
+    /// The hash that each replica reported.
     pub reported: Vec<(NodeId, StateHash)>,
 }
 

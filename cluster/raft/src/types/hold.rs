@@ -6,7 +6,7 @@ use transport::ShardId;
 /// A request to a node that holds data for a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldRequest {
-    /// The number of the backup's cut.
+    /// The backup's number.
     pub backup: u64,
     /// The step to perform.
     pub step: HoldStep,
@@ -15,9 +15,9 @@ pub struct HoldRequest {
 /// A step of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldStep {
-    /// Hold a view of this node's replica of a shard.
+    /// Retain a view of this node's replica of a shard.
     View(ShardId),
-    /// Add the entries up to the cut, once they are applied.
+    /// Also retain the shard's log entries from that view to the backup's marker entry, once it is applied.
     Tail(ShardId),
     /// Return some bytes of a group's section, or none at the end.
     Read {
@@ -26,8 +26,8 @@ pub enum HoldStep {
         /// The offset of the first byte.
         offset: u64,
     },
-    /// Renew the hold.
+    /// Postpone the expiry of the retained data.
     Renew,
-    /// Release the hold.
+    /// Free the retained data.
     Release,
 }

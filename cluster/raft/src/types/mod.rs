@@ -38,13 +38,13 @@ pub fn group_of(shard: ShardId) -> GroupId {
 /// The id of a node. It is generated once, stored in the data directory, and never reused.
 pub type NodeId = u64;
 
-/// Bits of a node's id; see `records::identity`.
+/// The number of bits in a node id; see `records::identity`.
 const NODE_BITS: u32 = 48;
 
 /// The id of a replica, which raft calls a node: the node's id and the number of its earlier replicas of that shard.
 ///
-/// Raft assumes that an id keeps its log forever. A node that gets a shard again starts with an empty log, and under
-/// its old id it would find itself as a voter in old membership entries.
+/// Raft assumes that an id keeps its log forever. A node that is assigned a shard again starts with an empty log, so it
+/// needs a new id; otherwise old membership entries would make it a voter.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -101,8 +101,8 @@ pub type Membership = openraft::Membership<ReplicaId, NodeInfo>;
 /// A membership with the log id that set it.
 pub type StoredMembership = openraft::StoredMembership<LeaderId, ReplicaId, NodeInfo>;
 
-/// Returns the store unit that includes the entry `last`. Log indexes start at 0 and units at 1, so a unit is also a
-/// count of entries.
+/// Returns the number of entries up to and including `last`, which is its log index plus one. The state store calls
+/// this count a "unit".
 #[must_use]
 pub fn units(last: Option<LogId>) -> u64 {
     last.map_or(0, |id| id.index() + 1)

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Entry, Payload};
 
-/// The first byte of an entry that contains a reference. A complete entry starts with the codec's version.
+/// The first byte of an entry that contains a reference. An entry with inline commands starts with the codec version.
 const MARK: u8 = 0xc0;
 const HASH_BYTES: usize = 32;
 const HEAD_BYTES: usize = 1 + HASH_BYTES + 4;
@@ -71,7 +71,7 @@ impl Reference {
         data.freeze()
     }
 
-    /// Parses an entry's data into its reference and stamp. Returns `None` for a complete entry.
+    /// Parses an entry's data into its payload reference and stamp. Returns `None` if its commands are inline.
     #[must_use]
     pub fn read(data: &[u8]) -> Option<(Self, &[u8])> {
         let (head, stamp) = data.split_at_checked(HEAD_BYTES)?;

@@ -1,4 +1,4 @@
-//! A problem that a node has found in itself, and reports to all other nodes.
+//! A health problem that a node detects locally and reports to all other nodes.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Creates the problem of a part that does not work.
+    /// Creates a problem for a component that does not work.
     #[must_use]
     pub fn error(kind: &str, message: String) -> Self {
         Self {
@@ -24,7 +24,7 @@ impl Problem {
         }
     }
 
-    /// Creates the problem of a part that works but needs attention.
+    /// Creates a problem for a component that works but needs attention.
     #[must_use]
     pub fn warning(kind: &str, message: String) -> Self {
         Self {

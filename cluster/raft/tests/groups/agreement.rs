@@ -1,5 +1,4 @@
-//! Tests with corrupted replicas: they are detected, fenced and rebuilt while clients continue, and a shard without a
-//! majority halts.
+//! Tests that a corrupted replica is quarantined and rebuilt under load, and that a shard without a majority halts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -63,7 +62,7 @@ impl Cluster {
         self.nodes.iter().collect()
     }
 
-    /// Waits for a first verdict and returns the index of the shard's leader.
+    /// Waits until the replicas have first agreed on a state hash, and returns the index of the shard's leader.
     async fn leader(&self, shard: ShardId) -> usize {
         eventually("a first verdict", || async {
             let status = self.nodes[0].status().await;
@@ -132,7 +131,7 @@ impl Clients {
     }
 }
 
-/// Corrupts one replica under load, and checks that it is detected, fenced and rebuilt.
+/// Corrupts one replica under load, and checks that it is detected, quarantined and rebuilt.
 async fn heals(choose: impl Fn(usize) -> usize) {
     let cluster = Cluster::start().await;
     let clients = Clients::start(&cluster.nodes);
@@ -166,7 +165,7 @@ async fn heals(choose: impl Fn(usize) -> usize) {
     );
 }
 
-/// Waits until no replica is missing or fenced.
+/// Waits until no replica is missing or quarantined.
 async fn await_all_replicas(seen_by: &Groups, node: &Groups) {
     eventually("the replica is back", || async {
         let status = seen_by.status().await;
@@ -319,7 +318,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
     }
     assert_eq!((0..3).map(|at| cluster.evidence(at)).sum::<usize>(), 0);
 
-    // A restart changes nothing.
+    // The shard stays halted after a restart.
     for node in cluster.nodes.drain(..) {
         node.shutdown().await;
     }

@@ -29,7 +29,6 @@ async fn read(node: &Groups) -> Vec<u8> {
     read_to_end(&mut node.begin_backup("test").await.unwrap()).await
 }
 
-/// Reads the remaining bytes of a backup.
 async fn read_to_end(backup: &mut Backup) -> Vec<u8> {
     let mut file = Vec::new();
     while let Some(bytes) = backup.read().await.unwrap() {
@@ -140,7 +139,7 @@ async fn a_restore_contains_every_acknowledged_message_once() {
     })
     .await;
 
-    // Back up the restored cluster and restore it again, into yet another incarnation.
+    // A restored cluster can itself be backed up and restored.
     let mut more = Work::new();
     let counted = work.counted(&node).await;
     more.send_many(&node, 50).await;
@@ -174,7 +173,7 @@ async fn last_cut(node: &Groups, shard: ShardId) -> u64 {
     query::last_cut(&*reader).unwrap()
 }
 
-/// Returns the numbers of sent and acknowledged parcels in the channel between two shards.
+/// Returns how many messages shard `from` has sent to shard `to`, and how many were acknowledged.
 async fn channel(node: &Groups, from: ShardId, to: ShardId) -> (u64, u64) {
     let reader = node.read(from, true).await.unwrap();
     let heads = query::channels(&*reader).unwrap();
@@ -251,7 +250,7 @@ async fn a_backup_includes_external_payloads() {
         node.payload_statistics().count > 0,
         "there is no external payload"
     );
-    // Some of these end up in the log tail of the backup.
+    // Some of these messages are in the backup as log entries instead of as state.
     let more = async {
         for sequence in 2..30 {
             submit(sequence).await;
@@ -300,7 +299,7 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
     assert!(third.wait_ready(TIMEOUT).await);
     nodes[0].begin_backup("test").await.unwrap();
 
-    // All members have now applied a cut, so the check is skipped.
+    // All members have now applied a backup marker, so the version check is skipped.
     machines[2].crash(third, 2);
     nodes[0].begin_backup("test").await.unwrap();
 }

@@ -83,7 +83,7 @@ async fn fires_in_time(node: &Groups, sequence: u64, to: &transport::Address, ms
     let started_at = Instant::now();
     delay(node, sequence, to, ms).await;
     eventually("a timer fires", || fired(node, to)).await;
-    // Slewing may make time run an eighth faster.
+    // While the shard's clock is being corrected, it may run an eighth faster.
     let least = Duration::from_millis(ms) * 7 / 8;
     assert!(
         started_at.elapsed() >= least,
@@ -138,7 +138,7 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
         let other = beside(worker, at);
         fires_in_time(&nodes[2], 200 + at as u64, &other, 400).await;
     }
-    // If it becomes the leader anyway, time is unaffected and it steps down again.
+    // If the skewed node becomes the leader anyway, timers are unaffected and it steps down again.
     let shard = shard_of(&workers[0], SHARDS);
     let leader = nodes.iter().find(|node| node.leads(shard)).unwrap();
     // This may fail if leadership has already moved.

@@ -39,7 +39,7 @@ async fn write_both(node: &Groups, number: u64) {
     node.propose_system(nothing, TIMEOUT).await.unwrap();
 }
 
-/// Waits until `node` has the same states as `other`, and `other` reports `count` finished repairs of it.
+/// Waits until `other` reports `count` finished repairs on `node`, and both have the same states.
 async fn await_repairs(node: &Groups, other: &Groups, count: usize) {
     eventually("the other node reports the repairs", || async {
         let nodes = other.status().await.nodes;
@@ -91,7 +91,7 @@ async fn damaged_leaders_step_down_and_are_rebuilt_from_a_snapshot() {
     }
     let at = nodes.iter().position(Groups::leads_system).unwrap_or(0);
     if let Some(leader) = nodes.iter().find(|node| node.leads(SHARD)) {
-        // Refused if it is the same node.
+        // The transfer fails if that node is already the leader.
         let _ = leader.transfer(SHARD, nodes[at].local()).await;
     }
     machines[at].damage(SYSTEM);

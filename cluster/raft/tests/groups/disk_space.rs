@@ -22,7 +22,7 @@ async fn a_node_with_a_full_disk_transfers_its_leaderships() {
     })
     .await;
     assert_eq!(nodes[0].shortage(), None);
-    // Less is free than the reserve of 64 MiB.
+    // This leaves less free space than the log's reserve of 64 MiB.
     machines[0].resize_log_disk(40 << 20);
     eventually("the full node leads nothing", || async {
         nodes[0].shortage().is_some() && leads(&nodes[0]) == 0

@@ -64,7 +64,7 @@ async fn turns_and_outputs_are_published_and_timers_fire() {
     };
     assert_eq!(emitted.instance, to);
     assert!(turns >= 2, "the message's turn and the timer's: {turns}");
-    // The model's bodies are no values of the language, so this one is not published as JSON.
+    // The model engine's message bodies cannot be converted to JSON, so this output is not published on the bus.
     let nothing = tokio::time::timeout(Duration::from_millis(1), outputs.receive()).await;
     assert!(nothing.is_err());
 }

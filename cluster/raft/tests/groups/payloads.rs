@@ -108,8 +108,8 @@ async fn a_payload_is_sent_with_its_entry_and_fetched_if_lost() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
     assert_eq!(files(&machines[late]), 1);
     assert_eq!(back.payload_statistics().fetched, 0);
-    // With the third node cut off, an acknowledged write and everything before it is flushed on this node too. The
-    // third must be a follower, because a new leader would send the payload before it is missed.
+    // While the third node is cut off, a write needs this node for its quorum, which forces it to flush its log. The
+    // third must be a follower, because a new leader would resend the payload before this node has to fetch it.
     let others: Vec<usize> = (0..3).filter(|at| *at != late).collect();
     let follower = usize::from(nodes[0].leads(SHARD));
     let third = machines[others[follower]].label;
@@ -117,7 +117,7 @@ async fn a_payload_is_sent_with_its_entry_and_fetched_if_lost() {
     write(&nodes[1 - follower], 0, 0).await;
     network.heal(third);
     agree(&[&nodes[0], &nodes[1], &back]).await;
-    // The file is gone when the entry is applied again.
+    // Delete the payload file, so that it is missing when the entry is applied again after the crash.
     machines[late].crash(back, 6);
     for name in machines[late].payloads().list().unwrap() {
         machines[late].payloads().remove(&name).unwrap();
@@ -141,7 +141,7 @@ async fn large_messages_pass_between_shards() {
     let to = (1..).find(|key| shard_of(*key) == ShardId(3)).unwrap();
     let actions = vec![Do::Key("z".repeat(3 << 20)), Do::Add(1)];
     let sends = |_| Do::Send("Counter".to_owned(), Some(to.to_string()), actions.clone());
-    // Two in one turn: together they are larger than a batch of a channel.
+    // Send two messages at once, which together exceed the size of one batch between shards.
     let body = Do::body(&(0..2).map(sends).collect::<Vec<Do>>());
     let command = send(&nodes[0], 1, address("Counter", from), body);
     let sent = nodes[0].submit(ShardId(0), vec![command], TIMEOUT);
@@ -172,7 +172,7 @@ async fn a_new_leader_sends_all_pending_parcels() {
     let command = send(&node, 1, address("Counter", from), body);
     let sent = node.submit(ShardId(0), vec![command], TIMEOUT);
     assert!(matches!(sent.await.unwrap()[..], [Outcome::Accepted(_)]));
-    // Several batches are pending now, and no later message triggers them.
+    // Several batches are pending at the crash, and no later message will trigger their delivery.
     machine.crash(node, 1);
     machine.reconnect();
     let node = machine.start(config(1, Discovery::Alone, 2)).await.unwrap();

@@ -37,7 +37,7 @@ async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
         {
             return vote.into_response::<Config>().vote_granted;
         }
-        // Its system group is not open yet.
+        // The node's system group is not open yet.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

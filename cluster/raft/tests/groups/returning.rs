@@ -15,7 +15,7 @@ use transport::{NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
 const SHARD: ShardId = ShardId(0);
-/// Changes before the replica moves: many appends of a few entries each.
+/// The number of writes before the replica moves, enough that replicating them takes many appends.
 const CHANGES: u64 = 60;
 /// A size between that of an empty append and one with entries.
 const ENTRIES_BYTES: usize = 200;

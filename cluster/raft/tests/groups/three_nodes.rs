@@ -100,7 +100,7 @@ async fn a_leader_that_can_only_send_is_replaced() {
         .await;
         let wait = write(others[0], shard, 2).await;
         println!("a write beside a deaf node took {wait:?}");
-        // It receives nothing, so it must have stepped down on its own before releasing the others.
+        // The old leader receives nothing, so it can only have stepped down on its own initiative.
         eventually("the deaf node leads no more", || async {
             !nodes[deaf].leads(ShardId(shard))
         })

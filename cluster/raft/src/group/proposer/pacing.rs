@@ -1,9 +1,8 @@
-//! Schedules background work so that clients do not wait for it. Apply cannot reorder entries, so this happens before
-//! they are proposed.
+//! Throttles background work before it is proposed, because clients cannot overtake it once it is in the log.
 //!
-//! A slice is sized from the measured apply time of the previous one; only a few slices of a node are in
-//! flight at a time, and shards take turns; while clients are active, maintenance backs off. Measurements only
-//! influence what is proposed, never how an entry is applied.
+//! The work is split into "slices": entries with an instruction budget, sized from the measured apply time of the
+//! previous slice. A node has only a few slices in flight, and shards take turns. While clients are active, migration
+//! and pruning back off. Measurements only influence what is proposed, never how an entry is applied.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -15,15 +14,15 @@ use tokio::time::Instant;
 
 use crate::state_machine::machine::{Background, Cost};
 
-/// Apply time of a slice while the node has clients.
+/// The target time to apply one slice of background work while the node is serving clients.
 const SLICE: Duration = Duration::from_millis(2);
-/// Apply time of a slice otherwise. Longer slices need fewer commits.
+/// The target time to apply one slice while the node has no clients. Longer slices need fewer commits.
 const LONG_SLICE: Duration = Duration::from_millis(10);
 /// How long after its last client request a node still counts as having clients.
 const CLIENTS_LINGER: Duration = Duration::from_secs(1);
-/// Slices of backlogs in flight on a node: enough to keep two apply threads busy during commits.
+/// The maximum slices of queued work in flight per node: enough to keep two apply threads busy during commits.
 const BACKLOG_SLICES: usize = 4;
-/// Slices of maintenance in flight on a node.
+/// The maximum slices of migration or pruning work in flight per node.
 const MAINTENANCE_SLICES: usize = 2;
 /// After this long a slice no longer counts as in flight, so a shard without a quorum cannot block the others.
 const IN_FLIGHT_MAX: Duration = Duration::from_millis(200);
@@ -62,7 +61,7 @@ impl Pacer {
         lock(&self.last_client).is_some_and(|at| at.elapsed() < CLIENTS_LINGER)
     }
 
-    /// Waits for a slot, then runs `propose` with the budget of the slice.
+    /// Waits until another slice of background work may start, then calls `propose` with its instruction budget.
     pub(super) async fn run<T, E, F>(
         &self,
         kind: Background,
@@ -89,7 +88,7 @@ impl Pacer {
         };
         lock(&meter.0).last.insert(kind, cost);
         if matches!(kind, Background::Migration | Background::Pruning) && self.has_clients() {
-            // Leaves two thirds of the thread to clients.
+            // Pause for twice the apply time, which leaves two thirds of the apply thread to clients.
             let backoff = Duration::from_nanos(cost.nanos.saturating_mul(2));
             tokio::time::sleep(backoff.min(IN_FLIGHT_MAX)).await;
         }
@@ -102,9 +101,9 @@ pub(super) struct Meter(Mutex<Measurements>);
 
 #[derive(Default)]
 struct Measurements {
-    /// The last slice of each kind.
+    /// The cost of the last slice of each kind of background work.
     last: BTreeMap<Background, Cost>,
-    /// Apply time of the last entry that was not a slice, unless a slice of the backlog has followed it.
+    /// The time to apply the last foreground entry. Reset when it has been used to size a slice of queued work.
     foreground: Duration,
 }
 
@@ -117,7 +116,7 @@ impl Meter {
         let mut measured = lock(&self.0);
         let mut target = if has_clients { SLICE } else { LONG_SLICE };
         if kind == Background::Backlog {
-            // Under heavy load a backlog gets as much time as the entries that feed it, or it would never shrink.
+            // Under heavy load, queued work gets as much time as the entries that add to it, or it would never shrink.
             target = std::mem::take(&mut measured.foreground).clamp(target, LONG_SLICE);
         }
         let Some(last) = measured.last.get(&kind) else {

@@ -1,8 +1,8 @@
-//! The last check before a request leaves the node: its call must still be open.
+//! Checks, just before a service request is sent, that the calling worker is still waiting for it.
 //!
-//! A request can wait here for a long time: for a connection slot, behind other requests, or for a listener. Meanwhile
-//! its call can end, also under another leader. So the check confirms leadership and reads the committed state. It
-//! does not rely on `AbandonRequest` actions, which a deposed leader never receives.
+//! A request can be queued for a long time: for a connection slot, behind other requests, or for a subscriber.
+//! Meanwhile the call can end, even under another leader. So the check confirms leadership and reads the committed
+//! state. It does not rely on `AbandonRequest` actions, which a deposed leader never receives.
 
 use std::time::Duration;
 
@@ -11,12 +11,11 @@ use cluster::query;
 
 use super::super::{DriverParts, log_unreadable};
 
-/// How long one confirmation of leadership may take.
 const CONFIRM_DEADLINE: Duration = Duration::from_secs(2);
 
 /// The reason why a request must not be sent.
 pub(super) enum Rejection {
-    /// Its call has ended.
+    /// The calling worker is no longer waiting for the reply.
     Withdrawn,
     /// Its call has timed out, although the shard has not processed that yet.
     Expired,
@@ -32,8 +31,8 @@ impl Rejection {
     }
 }
 
-/// Returns when the request may be sent. A plain `send` always may. While this node cannot confirm that it leads, the
-/// request waits; the end of the leadership drops the task.
+/// Checks that the caller still waits for the request. A one-way `send` always passes. Waits while this node cannot
+/// confirm its leadership; losing leadership aborts the task.
 pub(super) async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<(), Rejection> {
     let Some(call) = &request.call else {
         return Ok(());

@@ -13,14 +13,14 @@ use transport::{BusError, HeaderError, Headers};
 
 use super::{DriverParts, Notification, PendingRequests, admission, note_attempt, record, replies};
 
-/// The header with the step's key. It has the same name as in HTTP.
+/// The header with the idempotency key, which is the same for all attempts. It has the same name as in HTTP.
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 /// The header with the attempt number, starting at 1.
 const ATTEMPT: &str = "Troupe-Attempt";
 /// The header with the attempt's deadline, in Unix milliseconds.
 const DEADLINE: &str = "Troupe-Deadline";
 
-/// Publishes the request until a report arrives or the attempt times out.
+/// Publishes the request, again if it finds no subscriber, until the service responds or the attempt times out.
 pub(super) async fn run(
     parts: Arc<DriverParts>,
     pending: Arc<PendingRequests>,
@@ -41,8 +41,8 @@ pub(super) async fn run(
     }
 }
 
-/// Returns the report to record (`None` if the listener records it) and the error for the span. Returns `None` if the
-/// attempt was abandoned.
+/// Runs one attempt. Returns the event to commit (`None` if the reply listener commits it) and the error for the trace
+/// span. Returns `None` altogether if the attempt was abandoned.
 async fn attempt(
     parts: &DriverParts,
     notifications: &mut mpsc::UnboundedReceiver<Notification>,

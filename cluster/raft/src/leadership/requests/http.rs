@@ -31,7 +31,7 @@ impl Attempts {
         parts: Arc<DriverParts>,
         request: Dispatch,
     ) -> impl Future<Output = ()> + use<> {
-        // The shard's window bounds the size of the map.
+        // The shard limits its requests in flight, so removing finished ones bounds the size of the map.
         self.started.retain(|_, started| !started.is_closed());
         let started = self.started.entry(request.stamp.id).or_default();
         started.send_modify(|count| *count += 1);
@@ -58,7 +58,7 @@ struct Attempt {
 }
 
 impl Attempt {
-    /// Returns the report to record, if any.
+    /// Sends the HTTP request once a slot is free. Returns the result to commit, or `None` if it is obsolete.
     async fn run(
         &self,
         parts: &DriverParts,
@@ -86,7 +86,7 @@ impl Attempt {
             note_attempt(parts, request, start, error);
             return None;
         };
-        // The shard counted this attempt as failed when it began the next one.
+        // Drop a retryable network error if a newer attempt has started: the shard already counted this one as failed.
         let is_lost = matches!(&report, RequestEvent::Error(error) if error.passing && error.status.is_none());
         (!(is_lost && self.is_superseded())).then_some(report)
     }

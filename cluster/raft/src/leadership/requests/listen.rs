@@ -1,6 +1,6 @@
-//! Receives services' reports on the shard's reply subjects while this node is the leader.
+//! Receives services' responses on the shard's reply subjects while this node is the leader.
 //!
-//! Any process may reply, at any time. A report that has its own reply subject is confirmed once it is committed.
+//! Any process may respond, at any time. If a response has a reply subject itself, its commit is confirmed there.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,8 +32,8 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
         }
     };
     pending.listens.send_replace(true);
-    // Unlike spawned tasks, these are first polled in the order in which they were added, so the replies of a service
-    // are proposed in the order in which they arrived.
+    // Unlike spawned tasks, these futures are first polled in insertion order, so replies are proposed in arrival
+    // order.
     let mut records = FuturesUnordered::new();
     let mut pace = Pace::default();
     loop {

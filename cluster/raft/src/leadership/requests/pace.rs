@@ -1,5 +1,5 @@
-//! Limits each call to ten progress notes a second. A note that comes sooner is held until the interval ends, and a
-//! newer one replaces it, so the newest note always arrives.
+//! Limits each service call to ten progress updates ("notes") per second. An early update is delayed until the interval
+//! ends, and a newer one replaces it, so the latest update always arrives.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,16 @@ use cluster::Body;
 use cluster::dispatch::RequestEvent;
 use transport::MessageId;
 
-/// The shortest time between two notes of a call.
 const INTERVAL_MS: u64 = 100;
 
-/// The requests that have had a note within the last interval.
+/// The requests whose service sent a progress update within the last interval.
 #[derive(Default)]
 pub(super) struct Pace(BTreeMap<MessageId, Interval>);
 
 struct Interval {
     ends_ms: u64,
     held: Option<Body>,
-    /// The latest `Troupe-Working` time.
+    /// The time that the service still needs, from its latest `Troupe-Working` header.
     for_ms: u64,
 }
 
@@ -30,7 +29,7 @@ impl Interval {
 }
 
 impl Pace {
-    /// Accepts a report. Returns a held note that must be recorded first, and the report to record.
+    /// Rate-limits a service's report. Returns any delayed progress update to commit first, and the event to commit.
     pub(super) fn admit(
         &mut self,
         request: MessageId,
@@ -66,7 +65,7 @@ impl Pace {
         self.0.values().map(|interval| interval.ends_ms).min()
     }
 
-    /// Returns the held notes whose interval has ended.
+    /// Removes and returns the delayed progress updates that are now due.
     pub(super) fn take_due(&mut self, now_ms: u64) -> Vec<(MessageId, RequestEvent)> {
         let mut due = Vec::new();
         self.0.retain(|request, interval| {

@@ -24,7 +24,7 @@ const ERROR: &str = "Nats-Service-Error";
 /// The header with the earliest retry time, in seconds or as a date.
 const RETRY_AFTER: &str = "Retry-After";
 
-/// Parses a reply into a report.
+/// Parses a service's message into a reply, an error or a progress update.
 pub(super) fn parse_report(message: &BusMessage, now_ms: u64) -> RequestEvent {
     if let Some(error) = error(message, now_ms) {
         return RequestEvent::Error(error);
@@ -60,7 +60,7 @@ fn any_payload(payload: &[u8]) -> (&'static str, Data) {
     }
 }
 
-/// The headers decide whether a reply is an error; its payload may be anything.
+/// Returns the error that a reply's headers signal, if any. The payload only supplies details.
 fn error(message: &BusMessage, now_ms: u64) -> Option<ServiceError> {
     let code = message.headers.get(ERROR_CODE);
     let text = message.headers.get(ERROR);

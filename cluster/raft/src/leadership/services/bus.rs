@@ -17,7 +17,6 @@ const FIELDS: [&str; 3] = ["subject", "message", "headers"];
 /// The first tokens of reserved subjects, in addition to those that start with `$`.
 const RESERVED: [&str; 2] = ["troupe", "_INBOX"];
 
-/// Publishes one message.
 pub(super) async fn perform(
     parts: &DriverParts,
     request: &Dispatch,

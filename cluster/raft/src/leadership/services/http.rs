@@ -28,7 +28,7 @@ const FIELDS: [&str; 8] = [
     "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook",
 ];
 
-/// Headers that belong to the connection or to the trace.
+/// Headers that scripts may not set, because the HTTP client or tracing sets them.
 const OWN_HEADERS: [&str; 10] = [
     "connection",
     "content-length",
@@ -74,12 +74,12 @@ async fn send_request(
     if body.property("timeout").is_none_or(Data::is_nullish) {
         let mut time_ms = time_of_attempt_ms(call, parts.time.now_ms());
         if hooked.is_some() {
-            // The call's timeout covers the webhook reply, not this response.
+            // The call's timeout is for the webhook callback, which can take far longer than this response may.
             time_ms = time_ms.min(parts.limits.http_deadline_ms_max);
         }
         request.deadline = request.deadline.max(Duration::from_millis(time_ms));
     }
-    // If the shard can deliver errors only as messages, every response is a reply.
+    // Without `attempts`, the shard cannot raise errors in the caller, so every HTTP status counts as a reply.
     let wanted = match call.attempts {
         Some(_) => AcceptedStatuses::read(&Fields::read("Http", body, &FIELDS)?)?,
         None => AcceptedStatuses::Any,
@@ -123,14 +123,14 @@ async fn send_request(
 
 /// Returns this attempt's share of the call's remaining time, or zero if the call has no `timeout`.
 fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
-    /// Lets the call's own timer fire first, so that a timeout is reported in one way.
+    /// Makes the call's own timeout fire before the HTTP client's, so that scripts always see the same error.
     const MARGIN_MS: u64 = 1_000;
     const HOUR_MS: u64 = 60 * 60 * 1000;
     let Some(deadline_ms) = call.deadline_ms else {
         return 0;
     };
-    // With `retry` or `otherwise` and no `timeout`, an attempt has a day. A call's terms do not record whether that
-    // time was chosen, and include the backoff, so a time of about a day counts as none.
+    // A call with `retry` or `otherwise` but no `timeout` defaults to one day per attempt, plus backoff. The request
+    // does not record whether its deadline is that default, so about a day per attempt is treated as no `timeout`.
     let attempts = u64::from(call.attempts.unwrap_or(1).max(1));
     let each_ms = deadline_ms.saturating_sub(call.stamp.time.millis()) / attempts;
     if (23 * HOUR_MS..26 * HOUR_MS).contains(&each_ms) {

@@ -13,7 +13,6 @@ use crate::leadership::DriverParts;
 /// The `tracing` target of these records.
 const TARGET: &str = "worker";
 
-/// Writes the record.
 pub(super) fn perform(parts: &DriverParts, call: &Dispatch, body: &Data) {
     let (message, record) = split(body);
     let worker = call
@@ -78,7 +77,7 @@ fn split(body: &Data) -> (String, String) {
     (message.unwrap_or_default(), record)
 }
 
-/// Returns the run and step that sent the record, by looking up its cause in this shard.
+/// Returns the run and step that wrote a log record, by looking up the message that the worker was handling.
 fn turn_of(parts: &DriverParts, call: &Dispatch) -> Option<(String, u64)> {
     let cause = call.stamp.cause?;
     let record = query::message(&*parts.reader, cause).ok()??;

@@ -58,7 +58,7 @@ pub(super) const fn is_ordered(service: BuiltIn) -> bool {
     }
 }
 
-/// Performs one request. Returns the report and the error for the span.
+/// Performs one request to a built-in service. Returns the event to commit and the error for the trace span.
 pub(super) async fn perform(
     parts: &DriverParts,
     service: BuiltIn,
@@ -121,8 +121,8 @@ fn too_large() -> ServiceFault {
     }
 }
 
-/// Returns the report of a failure, including the error message that the sender gets by default, and the error for the
-/// span.
+/// Converts a failure into the event to commit and the error for the trace span. The event includes the `error` message
+/// that the sending worker receives by default.
 fn failed(
     service: BuiltIn,
     tag: Option<&Data>,

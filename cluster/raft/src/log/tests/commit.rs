@@ -145,7 +145,7 @@ fn a_full_disk_refuses_appends_and_keeps_the_rest() {
     rig.fill(1, 0, 3, 100);
     let files = rig.disk.list().unwrap().len() as u64;
     rig.disk.set_capacity_bytes(files * 8192 + 500);
-    // Noticed with the next append, which is still accepted.
+    // The log notices the full disk after the next append, which it still accepts.
     rig.fill(1, 3, 1, 100);
     let written = rig.disk.counters().written_bytes;
     let refused = rig.log.append(

@@ -85,7 +85,7 @@ fn the_rest_of_a_torn_write_never_joins_a_later_one() {
     disk.flip_bit(&segment_name(1), start).unwrap();
     let mut rig = Rig::open(disk, tiny()).unwrap();
     assert_eq!(rig.entries(1).len(), 1);
-    // The same number and length: it ends exactly where the second old record starts.
+    // This write has the same batch number and length, so it ends exactly where the second stale entry starts.
     rig.append(1, 1, &[&[9; 60]]);
     rig.flush();
     let rig = rig.crash(2).unwrap();
@@ -188,7 +188,6 @@ fn any_bytes_open_or_are_refused_without_a_panic() {
         let name = segment_name(1 + (mixed >> 60) as u32 % 2);
         let offset = (mixed >> 20) % 8192;
         disk.flip_bit(&name, offset).unwrap();
-        // Opened on a crashed copy of the medium, so that a wipe does not reach the original.
         match Rig::open(disk.clone(), tiny()) {
             Ok(_) => {}
             Err(error) => {

@@ -166,7 +166,7 @@ impl Run {
         let Some((last, _)) = known.entries.last_key_value() else {
             return;
         };
-        // Group 0 is slow to purge, and once in a while a snapshot reaches beyond the log.
+        // Group 0 purges rarely, to force compaction. Some purges go past the end of the log, as after a snapshot.
         if group == 0 && self.random.below(12) > 0 {
             return;
         }
@@ -273,7 +273,7 @@ fn matches(rig: &Rig, model: &Model) -> bool {
     })
 }
 
-/// A committed mark may be older than the last one saved, never newer.
+/// Checks that no recovered commit marker is newer than the last one saved. It may be older.
 fn check_committed(rig: &Rig, saved: &BTreeMap<u64, u64>) {
     for group in 0..GROUPS {
         let Some(mark) = rig.log.group_state(GroupId(group)).committed else {

@@ -45,8 +45,7 @@ fn purged_segments_are_reused_and_show_nothing_old() {
 
 #[test]
 fn old_records_at_the_very_end_of_the_new_ones_stay_dead() {
-    // All batches have the same length, so that in a reused file an old one starts exactly where
-    // the new ones end.
+    // All batches have the same length, so in a reused file a stale batch starts exactly where the new ones end.
     for count in 60..80 {
         let mut rig = Rig::new(tiny());
         for index in 200..200 + count {

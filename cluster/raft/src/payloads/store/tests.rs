@@ -108,7 +108,7 @@ async fn only_unreferenced_payloads_are_collected() {
     tokio::time::advance(grace).await;
     assert_eq!(store.sweep(&live).unwrap(), 1);
     assert!(store.has(referenced.0) && !store.has(unreferenced.0));
-    // It was referenced until now, and `has` restarts the grace period too.
+    // The last sweep restarted the referenced payload's grace period, and `has` restarts it again.
     tokio::time::advance(grace - Duration::from_secs(1)).await;
     assert!(store.has(referenced.0));
     tokio::time::advance(Duration::from_secs(2)).await;

@@ -53,7 +53,7 @@ impl FileDisk {
 
     fn fill(file: &File, length_bytes: u64, fill: Fill) -> io::Result<()> {
         if !reserve(file, length_bytes)? {
-            // Without a reservation, only writing zeros shows whether the file fits.
+            // If the file system cannot reserve blocks, only writing zeros shows whether the file fits.
             file.set_len(length_bytes)?;
             return Self::write_zeros(file, length_bytes);
         }

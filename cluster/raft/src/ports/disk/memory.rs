@@ -12,7 +12,7 @@ mod medium;
 
 use medium::Medium;
 
-/// A disk in memory. Clones share one medium.
+/// A disk in memory. Clones share the same files.
 #[derive(Clone)]
 pub struct MemoryDisk {
     medium: Arc<Mutex<Medium>>,
@@ -91,7 +91,7 @@ impl MemoryDisk {
     }
 
     fn lock(&self) -> MutexGuard<'_, Medium> {
-        // A test thread that panicked leaves the medium consistent between two calls.
+        // Ignore poisoning: a test thread that panics between two calls leaves the disk consistent.
         self.medium
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)

@@ -9,7 +9,7 @@ use cluster::store::{GroupId, StateStore, StoreError, StoreProvider};
 /// The damaged groups of a machine.
 pub type Damaged = Arc<Mutex<BTreeSet<GroupId>>>;
 
-/// A damaged group reports its damage and does not open, until it is set aside.
+/// State stores in which a group marked as damaged reports corruption and fails to open, until it is set aside.
 pub struct DamageableStores {
     pub inner: MemoryStores,
     pub damaged: Damaged,

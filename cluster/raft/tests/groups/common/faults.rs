@@ -12,7 +12,7 @@ use cluster::record::{Failure, KeptState, LabelsRecord};
 use transport::Address;
 use vm::CallId;
 
-/// The amount to add to the count of the next worker that takes a turn; 0 if disarmed.
+/// The amount to add wrongly to the count of the next worker that handles a message, or 0 for no fault.
 #[derive(Clone, Default)]
 pub struct Fault(Arc<AtomicI64>);
 

@@ -55,7 +55,7 @@ pub struct Machine {
 
 impl Machine {
     pub fn new(network: &MemoryNetwork, label: u64) -> Self {
-        // Only the first test of a process can set it.
+        // Only the first test of a process can install the subscriber.
         let _ = tracing_subscriber::fmt()
             .with_max_level(log_level())
             .with_test_writer()
@@ -122,52 +122,45 @@ impl Machine {
         }
     }
 
-    /// Makes its stores flush only on demand, like a disk that does not keep up.
+    /// Makes the machine's stores flush only on demand, like a disk that does not keep up.
     pub fn never_flush(&mut self) {
         self.stores = MemoryStores::new(FlushMode::OnDemand);
     }
 
-    /// Makes its HTTP requests with `client`.
     pub fn request_with(&mut self, client: Arc<dyn HttpClient>) {
         self.http = client;
     }
 
-    /// Sends its spans to `sink`.
     pub fn trace_to(&mut self, sink: Arc<dyn SpanSink>) {
         self.spans = sink;
     }
 
-    /// Runs its turns with `engine`.
     pub fn run_with(&mut self, engine: Arc<dyn Engine>) {
         self.engine = engine;
     }
 
-    /// Applies `rule` to its outgoing requests.
+    /// Applies `rule` to the machine's outgoing requests.
     pub fn set_request_rule(&mut self, rule: Rule) {
         self.rule = Some(rule);
     }
 
-    /// Uses `clock` as its clock.
     pub fn set_clock(&mut self, clock: Arc<dyn Clock>) {
         self.clock = clock;
     }
 
-    /// Lists its identity directory.
     pub fn identity_files(&self) -> Vec<String> {
         self.identity.list().unwrap()
     }
 
-    /// Returns its directory for incoming snapshots.
+    /// Returns the directory for incoming snapshots.
     pub fn spool(&self) -> &MemoryDisk {
         &self.spool
     }
 
-    /// Returns its directory of external payloads.
     pub fn payloads(&self) -> &MemoryDisk {
         &self.payloads
     }
 
-    /// Returns its state stores.
     pub fn stores(&self) -> &MemoryStores {
         &self.stores
     }
@@ -197,7 +190,6 @@ impl Machine {
         self.network = network.clone();
     }
 
-    /// Sets the capacity of its log disk.
     pub fn resize_log_disk(&self, bytes: u64) {
         self.log.set_capacity_bytes(bytes);
     }
@@ -223,12 +215,11 @@ impl Machine {
         copy
     }
 
-    /// The state files of a group are damaged from now on.
+    /// Marks the state store of a group as damaged.
     pub fn damage(&self, group: GroupId) {
         self.damaged.lock().unwrap().insert(group);
     }
 
-    /// Deletes its log directory.
     pub fn lose_log(&mut self) {
         self.log = MemoryDisk::new(1 << 30);
     }
@@ -323,8 +314,8 @@ pub async fn hashes(node: &Groups) -> Vec<(ShardId, u64, Option<StateHash>)> {
         .collect()
 }
 
-/// Polls until all nodes that hold a shard have the same state of it. None may have lost an acknowledged entry: the
-/// repair of such a loss would hide its cause.
+/// Polls until all replicas of each shard have the same state. Asserts that no node lost an acknowledged entry, because
+/// the automatic repair would otherwise hide such a bug.
 pub async fn agree(nodes: &[&Groups]) {
     agree_after_loss(nodes).await;
     for node in nodes {

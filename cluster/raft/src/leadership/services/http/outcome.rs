@@ -1,6 +1,6 @@
 //! Classifies an HTTP response as a reply or an error.
 //!
-//! Without `ok`, every response is a reply once no retry remains, whatever its status. The shard decides on retries.
+//! If the request has no `ok` field, any status counts as a reply once the shard has no retries left.
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, ServiceError, is_retryable};
@@ -57,7 +57,6 @@ impl AcceptedStatuses {
     }
 }
 
-/// Classifies a response.
 pub(super) fn performed(
     request: &Dispatch,
     wanted: &AcceptedStatuses,

@@ -45,7 +45,7 @@ fn names_need_a_directory_flush() {
         disk.create("c", 10, Fill::Zero).unwrap();
         outcomes.insert(disk.crash(seed).list().unwrap());
     }
-    // Every prefix of the changes, and nothing but a prefix.
+    // A crash preserves some prefix of the directory changes, and every prefix occurs.
     let expected = [vec!["a"], vec!["b"], vec!["b", "c"]];
     let expected: std::collections::BTreeSet<Vec<String>> = expected
         .into_iter()
