@@ -10,7 +10,9 @@ pub struct CallView {
     pub id: String,
     /// The name of the service.
     pub service: String,
-    /// `pending`, `backing-off`, `working`, `held`, `no-request` or `unknown`.
+    /// The call's status: `pending` (queued or in flight), `backing-off` (waiting to retry), `working` (accepted by the
+    /// service), `held` (blocked by an earlier request of the same sender), `no-request` (no request is stored, as
+    /// between the script's own retries) or `unknown` (the request could not be read in time).
     pub status: String,
     /// The number of failed attempts.
     pub attempts: u32,
@@ -23,7 +25,7 @@ pub struct CallView {
     /// The time at which the request expires, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_ms: Option<u64>,
-    /// Another reason for the missing reply, such as a subject without subscribers.
+    /// An explanation of why no attempt has been answered, such as that the service's subject has no subscribers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }

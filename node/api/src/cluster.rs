@@ -22,7 +22,7 @@ pub struct ClusterView {
     /// Whether the responding node is disconnected from the bus. If so, nodes reported as `silent` may be healthy.
     #[serde(default)]
     pub off_bus: bool,
-    /// The active semantics version, which fixes the behaviour of scripts across releases.
+    /// The active semantics version. It pins how scripts behave, so that nodes of different releases agree.
     #[serde(default)]
     pub semantics: u32,
     /// The target number of replicas per shard. Shards have fewer if there are not enough nodes.
@@ -43,7 +43,7 @@ pub struct NodeView {
     pub name: String,
     /// The address of the node's HTTP API.
     pub http: String,
-    /// `live`, `silent` (no recent heartbeat) or `draining`.
+    /// The node's state: `live`, `silent` (no recent heartbeat) or `draining` (handing its replicas to other nodes).
     pub state: String,
     /// The oldest and the newest semantics version that the node supports.
     #[serde(default)]
@@ -69,7 +69,7 @@ pub struct NodeView {
 /// A problem reported by a node.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeProblem {
-    /// `replica`, `disk`, `subscription`, `secrets` or `certificate`. Later releases may add kinds.
+    /// The affected part: `replica`, `disk`, `subscription`, `secrets` or `certificate`. Later releases may add kinds.
     pub kind: String,
     /// A description of the problem.
     pub message: String,
@@ -91,8 +91,7 @@ pub struct ShardView {
     pub replicas: Vec<u64>,
     /// The last applied log index, on the responding node or as reported by the leader.
     pub applied: u64,
-    /// The hash of the shard's state: current if the responding node holds a replica, otherwise from the last
-    /// checkpoint.
+    /// The hash of the shard's state: current if the responding node has a replica, else as of the last checkpoint.
     pub state_hash: String,
     /// Whether the shard has stopped because its replicas diverged and no majority agreed.
     #[serde(default)]
@@ -100,7 +99,7 @@ pub struct ShardView {
     /// The log index of the last checkpoint at which the replicas compared their state.
     #[serde(default)]
     pub agreed: Option<u64>,
-    /// The majority's state hash at that checkpoint. Empty before the first checkpoint, or if there was no majority.
+    /// The majority's state hash at the checkpoint `agreed`. Empty before the first checkpoint or without a majority.
     #[serde(default)]
     pub agreed_hash: String,
     /// The nodes whose replica diverged from the majority and has not been reset yet.
@@ -112,7 +111,7 @@ pub struct ShardView {
     /// A description of the replica move or leadership transfer in progress.
     #[serde(default)]
     pub moving: Option<String>,
-    /// The reason for the move.
+    /// The reason for the replica move or leadership transfer in `moving`.
     #[serde(default)]
     pub reason: Option<String>,
     /// The percentage of the log that a newly added replica has received.
@@ -145,11 +144,11 @@ pub struct LaggingReplicaView {
 pub struct PlacementView {
     /// The shard's number.
     pub shard: u32,
-    /// The operation that requested it: `transfer` or `rebalance`.
+    /// The operation that requested the placement: `transfer` or `rebalance`.
     pub by: String,
     /// The id of the new leader; null if the leader does not change.
     pub leader: Option<u64>,
-    /// The ids of the nodes that will hold replicas; empty if they do not change.
+    /// The ids of the nodes that will hold replicas; empty if the replicas stay on their current nodes.
     pub replicas: Vec<u64>,
 }
 
@@ -173,7 +172,7 @@ pub struct TransferRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecoverRequest {
-    /// The name or id of the node whose replica survives.
+    /// The name or id of the node whose replica becomes the basis of the recovered shard or system group.
     pub from: String,
     /// Whether to perform the recovery. Default: false, which only returns the plan.
     #[serde(default)]
@@ -185,7 +184,7 @@ pub struct RecoverRequest {
 pub struct RecoveryView {
     /// The shard's number.
     pub shard: u32,
-    /// The incarnation that the recovery ends.
+    /// The shard's incarnation before the recovery. Each recovery increases this number.
     pub incarnation: u32,
     /// Whether the shard had stopped because its replicas diverged.
     pub stopped: bool,
@@ -230,9 +229,9 @@ pub struct RebalanceView {
     pub cluster: ClusterView,
 }
 
-/// The confirmation that a backup's resources are released.
+/// The confirmation that a node has released the state that it retained for downloading a backup.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReleasedBackup {
-    /// The backup's `cut`.
+    /// The number that identifies the backup, as passed in the `cut` parameter.
     pub released: u64,
 }

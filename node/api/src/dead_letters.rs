@@ -25,10 +25,10 @@ pub struct DeadLetterFilter {
     /// The error code, such as `E0330`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// The earliest time (inclusive), in Unix milliseconds.
+    /// Selects only dead letters from this time on, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<u64>,
-    /// The latest time (exclusive), in Unix milliseconds.
+    /// Selects only dead letters from before this time, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before_ms: Option<u64>,
 }
@@ -72,8 +72,8 @@ impl DeadLetterView {
 /// The identifier of a dead letter.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeadLetterRef {
-    /// The shard that stores it.
+    /// The shard that stores the dead letter.
     pub shard: u32,
-    /// Its number in that shard.
+    /// The dead letter's number within the shard.
     pub number: u64,
 }

@@ -17,7 +17,7 @@ pub struct Readiness {
     /// The reason why the node is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The subscriptions on this node that are failing.
+    /// The failing `subscribe` options of workers on this node. They do not affect readiness.
     #[serde(default, rename = "unheard", skip_serializing_if = "Vec::is_empty")]
     pub failing_subscriptions: Vec<FailingSubscription>,
 }

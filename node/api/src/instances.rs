@@ -11,11 +11,11 @@ use super::{CallView, JsonText, ReactiveView};
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StartRequest {
-    /// The instance's key. By default, a worker with the `key` option derives it from `message`, a daemon uses
-    /// `default`, and any other worker gets a generated key.
+    /// The instance's key. If it is omitted, a worker with the `key` option derives the key from `message`, a daemon (a
+    /// long-lived worker) uses `default`, and any other worker gets a generated key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// The run's `config`.
+    /// The value that the script receives as `config`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<JsonText>,
     /// The run's first message.
@@ -32,13 +32,13 @@ pub struct InstanceView {
     pub key: String,
     /// The id of the current or last run.
     pub run: String,
-    /// `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
-    /// The number of the instance's latest step. Each turn is one step.
+    /// The number of the instance's latest history step. Each processed input, such as a message, adds one step.
     pub step: u64,
-    /// The values of the open `withState` blocks, outermost first.
+    /// The instance's state: one value for each `withState` block that the run is inside, outermost first.
     pub state: Vec<JsonText>,
-    /// The `as` names of these blocks, with null for an unnamed block.
+    /// The name (`as` option) of each entry in `state`, with null for an unnamed one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub state_names: Vec<Option<String>>,
     /// The number of messages in the mailbox.
@@ -62,7 +62,7 @@ pub struct InstanceView {
     /// Whether the run is undoing (compensating) saga steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes: bool,
-    /// The side effects that the run left unresolved. The response to a restart includes those of the replaced run.
+    /// The side effects that may need manual cleanup, such as failed undos. After a restart, includes the old run's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<UnresolvedView>,
     /// The searchable labels computed by the worker's `labels` option.
@@ -87,15 +87,16 @@ pub struct InstanceView {
     /// The current result, if the instance is a reactive function.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<ReactiveView>,
-    /// Notes on state values that JSON cannot represent and that appear as `null`.
+    /// Notes on numbers in `state` and `result`, such as `NaN`, that JSON cannot represent and shows as `null`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
 }
 
-/// Unresolved side effects of one kind at one script line.
+/// Side effects of one kind, at one script line, that were not compensated and may need manual cleanup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnresolvedView {
-    /// `undo-failed`, `not-undone`, `interrupted` (a step whose undo was not recorded) or `open-call`.
+    /// The kind: `undo-failed`, `not-undone` (the undo did not run or finish), `interrupted` (a step was cut off before
+    /// its undo was recorded) or `open-call` (a call without an undo was abandoned).
     pub kind: String,
     /// The line of the step, as `FILE:LINE`.
     pub at: String,
@@ -160,7 +161,7 @@ pub struct InstanceSummary {
     pub name: String,
     /// The instance's key.
     pub key: String,
-    /// `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
     /// The number of the instance's latest step.
     pub step: u64,
@@ -205,7 +206,8 @@ pub struct HistoryEvent {
     pub run: String,
     /// The time of the input, in Unix milliseconds.
     pub at_ms: u64,
-    /// The kind of input, such as `start`, `message` or `timer`.
+    /// The kind of input: `start`, `restart`, `message`, `reply`, `timer`, `idle`, `kill`, `cancel`, `value` (an update
+    /// from a watched source), `progress`, `attempt` (a note on a service call) or `moved` (a migration).
     pub input: String,
     /// The message id, if the input has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -216,12 +218,13 @@ pub struct HistoryEvent {
     /// The message body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<JsonText>,
-    /// The outcome of the step, such as `taken` (processed), `dropped` or `failed`.
+    /// The outcome: `taken` (processed), `dropped`, `late` (the call had ended), `completed`, `failed`, `undone` (the
+    /// script threw and the turn was rolled back), `killed` or `cancelled`. For an `attempt`, a description instead.
     pub outcome: String,
     /// Console output, dropped messages and errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The hash of the turn's effects, in hexadecimal.
+    /// The hash of the step's effects, in hexadecimal. A replay compares it to detect different behaviour.
     pub effects_hash: String,
 }
 
@@ -235,10 +238,10 @@ pub struct HistoryPage {
     pub next: Option<String>,
 }
 
-/// A message that a root instance sent to its outbox.
+/// A message in an outbox: the output that an instance without a parent publishes for clients to read.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OutboxMessage {
-    /// The position in the outbox, as `INCARNATION-NUMBER`. Use it to resume a stream.
+    /// The position in the outbox, such as `0-17`. Pass it as `after` or `Last-Event-ID` to resume reading.
     pub id: String,
     /// The time at which the message was sent, in Unix milliseconds.
     pub at_ms: u64,

@@ -61,10 +61,10 @@ pub struct BacklogView {
     pub discarding: u64,
     /// The number of messages in the mailboxes of the worker's instances.
     pub mailbox: u64,
-    /// The longest time for which one of the queues has been non-empty, in milliseconds.
+    /// The longest time for which the queue in any one shard has been non-empty, in milliseconds.
     pub age_ms: u64,
-    /// The length of the longest causal chain of messages behind the newest job of a queue. A growing value suggests a
-    /// message loop.
+    /// The number of messages, each caused by the previous one, that led to the newest queued job; the maximum over all
+    /// shards. A growing value suggests a message loop.
     pub chain_hops: u32,
     /// The worker that sent the newest queued message.
     pub sender: Option<String>,

@@ -12,8 +12,7 @@ pub struct Accepted {
     pub message: String,
     /// The trace id.
     pub trace: String,
-    /// The receiving instance as `NAME/KEY`, if already known. A message sent to a worker name is routed after it is
-    /// accepted.
+    /// The receiving instance as `NAME/KEY`. May be absent if a message to a worker name has not been routed yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
     /// The run id, if a run was started.
@@ -40,7 +39,7 @@ pub struct TerminationView {
     pub undos: usize,
     /// The number of children that the instance started, including ended ones.
     pub children: u64,
-    /// The number of children that are too old to be listed. Some of them may still be running.
+    /// The number of older children that were not checked for `running`. Some of them may still be running.
     #[serde(default)]
     pub earlier: u64,
     /// The children that are cancelled too because the instance awaited their results, as `NAME/KEY`.
@@ -54,11 +53,12 @@ pub struct TerminationView {
     pub unresolved: Vec<super::UnresolvedView>,
 }
 
-/// The outcome of a turn or run.
+/// The outcome of a run, or of a turn (the processing of one message).
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Outcome {
-    /// `waiting`, `completed`, `failed`, `killed`, `cancelled`, `dropped`, `kept` (left in the mailbox), `dead-letter`,
-    /// or another status.
+    /// The status: `waiting` (processed, and the run continues), `completed`, `failed`, `killed`, `cancelled`, `ended`
+    /// (a later run has started), `dropped`, `kept` (left in the mailbox), `late` (its call had ended), `dead-letter`,
+    /// `acknowledged` (by a service), `subscribed`, `unsubscribed` or `repeated`.
     pub status: String,
     /// The value passed to `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -76,7 +76,7 @@ pub struct Outcome {
 pub struct MessageView {
     /// The message's id.
     pub id: String,
-    /// `accepted`, `applied`, `dead-letter` or `unknown`.
+    /// The status: `accepted` (not processed yet), `applied`, `dead-letter` or `unknown`.
     pub status: String,
     /// The instance and step that processed the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -93,12 +93,12 @@ pub struct MessageView {
     pub reply: Option<JsonText>,
 }
 
-/// A message in a story.
+/// A message in a story, which is the tree of all messages that follow from one request.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StoryMessage {
     /// The message id.
     pub id: String,
-    /// The id of the message whose turn sent this one.
+    /// The id of the parent message, whose processing sent this message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// The sender.
@@ -115,10 +115,12 @@ pub struct StoryMessage {
     pub at_ms: u64,
     /// The shard that applied the message.
     pub shard: u32,
-    /// The current leader of that shard.
+    /// The name of the node that currently leads `shard`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// The outcome, such as `taken` (processed), `dropped`, `failed` or `dead-letter`.
+    /// The outcome: `taken` (processed), `dropped`, `late`, `completed`, `failed`, `undone` (rolled back), `killed`,
+    /// `cancelled`, `waiting`, `routed`, `emitted` (to an outbox), `waiting for a service`, `taken by a service`,
+    /// `dead-letter`, `not found` (the target of a kill), `subscribed`, `unsubscribed` or `repeated`.
     pub outcome: String,
 }
 

@@ -25,7 +25,7 @@ pub struct Problem {
     /// The rendered compiler diagnostics, if a script failed to compile.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub diagnostics: Vec<String>,
-    /// The value that the worker passed to `fail`, if that is why there is no reply.
+    /// The value that the worker passed to `fail`, if the client waited for a reply and the run failed instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
 }

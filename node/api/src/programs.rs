@@ -29,12 +29,11 @@ pub struct MigrateRequest {
     /// The safety checks to override.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accept: Vec<Accept>,
-    /// Explicit `OLD=NEW` mappings for cases that cannot be inferred from the scripts: lines of waits (`14=22`) or
-    /// state names (`page=account`).
+    /// Manual `OLD=NEW` mappings from the old script to the new one, if they cannot be inferred: the line at which
+    /// instances wait and the line at which they resume (`14=22`), or the names of a renamed state (`page=account`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub place: Vec<String>,
-    /// Whether to restart instances that cannot be migrated. They keep the last values of states with the same names.
-    /// Default: false.
+    /// Whether to restart instances that cannot be migrated, keeping states with unchanged names. Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub restart: bool,
 }
@@ -43,15 +42,15 @@ pub struct MigrateRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Accept {
-    /// A command was moved across a wait, so it runs twice or not at all
+    /// Migrate even if a step would run twice or be skipped, because it moved across the line where instances wait
     Order,
-    /// A state was removed from the script, so its value is dropped
+    /// Migrate even if a state's value would be dropped, because the new script no longer has that state
     Lost,
-    /// A state's initial value has different properties; instances keep their current value
+    /// Migrate even if a state has different properties in the new script; instances keep their current value
     Shape,
-    /// A retry may repeat a request under a new idempotency key
+    /// Migrate even if a retry may send a service request again under a new idempotency key
     Keys,
-    /// A new undo does not apply to runs that have passed its step
+    /// Migrate even if a step has gained an undo (compensation), which runs already past that step will not execute
     Undo,
 }
 
@@ -59,8 +58,8 @@ pub enum Accept {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SourceFile {
-    /// The file's `/`-separated path, relative to a root shared by all files in the request. Imports are resolved
-    /// against it, diagnostics show it, and its file name names the default export.
+    /// The file's `/`-separated path, relative to a root shared by all files in the request. It is used to resolve
+    /// imports and in diagnostics. A worker that is the file's default export is named after the file.
     pub name: String,
     /// The source code.
     pub source: String,
@@ -90,7 +89,7 @@ pub struct DeployResponse {
 /// The result of a rollback or its dry run.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RollbackResponse {
-    /// The worker in the restored program.
+    /// The worker as it is deployed after the rollback.
     pub served: DeployedWorkerView,
     /// The migration results for running instances, including children that the program does not export.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -114,9 +113,9 @@ pub struct MigratedView {
 /// A group of instances that wait at the same line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WaitView {
-    /// The location of the wait, as `FILE:LINE`.
+    /// The script line at which the instances wait, as `FILE:LINE`.
     pub at: String,
-    /// The text of that line.
+    /// The source text of the line in `at`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// The location at which the instances resume in the new program; absent if they cannot be migrated.
@@ -125,7 +124,7 @@ pub struct WaitView {
     /// The reason why the instances cannot be migrated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// The `accept` value that would force the migration.
+    /// The `accept` value that would force the migration: `order`, `lost`, `shape`, `keys` or `undo`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
     /// A suggested change to the script that would allow the migration.
@@ -135,7 +134,7 @@ pub struct WaitView {
     pub instances: u64,
     /// The keys of a few instances in the group.
     pub examples: Vec<String>,
-    /// The states of the first example before and after the migration, if they change.
+    /// The states of the first instance in `examples` before and after the migration; absent if they do not change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub states: Option<ChangedStates>,
 }
@@ -158,7 +157,7 @@ pub struct ReplacedView {
     pub file: String,
     /// The content hash of the replaced program, in lower-case hexadecimal.
     pub program: String,
-    /// The options that the old worker had and the new one lacks.
+    /// The options that the new worker no longer has: `key`, `daemon`, `schedule`, `subscribe`, `idle` or `retention`.
     pub lost: Vec<String>,
 }
 
@@ -200,9 +199,9 @@ pub struct ProgramView {
 pub struct WorkerView {
     /// The name to which messages are sent.
     pub name: String,
-    /// Whether the worker is a daemon.
+    /// Whether the worker is a daemon, that is, a long-lived worker declared with the `daemon` option.
     pub daemon: bool,
-    /// Whether messages are routed by a key function.
+    /// Whether the worker has the `key` option, a function that selects the instance for each message.
     pub keyed: bool,
     /// Whether this is a reactive function, which clients read instead of sending messages to it.
     #[serde(default)]

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 use super::JsonText;
 
-/// The result of a reactive function for one list of arguments.
+/// The result of a reactive function, which is recomputed whenever its inputs change, for one list of arguments.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReactiveView {
     /// The function's name.
@@ -27,7 +27,7 @@ pub struct ReactiveView {
 pub struct SourceView {
     /// The source, such as `Account/ann balance`, `Exposure/["ann"]` or `clock 1000`.
     pub source: String,
-    /// The source's step that produced the value, or the time for a clock. Absent until the first value arrives.
+    /// The source instance's step that produced the value, or a clock's time. Absent until the first value arrives.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
 }
@@ -36,7 +36,7 @@ pub struct SourceView {
 // Clients deserialize it as a `ReactiveView`, because serde cannot read raw JSON through `flatten`.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct ReactiveEvent {
-    /// The position in the stream, as `INCARNATION-NUMBER`. Use it to resume the stream.
+    /// The position in the stream, such as `0-17`. Pass it as `Last-Event-ID` to resume the stream.
     pub id: String,
     /// The time of the computation, in Unix milliseconds.
     pub at_ms: u64,

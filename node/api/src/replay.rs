@@ -36,8 +36,8 @@ pub struct PastPage {
     /// The value of `from` for the next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// The first step whose replay differs from history. With substituted scripts, this is where they change the
-    /// behaviour. With the recorded scripts it indicates a bug, and later states are unreliable.
+    /// The first step whose replay differs from history. If the request supplied scripts, they first behave differently
+    /// at this step. Otherwise it indicates a bug in Troupe, and later states are unreliable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_difference: Option<u64>,
 }
@@ -49,7 +49,7 @@ pub struct MomentRequest {
     /// The instances, as `NAME/KEY`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub instances: Vec<String>,
-    /// A message id. Adds every instance that processed a message of its story.
+    /// A message id. Adds every instance that processed a message caused by the same request (the message's story).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
     /// The point in time: a step of the first instance (`41`, or `-3` from the end), a time in Unix milliseconds
@@ -70,7 +70,7 @@ pub struct MomentView {
 pub struct InstanceAtView {
     /// The instance, as `NAME/KEY`.
     pub instance: String,
-    /// The last step up to that time, with the resulting state. Absent if the instance started later.
+    /// The instance's last step up to the requested time, with the resulting state. Absent if it started later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<PastStep>,
 }
@@ -88,8 +88,7 @@ pub struct VerificationView {
     /// The first step whose replay differs from history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_difference: Option<u64>,
-    /// Whether the replayed state equals the current state. Absent if the instance advanced during the replay or has no
-    /// state.
+    /// Whether the replayed state equals the current one. Absent if the instance has no state or advanced meanwhile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_present: Option<bool>,
 }
@@ -101,7 +100,7 @@ pub struct RecordRequest {
     /// The instances, as `NAME/KEY`. Their children are recorded too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub instances: Vec<String>,
-    /// A message id. Records every instance that processed a message of its story.
+    /// A message id. Records every instance that processed a message caused by the same request (the message's story).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
     /// The start: a step (`41`, or `-3` from the end), a time in Unix milliseconds (`@1700000000000`) or a message id.
@@ -131,7 +130,7 @@ pub struct StepView {
     pub turn: Option<TurnView>,
 }
 
-/// The execution trace of a turn.
+/// The execution trace of a turn: what the script did to process one input.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct TurnView {
     /// The line at which the run was waiting before the turn.
@@ -163,7 +162,7 @@ pub struct CommandView {
 /// A message sent by a turn.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SentView {
-    /// `send`, `call`, `reply`, `spawn` or `kill`.
+    /// The kind of message: `send`, `call`, `reply`, `spawn` or `kill`.
     pub kind: String,
     /// The recipient: `outbox`, `NAME/KEY`, or a worker or service name.
     pub to: String,
@@ -201,14 +200,14 @@ pub struct ForkRequest {
     pub answers: BTreeMap<String, JsonText>,
     /// The duration of the simulation, in milliseconds of virtual time; capped at 30 days.
     pub for_ms: u64,
-    /// Whether to replay the external inputs that arrived after the fork point. Default: false; implied by `without`
-    /// and `replace`.
+    /// Whether the fork also receives the external inputs that really arrived after the fork point. Default: false;
+    /// implied by `without` and `replace`.
     #[serde(default)]
     pub live: bool,
-    /// The later steps whose inputs are omitted.
+    /// The numbers of steps after the fork point whose messages the fork does not receive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<u64>,
-    /// Replacement messages for later steps, by step number.
+    /// The messages that the fork receives instead of the real ones, by the number of a step after the fork point.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub replace: BTreeMap<u64, JsonText>,
 }
@@ -243,7 +242,7 @@ pub struct ForkMessageView {
     pub from: String,
     /// The recipient.
     pub to: String,
-    /// `send`, `call` or `reply`.
+    /// The kind of message: `send`, `call` or `reply`.
     pub kind: String,
     /// The message body.
     pub message: JsonText,
@@ -316,7 +315,7 @@ pub struct QueryPage {
     /// The number of instances for which an expression threw an error.
     #[serde(default)]
     pub threw: u64,
-    /// The first such instance and its error.
+    /// The address and error message of the first instance counted in `threw`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threw_first: Option<String>,
     /// The number of instances skipped because their history at `at_ms` is no longer retained.

@@ -10,7 +10,7 @@ pub struct SchedulePage {
     pub schedules: Vec<ScheduleView>,
 }
 
-/// The schedule of a worker. Times are in UTC, in the format of the keys of scheduled runs.
+/// The schedule of a worker. Times are in UTC, such as `2027-02-01T06:00:00Z`; each is also the key of its run.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ScheduleView {
     /// The worker's name.
@@ -25,7 +25,7 @@ pub struct ScheduleView {
     /// The most recent scheduled time, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<String>,
-    /// The status of the run for `last`; absent if there is no such run.
+    /// The status of the run for `last`, with the values of `InstanceView.status`; absent if there is no such run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_status: Option<String>,
     /// The still-active earlier run that caused `last` to be skipped, as `NAME/KEY`.
@@ -45,7 +45,7 @@ pub struct MissedView {
     pub last: String,
     /// The number of missed times; at most 10,000 are counted per outage.
     pub count: u64,
-    /// `unavailable`, `overlap` or `paused`.
+    /// Why no run started: `unavailable` (no leader), `overlap` (an earlier run was still active) or `paused`.
     pub reason: String,
 }
 

@@ -20,6 +20,6 @@ pub struct ServiceView {
     /// Whether the subject has a subscriber; absent if the bus cannot report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub served: Option<bool>,
-    /// A summary of the subscribers, such as `nobody`, `2`, `group prices` or `unknown`.
+    /// The subscribers: `nobody`, `unknown`, or a count and the NATS queue groups, such as `2, group prices`.
     pub listening: String,
 }

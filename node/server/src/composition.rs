@@ -40,8 +40,7 @@ use crate::telemetry::OtlpSink;
 
 /// The time limit for transferring leadership at shutdown.
 const LEAVE_DEADLINE: Duration = Duration::from_secs(8);
-/// The smallest maximum payload that the bus must support. Log entries, channel batches and chunks are not split
-/// further.
+/// The smallest payload limit that a bus may have. Nodes send messages of up to this size and cannot split them.
 pub const BUS_BYTES_MIN: usize = 1 << 20;
 /// The number of threads that apply entries. Each group is pinned to one.
 const APPLY_THREADS: usize = 2;
@@ -59,7 +58,7 @@ pub struct Node {
     quotas: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
     leaving: watch::Sender<bool>,
-    // Held for the node's lifetime: two nodes in one directory would corrupt the log.
+    // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
     _lock: File,
 }
 
@@ -116,7 +115,7 @@ impl Node {
         let bus_gateway = serve_bus(&gateway).await?;
         let subscriptions = serve_subscriptions(&gateway, &egress, statuses);
         let components = Components::new(&gateway);
-        // Cannot fail, because this is the only `set`.
+        // Cannot fail, because nothing else sets this `OnceLock`.
         let _ = served.set(components.clone());
         Ok(Node {
             quotas: balance_quotas(&components.administration),
@@ -167,7 +166,6 @@ impl Node {
     }
 }
 
-/// Adds a suggested fix to an error from binding the HTTP address.
 fn bind_error(http: &str, error: std::io::Error) -> anyhow::Error {
     let context = match error.kind() {
         ErrorKind::AddrInUse => {
@@ -182,7 +180,7 @@ fn bind_error(http: &str, error: std::io::Error) -> anyhow::Error {
     anyhow::Error::new(error).context(context)
 }
 
-/// Loads the access rules. Without them, a non-loopback address requires `open`.
+/// Loads the access rules. Without rules, fails if the address is not loopback and the `open` setting is off.
 fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access>>> {
     if let Some(directory) = &config.secrets {
         return Access::open(directory).map(Some);

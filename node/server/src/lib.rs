@@ -1,6 +1,6 @@
 //! The Troupe server: gateway, HTTP API, access control, telemetry and settings.
 //!
-//! This crate connects adapters to their ports, so the crates below it do not know which bus or store they use.
+//! This crate selects the concrete bus and store, so the crates that it depends on use only their traits.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;

@@ -23,7 +23,6 @@ use crate::data_directory::{LOCK, SUBDIRECTORIES, lock, subdirectory};
 
 /// The marker file of an unfinished restore.
 const MARK: &str = "restoring";
-/// The size of the read buffer.
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// Opens a backup file.

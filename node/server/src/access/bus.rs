@@ -51,7 +51,7 @@ impl Rules {
         users.collect()
     }
 
-    /// Returns the external subjects that workers of any namespace may use; all subjects if no namespace has a table.
+    /// Returns the non-Troupe subjects that any workers may use; all subjects without `[namespace.NAME]` tables.
     fn external_subjects(&self) -> BTreeSet<String> {
         let mut tables = self.policies().peekable();
         if tables.peek().is_none() {

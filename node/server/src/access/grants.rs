@@ -1,11 +1,11 @@
-//! The permissions that routes require and that `may` entries grant.
+//! The permissions that routes require, and that a client's `may` list in `access.toml` grants.
 //!
-//! A permission for one worker never covers namespace-wide resources, such as instance lists and stories.
+//! A permission for one worker never covers namespace-wide resources, such as instance lists and message traces.
 
 /// The permission that a route requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
-    /// None: health probes, the OpenAPI document and callbacks.
+    /// No permission or authentication, as for health probes, the OpenAPI document and callbacks.
     Nothing,
     /// Any authenticated client.
     Authenticated,
@@ -69,7 +69,7 @@ impl std::fmt::Display for AccessRequest<'_> {
     }
 }
 
-/// An entry of `may`.
+/// One permission from a client's `may` list in `access.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Grant {
     Admin,
@@ -150,7 +150,7 @@ impl Grant {
                 let is_here = namespace == "*" || namespace == wanted.namespace;
                 let is_named = name.is_none()
                     || name.as_deref() == wanted.name
-                    // The path has only the id. The handler checks again once it knows the receiver.
+                    // The path has only a message id. The handler checks again once it knows the receiving worker.
                     || wanted.need == Permission::Outcome && wanted.name.is_none();
                 is_here && is_named && verb.covers(wanted.need)
             }

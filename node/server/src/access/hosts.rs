@@ -19,7 +19,6 @@ pub struct BadHost {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Host {
-    /// Any host on any port.
     Any,
     /// Exactly this host, in lower case.
     Exactly(String),
@@ -134,7 +133,7 @@ fn rule(pattern: &str) -> Result<Rule, BadHost> {
         Some(rest) => (true, rest),
         None => (false, pattern),
     };
-    // Parsing drops the default port, so `:80` is restored below.
+    // `Url::parse` drops the default port, so an explicit `:80` is restored below.
     let url = Url::parse(&format!("http://{rest}")).map_err(|_| bad())?;
     let is_bare = url.path() == "/" && url.query().is_none() && url.username().is_empty();
     let host = url.host_str().unwrap_or("");

@@ -130,7 +130,6 @@ impl Access {
     }
 }
 
-/// Reloads the file whenever it changes.
 async fn watch_file(access: Weak<Access>, text: String) {
     let mut known = Ok(text);
     loop {
@@ -138,8 +137,7 @@ async fn watch_file(access: Weak<Access>, text: String) {
         let Some(access) = access.upgrade() else {
             return;
         };
-        // An unreadable file is reported like an invalid one, because it may contain a revocation that is not in
-        // effect.
+        // Report an unreadable file like an invalid one: it may contain a revocation that has not taken effect.
         let text = text_file::read(&access.path).map_err(|error| error.to_string());
         if text != known {
             access.replace(&text);

@@ -12,10 +12,10 @@ use transport::{Namespace, Pattern, Subject};
 use super::hosts::AllowList;
 use super::one_or_more::OneOrMore;
 
-/// The prefix of a JetStream stream in `bus`.
+/// The prefix that marks an entry of the `bus` list as a JetStream stream instead of a subject.
 const STREAM: &str = "jetstream:";
 
-/// The TOML form of a table.
+/// A `[namespace.NAME]` table as written in `access.toml`, before validation.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Table {
@@ -41,7 +41,6 @@ pub struct NamespacePolicy {
 }
 
 impl Table {
-    /// Validates the table.
     pub(super) fn read(self, namespace: &str) -> anyhow::Result<NamespacePolicy> {
         let section = || format!("[namespace.{namespace}]");
         Namespace::new(namespace).with_context(section)?;
@@ -88,7 +87,7 @@ impl NamespacePolicy {
         self.subjects.iter().any(|pattern| pattern.matches(subject))
     }
 
-    /// Returns whether workers may subscribe to a pattern, which an allowed pattern must fully cover.
+    /// Returns whether workers may subscribe to `wanted`. One allowed pattern must match every subject that it matches.
     #[must_use]
     pub fn may_subscribe(&self, wanted: &str) -> bool {
         self.subjects

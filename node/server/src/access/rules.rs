@@ -19,7 +19,7 @@ use super::tokens::{self, Hash};
 pub struct Rules {
     /// The known clients.
     pub clients: Vec<Client>,
-    /// The policy of each namespace. If empty, the node's settings apply.
+    /// The policy of each `[namespace.NAME]` table. If there is none, the node's `http_allow` setting applies.
     namespaces: BTreeMap<String, NamespacePolicy>,
     /// The empty policy, for namespaces without a table.
     deny_all: NamespacePolicy,
@@ -117,14 +117,13 @@ impl Rules {
         })
     }
 
-    /// Returns the policy of a namespace; `None` if no namespace has a table, in which case the node's settings apply.
+    /// Returns the policy of a namespace; `None` without any `[namespace.NAME]` table, so that node settings apply.
     #[must_use]
     pub fn policy(&self, namespace: &str) -> Option<&NamespacePolicy> {
         let own = self.namespaces.get(namespace);
         own.or_else(|| (!self.namespaces.is_empty()).then_some(&self.deny_all))
     }
 
-    /// Returns the policies of all namespaces that have a table.
     pub(super) fn policies(&self) -> impl Iterator<Item = &NamespacePolicy> {
         self.namespaces.values()
     }

@@ -19,7 +19,7 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// Reads a PEM file and removes byte-order marks. Comments between its sections may be in any encoding.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let bytes = std::fs::read(path)?;
-    // A bundle that was joined from several files has a mark before each section, which would hide that section.
+    // Concatenated files may have a byte-order mark before each section, and the PEM parser would skip that section.
     let text = vm::data::decode_text(&bytes).map(|text| text.replace('\u{feff}', ""));
     Ok(text.map_or(bytes, String::into_bytes))
 }

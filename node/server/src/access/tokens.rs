@@ -6,7 +6,6 @@
 use anyhow::{anyhow, ensure};
 use cluster_raft::ports::{Entropy, SystemEntropy};
 
-/// The prefix of a token.
 const PREFIX: &str = "troupe_";
 /// The prefix of a hash in `access.toml`.
 const HASHED: &str = "blake3:";

@@ -1,4 +1,4 @@
-//! Starts, resumes and releases cluster backups. `cluster_raft::backup` makes the consistent cut and the file.
+//! Starts, resumes and releases cluster backups. `cluster_raft::backup` captures the state and encodes the file.
 
 use cluster::codes;
 use cluster::outcome::Rejection;
@@ -11,10 +11,10 @@ use crate::gateway::GatewayError;
 const RETRY_AFTER_MS: u64 = 1_000;
 
 impl Administration {
-    /// Makes a consistent cut of all shards and returns a reader for the backup file.
+    /// Captures a consistent state (a cut) of all shards and returns a reader for the backup file.
     ///
     /// # Errors
-    /// `E-backup-failed` if a shard has no leader or the cluster kept changing during the cut.
+    /// `E-backup-failed` if a shard has no leader or the cluster kept changing during the capture.
     pub async fn backup(&self) -> Result<Backup, GatewayError> {
         let started = self
             .gateway

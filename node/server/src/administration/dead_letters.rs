@@ -24,15 +24,15 @@ pub type DeadLetterId = (ShardId, u64);
 /// A bulk action on dead letters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeadLetterAction {
-    /// Resend them.
+    /// Resends the selected dead letters.
     Retry,
-    /// Delete them.
+    /// Deletes the selected dead letters.
     Discard,
 }
 
 impl Administration {
-    /// Returns the next dead letters of a namespace, ordered by shard and number. Each shard is read from number
-    /// `from`.
+    /// Returns up to `limit` matching dead letters that follow `after`, ordered by shard and number. Shards after the
+    /// one in `after` are read from number `from`.
     pub async fn dead_letters(
         &self,
         namespace: &Namespace,
@@ -79,7 +79,7 @@ impl Administration {
         filter: &DeadLetterFilter,
         action: DeadLetterAction,
     ) -> Result<u64, GatewayError> {
-        // Collect all ids first: a retry that fails again gets a higher number and would be listed too.
+        // Collect all ids first. A retry that fails becomes a new dead letter, which a later page would include.
         let mut names: Vec<DeadLetterId> = Vec::new();
         loop {
             let after = names.last().copied();
@@ -125,7 +125,7 @@ impl Administration {
             };
             match settled {
                 Ok(()) => count += 1,
-                // A concurrent request already handled it.
+                // A concurrent request already retried or discarded this dead letter.
                 Err(GatewayError::Refused(refusal))
                     if refusal.code == codes::UNKNOWN_DEAD_LETTER => {}
                 Err(error) => return Err(error),

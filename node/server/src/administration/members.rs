@@ -1,8 +1,7 @@
-//! Cluster administration: drains and removes members, transfers leadership, rebalances shards and raises the semantics
-//! version.
+//! Drains and removes members, transfers leadership, rebalances shards and raises the semantics version.
 //!
-//! These operations only record the request in the system group; `cluster_raft::placement` performs the moves. A member
-//! that is running or holds a replica is never removed.
+//! These operations only record the request in the system group (the raft group for cluster metadata);
+//! `cluster_raft::placement` performs the moves. A member that is running or holds a replica is never removed.
 
 use cluster::codes;
 use cluster::outcome::Rejection;

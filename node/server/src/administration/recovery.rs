@@ -1,7 +1,6 @@
 //! Recovers a shard or the system group from a single replica after a permanent loss of quorum.
 //!
-//! A healthy group that has a quorum is never recovered, and the possible data loss is reported before anything
-//! changes.
+//! A healthy group with a quorum is never recovered, and possible data loss is reported before anything changes.
 
 use cluster::codes;
 use cluster::outcome::Rejection;
@@ -17,7 +16,7 @@ use crate::gateway::GatewayError;
 pub struct Recovery {
     /// The shard.
     pub shard: ShardId,
-    /// The current incarnation.
+    /// The shard's current incarnation, a number that each recovery increases.
     pub incarnation: Incarnation,
     /// The surviving replica.
     pub from: ReplicaStatus,

@@ -141,7 +141,7 @@ impl Administration {
         })
     }
 
-    /// Returns whether a run exists. An unreadable shard counts as no, so that it does not block the other runs.
+    /// Returns whether a run exists. Returns false if its shard is unreadable, so that the other runs still start.
     async fn run_exists(&self, run: &Address) -> bool {
         let found = self.gateway.instance(run, Consistency::Linearisable).await;
         found.is_ok_and(|found| found.is_some())
@@ -226,8 +226,8 @@ impl Administration {
         })
     }
 
-    /// Returns the active run of a time before `time_ms`. Nodes of an earlier release do not support this query, which
-    /// yields `None`.
+    /// Returns the still-active run that was scheduled before `time_ms`. Also returns `None` if the query fails, as it
+    /// does on nodes of an earlier release.
     async fn active_run_before(
         &self,
         home: ShardId,

@@ -1,6 +1,6 @@
 //! Node settings. Flags override `TROUPE_…` variables, which override the TOML file.
 //!
-//! Turn limits affect script results, so they take effect through each shard's log.
+//! Turn limits (such as sends per turn) affect script results, so each shard commits them to its log before use.
 
 mod normalize;
 
@@ -17,7 +17,7 @@ use crate::secrets;
 use crate::telemetry::LogFormat;
 pub use normalize::expand_home;
 
-/// The upper bound of `message_kib_max`, which equals the shards' limit.
+/// The highest allowed value of `message_kib_max`. Shards reject larger messages.
 pub const MESSAGE_KIB_MAX: u64 = 8 << 10;
 
 /// The value of `bus` for a single node without NATS.
@@ -79,8 +79,8 @@ pub struct Config {
     pub store_cache_mib: u64,
     /// The memory for decoded instances across all shards of the node, in MiB. Others are loaded from disk on demand.
     pub worker_memory_mib: u64,
-    /// The total history retained on the node, in MiB. Above it, the oldest steps are pruned early. 0 leaves pruning to
-    /// `retention`.
+    /// The limit on history stored on the node, in MiB. Above it, the oldest steps are pruned before their `retention`
+    /// period ends. 0 disables the limit.
     pub history_mib: u64,
     /// The hosts that workers may send HTTP requests to: `api.example.com`, `api.example.com:8443`, `*.example.com`, or
     /// `*` for all. Default: none.
@@ -97,8 +97,8 @@ pub struct Config {
     pub requests_waiting_max: u32,
     /// The total bandwidth for sending snapshots, in MiB per second.
     pub snapshot_mib_per_second: u64,
-    /// Overrides of the turn limits, such as `turn_sends = 20000`. Each shard adopts the limits of its leader, so use
-    /// the same values on all nodes.
+    /// Overrides of the limits on one turn (the processing of one input), such as `turn_sends = 20000`. Each shard
+    /// adopts the limits of its leader, so use the same values on all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<BTreeMap<String, u64>>,
     /// Whether to recover the system group from this node at startup. Cannot be set in a file.

@@ -1,5 +1,4 @@
-//! Migrates running instances to a new program: builds a plan for each old program, then applies the plans shard by
-//! shard.
+//! Migrates running instances to a new program: builds a plan for each old program and applies it in each shard.
 //!
 //! An instance moves only if a plan allows it. Repeating an interrupted migration completes it. `vm::migration` decides
 //! where each run resumes.
@@ -30,7 +29,7 @@ use crate::telemetry::{operation, traced};
 pub struct MigrationOptions {
     /// The overridden safety checks.
     pub accepted: AcceptedRisks,
-    /// Explicit mappings from old waits and states to new ones.
+    /// Manual mappings from wait locations and state names in the old script to those in the new one.
     pub pairs: Vec<ManualPair>,
     /// Whether to restart instances that cannot be migrated.
     pub restart: bool,
@@ -52,7 +51,7 @@ pub struct Migration {
 /// A group of instances that wait at the same line.
 #[derive(Clone, Debug)]
 pub struct WaitGroup {
-    /// The predicted result of migrating them.
+    /// The predicted result of migrating these instances.
     pub preview: MigrationPreview,
     /// The text of the line at which they wait.
     pub text: String,
@@ -63,7 +62,6 @@ pub struct WaitGroup {
 /// The number of running instances by program.
 type Counts = BTreeMap<ProgramId, u64>;
 
-/// An old program and the plan for migrating from it.
 struct MigrationPath {
     old: Arc<Program>,
     plan: Plan,
@@ -73,7 +71,6 @@ type MigrationPaths = BTreeMap<ProgramId, MigrationPath>;
 
 /// The number of shards read or migrated concurrently. More would take CPU from client requests.
 const SHARDS: usize = 2;
-/// The number of concurrent restarts.
 const RESTARTS: usize = 16;
 
 /// The result of scanning the running instances of a worker.
@@ -129,8 +126,8 @@ impl Deployment {
         dry_run: bool,
     ) -> Result<Vec<Migration>, GatewayError> {
         if !dry_run {
-            // A queued start has done nothing yet, so it can always move. Children that spawn children would otherwise
-            // keep the old program alive for ever.
+            // Move queued starts to the new program too, which is safe because they have run no code. Otherwise,
+            // children that keep spawning children would keep the old program in use forever.
             self.administration
                 .redirect_starts(names, ProgramId(new.hash().0))
                 .await?;
@@ -250,7 +247,7 @@ impl Deployment {
                 plans: plans.to_vec(),
                 after,
             });
-            // The shard's leader sizes and paces slices.
+            // Mark the command as background work, which the shard's leader splits into slices and paces.
             let command = match self.gateway.supports(vm::semantics::schedules_fairly) {
                 true => command.sliced(),
                 false => command,
@@ -310,20 +307,20 @@ impl Deployment {
     }
 }
 
-/// Returns whether `old` is a version of the same script as `new`, that is, whether they export a common worker.
-/// Unrelated scripts may have unexported children with the same name.
+/// Returns whether `old` and `new` export a common worker, and so are versions of one script. Child workers do not
+/// count, because unrelated scripts may use the same names for them.
 fn is_earlier(old: &Program, new: &Program) -> bool {
     let mut served = new.workers().filter(|worker| worker.exported);
     served.any(|worker| old.worker(&worker.name).is_some_and(|old| old.exported))
 }
 
-/// Rejects a mapping whose old side exists in none of the old programs.
+/// Fails if a manual `OLD=NEW` mapping names a wait or state that none of the old programs has.
 fn check_pairs(
     olds: &[(ProgramId, Arc<Program>)],
     worker: &str,
     pairs: &[ManualPair],
 ) -> Result<(), GatewayError> {
-    // A mapping for one worker is also passed for the script's other workers.
+    // The same mappings are passed for every worker of the script, so a match in any worker counts.
     let has =
         |old: &Program, pair: &ManualPair| old.workers().any(|any| pair.is_in(old, &any.name));
     let is_unknown = |pair: &&ManualPair| !olds.iter().any(|(_, old)| has(old, pair));
@@ -346,7 +343,6 @@ fn plan(
     plan.map_err(|error: PlanError| GatewayError::BadRequest(error.to_string()))
 }
 
-/// Adds the source line and a suggested remedy to a preview.
 fn with_remedy(preview: MigrationPreview, paths: &MigrationPaths, new: &Program) -> WaitGroup {
     let path = paths.get(&preview.program);
     let remedy = path

@@ -61,7 +61,7 @@ struct Counted {
 }
 
 impl Deployment {
-    /// Returns the currently deployed workers that activating `names` would replace.
+    /// Returns the currently deployed workers that deploying `names` would replace with a different program.
     pub(super) async fn replaced(
         &self,
         namespace: &Namespace,

@@ -23,12 +23,11 @@ pub struct GatewayLimits {
     pub message_bytes_max: usize,
 }
 
-/// How long a request waits for a permit.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The suggested retry delay: the smallest that `Retry-EngineState` can express.
+/// The suggested retry delay: the smallest that `Retry-After` can express.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// The permits for in-flight requests.
+/// Limits concurrency with one semaphore permit for each in-flight request.
 pub(super) struct Admission {
     free: Semaphore,
     waiting: AtomicUsize,
@@ -72,7 +71,7 @@ impl Admission {
     }
 }
 
-/// Counts a queued request until it is dropped, which also covers client disconnects.
+/// Counts a request as queued until dropped, so that the count stays correct if the client disconnects.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {

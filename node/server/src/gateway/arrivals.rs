@@ -1,7 +1,7 @@
-//! Waits for messages in transit from a worker's home shard to an instance's shard.
+//! Waits for messages in transit from a worker's home shard (the shard that routes its name) to an instance's shard.
 //!
 //! A client is acknowledged when its message commits in the home shard, so it may read the instance before the message
-//! has created it. A request that finds no instance therefore waits for the channel to catch up, and tries again.
+//! has created it. A request that finds no instance therefore waits for messages in transit and tries again.
 
 use std::time::Duration;
 
@@ -41,8 +41,7 @@ impl Gateway {
             .await
     }
 
-    /// Returns whether a request failed with an unknown instance and should be retried now that in-transit messages
-    /// have arrived.
+    /// If `result` is an unknown-instance error, waits for messages in transit and returns whether to retry.
     pub(super) async fn arrived_since<T>(
         &self,
         result: &Result<T, GatewayError>,
@@ -52,8 +51,8 @@ impl Gateway {
         unknown && matches!(self.await_arrivals(to).await, Ok(true))
     }
 
-    /// Waits until the instance's shard has received everything that the worker's home shard has sent to it so far.
-    /// Returns false on timeout or if nothing was ever sent.
+    /// Waits until the instance's shard has received all messages that the shard routing the worker's name has sent it
+    /// so far. Returns false on timeout, if both are the same shard, or if nothing was ever sent.
     pub(crate) async fn await_arrivals(&self, address: &Address) -> Result<bool, GatewayError> {
         let (home, shard) = (
             self.shard_of(&address.without_key())?,

@@ -1,5 +1,4 @@
-//! Accepts messages from NATS clients on `troupe.C.NS.worker.NAME` and `…worker.NAME.KEY`, and responds after the
-//! commit.
+//! Accepts messages from NATS clients on `troupe.CLUSTER.NAMESPACE.worker.NAME[.KEY]`, and responds after the commit.
 //!
 //! All nodes subscribe in one queue group, so exactly one gateway handles each request.
 
@@ -16,8 +15,7 @@ use super::{Delivery, Gateway, GatewayError, SendCall, Wait};
 /// The header with which a client waits for the worker's reply instead of the commit.
 const WAIT: &str = "Troupe-Wait";
 
-/// The response header with an HTTP-style status: 200 for the worker's reply, 202 for an accepted message, otherwise an
-/// error.
+/// The response header with an HTTP status: 200 for the worker's reply, 202 for an accepted message, or an error.
 const STATUS: &str = "Troupe-Status";
 
 /// The queue group shared by all gateways of a cluster.
@@ -60,7 +58,7 @@ async fn response(gateway: &Gateway, message: &BusMessage) {
         let mut headers = Headers::new();
         let result = headers.set(STATUS, status.to_string());
         result.expect("a number is a valid header value");
-        // A client that gets no response retries with the same idempotency key.
+        // Ignore a failure: a client that gets no response can retry with the same idempotency key.
         let _ = gateway.bus.respond(message, headers, payload).await;
     }
 }

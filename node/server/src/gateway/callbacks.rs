@@ -1,7 +1,6 @@
-//! Accepts the asynchronous replies that external servers post to `/v1/answers/…`.
+//! Accepts the asynchronous replies (webhooks) that external servers post to `/v1/answers/…`.
 //!
-//! Success is reported only after the reply is committed. The first reply wins; only an identical one is accepted
-//! again.
+//! Success is reported only after the reply is committed. After the first reply, only identical repeats succeed.
 
 use cluster::Outcome;
 use cluster::command::Command;

@@ -82,7 +82,7 @@ pub enum GatewayError {
     /// The node has not joined a running cluster yet.
     #[error("this node is not ready: the cluster has not formed, or the node has not joined it")]
     NotReady,
-    /// The node is starting. Holds what it is waiting for.
+    /// The node is starting. The string describes what startup is waiting for.
     #[error("this node is not ready: {0}")]
     Starting(String),
     /// No leader handled the request in time.
@@ -250,7 +250,6 @@ impl GatewayError {
 
 const UNKNOWN_WORKER_HINT: &str = "deploy a worker with `troupe deploy FILE`; list the deployed workers with `troupe list --deployed`";
 
-/// Returns the hint for a shard's rejection code.
 fn refused_hint(code: &str) -> Option<&'static str> {
     Some(match code {
         codes::UNKNOWN_WORKER => UNKNOWN_WORKER_HINT,

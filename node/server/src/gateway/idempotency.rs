@@ -1,8 +1,7 @@
-//! Computes the request digest that a shard stores with an idempotency key, to detect reuse of the key for a different
-//! request.
+//! Computes the request digest that a shard stores with an idempotency key, to detect reuse for a different request.
 //!
-//! From semantics version 2, the order of JSON properties does not affect the digest. Requests from before that upgrade
-//! are still recognised by their original order.
+//! From semantics version 2, JSON properties are sorted before hashing. A retry of a request from before that upgrade
+//! is still recognised, because the gateway also tries the digest of the unsorted properties.
 
 use cluster::codes;
 use cluster::command::Idempotency;
@@ -15,14 +14,13 @@ use super::{Admitted, Delivery, Gateway, GatewayError};
 /// The order in which object properties are hashed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PropertyOrder {
-    /// As they were sent.
+    /// The order in which the client sent them.
     Sent,
     /// Sorted by name, at every depth.
     Sorted,
 }
 
 impl PropertyOrder {
-    /// Returns the opposite order.
     pub(super) fn other(self) -> PropertyOrder {
         match self {
             PropertyOrder::Sent => PropertyOrder::Sorted,
@@ -41,8 +39,8 @@ impl Gateway {
     }
 }
 
-/// Returns whether a request was rejected for reusing its key. The caller then retries with the other property order,
-/// because the original request may have been hashed on the other side of an upgrade.
+/// Returns whether a request was rejected for reusing an idempotency key. The caller then retries with the other
+/// property order, because an upgrade may have changed the order since the original request was hashed.
 pub(super) fn is_reused(result: &Result<Admitted, GatewayError>) -> bool {
     matches!(result, Err(GatewayError::Refused(refusal)) if refusal.code == codes::KEY_REUSED)
 }

@@ -1,4 +1,4 @@
-//! Waits for shard events: the turn of a message, the end of a run, or new output.
+//! Waits for shard events: a message was processed, a run ended, or an instance produced output.
 //!
 //! Events alone are not enough: a listener can lag, some changes (such as dead letters) publish no event, and the node
 //! may hold no replica. The listener therefore also prompts its caller to poll the state, with exponential backoff.
@@ -41,7 +41,7 @@ pub struct Listener {
 }
 
 impl Gateway {
-    /// Subscribes to future events. Earlier ones are reflected in the shard's state.
+    /// Subscribes to a shard's future events. To learn of earlier events, read the shard's state afterwards.
     pub(crate) fn listen(&self, shard: ShardId, topic: Topic) -> Listener {
         let events = self.groups.listen(shard, topic.clone());
         Listener::new(shard, topic, events)
@@ -68,7 +68,6 @@ impl Listener {
         }
     }
 
-    /// Returns whether this listens to the given shard and topic.
     pub(super) fn is_of(&self, shard: ShardId, topic: &Topic) -> bool {
         self.shard == shard && self.topic == *topic
     }
@@ -84,7 +83,7 @@ impl Listener {
 
     /// Returns an event that has already arrived, if any.
     pub(super) fn try_next(&mut self) -> Option<ShardEvent> {
-        // Missed events are reflected in the state, which the caller reads next.
+        // Ignore the error for missed events, because the caller reads the shard's state next.
         self.events.as_mut()?.try_next().ok()
     }
 

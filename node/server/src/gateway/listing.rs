@@ -1,6 +1,6 @@
 //! Lists instances by status or label and counts them, using the shards' indexes.
 //!
-//! A status without an index, or a cluster on an earlier release, falls back to a scan.
+//! Listing scans all instances if the status has no index or the cluster still runs an earlier release.
 
 use std::collections::BTreeMap;
 

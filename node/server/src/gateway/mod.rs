@@ -1,7 +1,7 @@
 //! The gateway, through which client requests from HTTP and the bus enter the cluster.
 //!
-//! It stamps a request, finds its shard and proposes it to the leader. Retries until the deadline reuse the request's
-//! sequence number, so nothing is applied twice.
+//! It gives each request an id and a timestamp, and proposes it to the leader of its shard. Retries until the deadline
+//! reuse the request's sequence number, so nothing is applied twice.
 
 mod admission;
 mod arrivals;
@@ -62,7 +62,7 @@ pub use requests::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait};
 /// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);
 
-/// The key of the one instance of a worker without `key`.
+/// The key of the single instance of a daemon that has no `key` option.
 const DEFAULT_KEY: &str = "default";
 
 /// The gateway of a node.
@@ -80,7 +80,7 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    /// Creates a gateway. `of_turns` are the VM limits of the node's turns.
+    /// Creates a gateway. `of_turns` are the limits under which this node runs scripts.
     #[must_use]
     pub fn new(
         groups: Groups,

@@ -16,11 +16,10 @@ use super::queries::{self, Serving};
 use super::{Consistency, DEFAULT_KEY, Gateway, GatewayError};
 
 impl Gateway {
-    /// Returns the active program of a worker. External services are not workers; clients reach them on the bus
-    /// directly.
+    /// Returns the active program of a worker. Fails for an external service, which clients must call on the bus.
     ///
     /// # Errors
-    /// `E-unknown-worker`, or if the name's home shard cannot be read.
+    /// `E-unknown-worker`, or if the shard that routes the worker's name cannot be read.
     pub async fn require_worker(&self, to: &Address) -> Result<ProgramId, GatewayError> {
         let serving = self.serving(to).await?;
         serving.ok_or_else(|| self.unknown_worker(to))
@@ -53,14 +52,14 @@ impl Gateway {
         if let Some(active) = self.system().names.get(&name) {
             return Ok(Some(active.program));
         }
-        // This node's system state may lag behind the latest deploy; the home shard does not.
+        // This node's copy of the system state may miss the latest deploy, so ask the shard that routes the name.
         let bare = to.without_key();
         let home = self.shard_of(&bare)?;
         self.query_shard(home, Serving(bare), Consistency::Linearisable)
             .await
     }
 
-    /// Returns a decoded program, from the cache or from the home shard of `of`.
+    /// Returns a decoded program, from the cache or from the shard that routes the worker name in `of`.
     ///
     /// # Errors
     /// If the shard cannot be read or does not have the program.
@@ -86,9 +85,9 @@ impl Gateway {
         program.ok_or_else(|| unreadable(format!("it is not installed in shard {shard}")))
     }
 
-    /// Resolves the target of a start without a key: the default instance of an unkeyed daemon, or the instance that
-    /// the `key` function derives from the first message. The start must go to that instance's shard, which alone knows
-    /// whether it is running.
+    /// Returns the instance to start if the client gave no key: `default` for a daemon without the `key` option, or the
+    /// key that this option derives from the first message. The gateway must resolve the key, because only the
+    /// instance's own shard knows whether it is already running.
     ///
     /// # Errors
     /// If the program cannot be read or the `key` function fails.

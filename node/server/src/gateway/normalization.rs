@@ -27,12 +27,12 @@ impl Gateway {
             return Ok(typed);
         }
         for key in others {
-            // This variant is too long to be a key.
+            // Skip a variant that exceeds the length limit for keys.
             let Ok(other) = typed.with_key(key) else {
                 continue;
             };
             if self.is_known(&other, Consistency::Linearisable).await? {
-                // The first read was local and may have been stale.
+                // Check the exact key again, because the first check used a local read, which may be stale.
                 let was_there = self.is_known(&typed, Consistency::Linearisable).await?;
                 return Ok(if was_there { typed } else { other });
             }
@@ -45,7 +45,7 @@ impl Gateway {
         address: &Address,
         consistency: Consistency,
     ) -> Result<bool, GatewayError> {
-        // Request an empty outbox page, because reading the instance would transfer its whole state.
+        // Test for existence with an empty outbox page, because reading the instance would transfer its whole state.
         let nothing = Output {
             address: address.clone(),
             from: u64::MAX,

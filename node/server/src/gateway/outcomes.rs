@@ -20,7 +20,7 @@ pub struct MessageInfo {
 }
 
 impl MessageInfo {
-    /// Returns how far the message had progressed in this shard; higher is further.
+    /// Ranks how far the message got in this shard: 0 if only forwarded, 1 if still waiting, 2 if finished.
     #[must_use]
     pub fn rank(&self) -> u8 {
         match self.record.fate {
@@ -44,7 +44,6 @@ pub(crate) fn data(body: &Body) -> Result<Data, GatewayError> {
     })
 }
 
-/// Converts a script error.
 pub(crate) fn failure(failure: &Failure) -> ErrorView {
     let frame = |line: &cluster::record::StackLine| StackFrame {
         function: line.function.clone(),
@@ -75,7 +74,7 @@ pub(crate) fn turn_outcome(outcome: &TurnOutcome) -> (&'static str, Option<&Fail
     }
 }
 
-/// Returns the outcome of a message that the instance left in its mailbox for a later wait.
+/// Returns the outcome `kept`: the message stays in the mailbox until the script is ready to receive it.
 pub(crate) fn kept() -> Outcome {
     Outcome {
         status: "kept".to_owned(),
@@ -85,7 +84,7 @@ pub(crate) fn kept() -> Outcome {
     }
 }
 
-/// Converts a message's fate to an outcome; `None` while the message is pending.
+/// Converts the stored status of a message to the API's outcome; `None` while the message is pending.
 pub(crate) fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
     let plain = |status: &str| Outcome {
         status: status.to_owned(),

@@ -7,12 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::message::ProgramId;
 
-/// The maximum number of cached programs.
 const COUNT_MAX: usize = 64;
 /// The maximum total encoded size. A single larger program is still cached.
 const BYTES_MAX: usize = 32 << 20;
 
-/// An LRU cache keyed by program id.
 pub(crate) struct ProgramCache<T> {
     state: Mutex<CacheState<T>>,
 }

@@ -1,5 +1,4 @@
-//! Reads reactive functions. A read is a logged command, because it starts the function's instance if needed and keeps
-//! it alive.
+//! Reads reactive functions. A read goes through the log, because it starts the function's instance or keeps it alive.
 
 use cluster::command::{Command, ReadRequest};
 use cluster::message::Body;
@@ -12,7 +11,7 @@ use super::{Consistency, Delivery, Gateway, GatewayError};
 
 impl Gateway {
     /// Requests that a reactive function be computed and kept up to date for a minute, and waits for the commit.
-    /// `source` is its instance and `arguments` the array from which the key was derived.
+    /// `source` is the function's instance, whose key was derived from the array `arguments`.
     ///
     /// # Errors
     /// `E-unknown-worker`, `E-reactive`, or if no leader accepts the request in time.

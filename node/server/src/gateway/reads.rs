@@ -17,8 +17,8 @@ use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
 /// How long to wait for a remote response before looking up the leader again.
 const READ_DEADLINE: std::time::Duration = std::time::Duration::from_millis(1500);
 
-/// The nice increment for long queries. A higher value would make requests wait on the store that such a query is
-/// reading.
+/// The `nice` increment for threads that run long queries. At a lower priority, such a thread would hold up client
+/// requests that need the same store.
 const LONG_QUERY_NICE: i32 = 5;
 
 impl Gateway {
@@ -107,11 +107,11 @@ impl Gateway {
 
 /// Runs `compute` on a thread with a lower priority than client requests.
 fn run_low_priority<T: Send>(compute: impl FnOnce() -> T + Send) -> T {
-    // Lets the runtime move this thread's other tasks elsewhere.
+    // `block_in_place` lets Tokio move this thread's other tasks to another thread.
     tokio::task::block_in_place(|| {
         std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
-                // Other systems would apply the priority to the whole process.
+                // Only Linux applies `nice` to a single thread; other systems would apply it to the whole process.
                 if cfg!(target_os = "linux")
                     && let Err(error) = rustix::process::nice(LONG_QUERY_NICE)
                 {
@@ -128,7 +128,7 @@ fn run_low_priority<T: Send>(compute: impl FnOnce() -> T + Send) -> T {
 
 /// Registers the handler for queries from other nodes.
 pub fn serve_queries(gateway: &Arc<Gateway>) {
-    // Weak, because the gateway owns the groups, which own the handler.
+    // Use a weak reference to avoid a cycle: the gateway owns the raft groups, which own the handler.
     gateway
         .groups
         .set_handler(Arc::new(Handler(Arc::downgrade(gateway))));

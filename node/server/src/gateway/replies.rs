@@ -20,7 +20,7 @@ use super::{Admitted, Gateway, GatewayError, outcomes};
 pub enum Replied {
     /// The reply, or the result of the run.
     Value(Body),
-    /// No reply will come.
+    /// The worker will never reply. The outcome gives the reason.
     Never(Outcome),
 }
 

@@ -20,7 +20,7 @@ pub enum ReplyStatus {
     Routed(Address),
     /// The run completed with this result instead of replying.
     Completed(Option<Body>),
-    /// The message became a dead letter, was dropped, or its turn was reverted.
+    /// The message became a dead letter or was dropped, or processing it failed.
     Refused(Box<MessageRecord>),
     /// The run ended without a reply.
     Ended(InstanceStatus, Option<Failure>),
@@ -71,7 +71,7 @@ fn no_reply(status: InstanceStatus, reason: &str) -> ReplyStatus {
     ReplyStatus::Ended(status, Some(Failure::new(vm::NO_REPLY, reason)))
 }
 
-/// Returns how an earlier run, which processed the message at `step`, ended.
+/// Looks up in history how a run ended, after a later run has replaced it. `step` processed the awaited message.
 fn end_of(
     reader: &dyn StateRead,
     instance: &Address,
@@ -89,7 +89,7 @@ fn end_of(
     })
 }
 
-/// Returns whether a running daemon can no longer reply to a message. Other workers may still complete with a result.
+/// Returns whether a daemon can no longer reply to a message. False for other workers, whose result is their reply.
 fn cannot_reply(
     gateway: &Gateway,
     reader: &dyn StateRead,

@@ -37,19 +37,19 @@ pub struct SendCall {
     pub to: Address,
     /// The message body.
     pub body: vm::Data,
-    /// Whether the message came from a worker's subscription. No client can receive a rejection then, so the shard
-    /// retains an undeliverable message.
+    /// Whether the message came from a worker's `subscribe` option. If so, no client could receive a rejection, so the
+    /// shard retains the message even if it is undeliverable.
     pub from_subscription: bool,
     /// The delivery options.
     pub delivery: Delivery,
-    /// Whether to reject the message instead of starting a run.
+    /// Whether to reject the message if the instance is not running, instead of starting a run.
     pub existing: bool,
 }
 
 /// A request to start a run.
 #[derive(Clone, Debug)]
 pub struct StartCall {
-    /// An instance, or a worker name to generate a key.
+    /// The instance to start, or a worker name if the key is to be derived or generated.
     pub to: Address,
     /// The run's configuration.
     pub config: Option<vm::Data>,
@@ -64,7 +64,7 @@ pub struct StartCall {
 pub struct KillCall {
     /// The instance.
     pub target: Address,
-    /// Whether open sagas undo their steps first.
+    /// Whether to cancel, which first runs the undos (compensations) of open sagas, instead of killing.
     pub undo: bool,
     /// The delivery options.
     pub delivery: Delivery,
@@ -75,7 +75,7 @@ pub struct KillCall {
 pub struct Admitted {
     /// The target: an instance or a worker name.
     pub to: Address,
-    /// The stamp that the gateway assigned.
+    /// The message id, time and trace context that the gateway assigned.
     pub stamp: Stamp,
     /// The shard's receipt.
     pub receipt: Receipt,
@@ -83,13 +83,12 @@ pub struct Admitted {
     pub first: Option<MessageId>,
     /// Whether the request requires an existing run.
     pub existing: bool,
-    /// Subscribed before the proposal if the client waits for more than the commit, so that no event is missed.
+    /// A listener for the event that the client awaits. It is created before the proposal, so that no event is missed.
     pub listener: Option<Listener>,
 }
 
 impl Admitted {
-    /// Returns whether an earlier request with the same idempotency key was accepted instead. The gateway's own retries
-    /// do not count.
+    /// Returns whether the client had already sent this request with the same idempotency key.
     #[must_use]
     pub fn is_duplicate(&self) -> bool {
         self.receipt.message != self.stamp.id

@@ -14,12 +14,10 @@ use transport::ShardId;
 
 use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
 
-/// The initial delay between attempts.
 const BACKOFF_MIN: Duration = Duration::from_millis(2);
 /// The maximum delay between attempts, well below the duration of an election.
 const BACKOFF_MAX: Duration = Duration::from_millis(40);
 
-/// Exponential backoff.
 #[derive(Debug)]
 pub(crate) struct Backoff {
     next: Duration,
@@ -84,7 +82,6 @@ impl Gateway {
     }
 }
 
-/// Returns the outcome of a single proposed command.
 fn only<T>(mut outcomes: Vec<T>) -> T {
     let only = outcomes.pop().filter(|_| outcomes.is_empty());
     only.expect("one command has one outcome")

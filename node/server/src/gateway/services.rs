@@ -1,7 +1,6 @@
 //! Lists the external services that scripts use, and their subscribers on the bus.
 //!
-//! Nothing is sent to the services. A service is reported as missing only if the bus confirms that it has no
-//! subscriber.
+//! Nothing is sent to the services. A service is reported as missing only if the bus confirms it has no subscriber.
 
 use std::collections::BTreeSet;
 

@@ -19,8 +19,8 @@ impl Gateway {
         feature(self.system().semantics)
     }
 
-    /// Waits until the cluster uses the semantics version that this node's compiler targets. A single node activates it
-    /// shortly after its upgrade.
+    /// Waits until the cluster uses the semantics version that this node's compiler targets. A single-node cluster
+    /// activates that version automatically, shortly after an upgrade.
     ///
     /// # Errors
     /// `E-semantics` if nodes of an earlier release are still serving after the timeout.

@@ -18,16 +18,16 @@ use super::listen::{Listener, Wakeup};
 use super::queries::{DeadLetters, DefersMailbox, Instance, Message};
 use super::{Admitted, Consistency, Gateway, GatewayError, MessageInfo, Wait, outcomes};
 
-/// How long a request may wait for more than its commit.
+/// The maximum time that a request waits for its message to be processed, for a reply or for the run to end.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// How long to follow a message that requires an existing run to that run's shard.
+/// How long a `?start=never` request waits to learn whether the instance's shard rejected the message.
 const ARRIVAL_MAX: Duration = Duration::from_secs(5);
 
-/// The final fate of a message, and its recipient.
+/// The final status of a message, and its recipient.
 type Settled = (MessageFate, Address);
 
-/// The current location of a followed message.
+/// A message that a client is waiting for, and the address and shard that it has reached so far.
 struct Follow {
     id: MessageId,
     at: Address,
@@ -37,8 +37,8 @@ struct Follow {
 }
 
 impl Gateway {
-    /// Waits for the requested event. Returns `None` on timeout, or if only the commit was requested and the message
-    /// was not rejected.
+    /// Waits for the event that `wait` names and returns the outcome. Returns `None` on timeout, and for `Wait::Commit`
+    /// unless the message was rejected.
     pub async fn wait(
         &self,
         wait: Wait,
@@ -47,7 +47,7 @@ impl Gateway {
         if wait == Wait::Commit {
             return self.refused_on_arrival(admitted).await;
         }
-        // The receipt has no instance if a worker name was routed within its home shard.
+        // The receipt names no instance if the message stayed in the shard that routes the worker's name.
         let start = match &admitted.receipt.instance {
             Some(instance) => instance.clone(),
             None => admitted.to.clone(),
@@ -64,8 +64,8 @@ impl Gateway {
         self.follow(wait, follow, admitted.first, listener).await
     }
 
-    /// Returns the outcome of a message that requires an existing run, if another shard found none. Returns `None` if
-    /// it was delivered or its fate is still unknown.
+    /// For a `?start=never` message that was forwarded to another shard, returns the dead-letter outcome if the
+    /// instance was not running. Returns `None` if the message was delivered or the wait timed out.
     async fn refused_on_arrival(
         &self,
         admitted: &Admitted,
@@ -149,8 +149,7 @@ impl Gateway {
         self.wait_for_end(&instance, run, ends, deadline).await
     }
 
-    /// Converts a message's fate to an outcome, adding the cause of a dead letter. Returns `None` while the message is
-    /// pending.
+    /// Converts the stored status of a message to an outcome, with the cause if it is a dead letter. `None` if pending.
     pub(crate) async fn outcome_of(
         &self,
         fate: &MessageFate,
@@ -173,7 +172,7 @@ impl Gateway {
         Ok(Some(outcome))
     }
 
-    /// Follows a message from shard to shard until its fate is settled.
+    /// Follows a message from shard to shard until it is processed, rejected or set aside in a mailbox.
     async fn wait_for_turn(
         &self,
         follow: &mut Follow,
@@ -182,7 +181,7 @@ impl Gateway {
         deadline: Instant,
     ) -> Result<Option<Settled>, GatewayError> {
         let listen = |follow: &mut Follow| {
-            // Subscribe before waiting for the turn, because the run may end in it.
+            // Listen for the end of the run now, because processing this message may already end it.
             let ends = || self.listen(follow.shard, Topic::Ends(follow.at.clone()));
             follow.ends = (wait == Wait::Outcome).then(ends);
             self.listen(follow.shard, Topic::Turn(follow.id))
@@ -225,8 +224,8 @@ impl Gateway {
         }
     }
 
-    /// Returns whether an instance has deferred its messages to a later wait. False while nodes of an earlier release,
-    /// which lack this query, may serve.
+    /// Returns whether an instance has set aside all its messages until the script is ready for them. Returns false
+    /// during an upgrade, because older nodes lack this query.
     async fn defers_mailbox(
         &self,
         shard: ShardId,
@@ -252,7 +251,7 @@ impl Gateway {
         let mut listener =
             listener.unwrap_or_else(|| self.listen(shard, Topic::Ends(instance.clone())));
         let mut event = listener.try_next();
-        // If the run is unknown, only a linearisable read identifies the current one.
+        // Without a run id, wait for the current run, which only a linearisable read identifies reliably.
         let mut consistency = match run {
             Some(_) => listener.initial_consistency(),
             None => Consistency::Linearisable,
@@ -272,7 +271,7 @@ impl Gateway {
                 let view = shown.view;
                 let awaited = *run.get_or_insert(view.run);
                 if view.run != awaited && !is_sure {
-                    // Either a later run replaced it, or this replica has not applied its start yet.
+                    // A later run replaced the awaited one, or the replica is stale. Read again, linearisably.
                     event = None;
                     continue;
                 }
@@ -289,7 +288,7 @@ impl Gateway {
     }
 }
 
-/// Returns whether a run continues after its start turn.
+/// Returns whether a run is still active after processing its start.
 fn continues(start: &MessageFate) -> bool {
     match start {
         MessageFate::Applied { outcome, .. } => *outcome == TurnOutcome::Waiting,
@@ -298,7 +297,6 @@ fn continues(start: &MessageFate) -> bool {
     }
 }
 
-/// Converts a turn event.
 fn settled(turn: &TurnEvent) -> Settled {
     let fate = MessageFate::Applied {
         run: turn.run,
@@ -308,7 +306,6 @@ fn settled(turn: &TurnEvent) -> Settled {
     (fate, turn.instance.clone())
 }
 
-/// Converts a run-ended event.
 fn outcome(ended: &RunEnded) -> Result<Outcome, GatewayError> {
     Ok(Outcome {
         status: shown_status(ended.status.as_str(), ended.error.as_ref()).to_owned(),

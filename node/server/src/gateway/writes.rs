@@ -308,8 +308,7 @@ impl Gateway {
     }
 }
 
-/// Records the request's span on drop. If the client disconnects early, the message's later spans still need this
-/// parent.
+/// Records the request's span on drop, so that the message's later spans have a parent even if the client disconnects.
 struct RequestSpan<'d> {
     sink: &'d dyn SpanSink,
     span: Option<Span>,

@@ -99,7 +99,7 @@ async fn run_until_revoked(session: Session, request: Request, next: Next) -> Re
         biased;
         problem = &mut revoked, if is_read || is_long_poll => match is_read {
             true => refused(&problem),
-            // 401 and 403 mean that nothing was applied, so a client would send the message a second time.
+            // Report an unknown outcome. A 401 or 403 implies that nothing was applied, so the client would resend.
             false => GatewayError::Unavailable {
                 detail: format!("access was revoked while the request was waiting: {}", problem.detail),
                 unknown: true,
@@ -124,8 +124,8 @@ pub(super) async fn who(caller: Caller) -> Json<IdentityView> {
     })
 }
 
-/// Reads the body of a rejected request. An unread body closes the connection, which would fail the client's next
-/// request unless the response announces it.
+/// Drains the body of a rejected request so that the connection can be reused. If that fails, sets `Connection: close`,
+/// so that the client does not send its next request on a closed connection.
 async fn discard_body(body: Body, mut response: Response) -> Response {
     let read = tokio::time::timeout(DISCARD_TIMEOUT, to_bytes(body, DISCARD_BYTES_MAX)).await;
     if !matches!(read, Ok(Ok(_))) {

@@ -1,7 +1,7 @@
 //! `/v1/cluster/backup`: streams a consistent backup of the cluster as one file.
 //!
-//! An error aborts the connection, so a partial file never looks complete. `?cut=N&from=BYTE` resumes a download, and
-//! `DELETE` releases the backup after it.
+//! An error aborts the connection, so a partial file never looks complete. `?cut=N&from=BYTE` resumes the download of
+//! backup `N`, and `DELETE` releases the state that the node retains for resuming.
 
 use axum::Json;
 use axum::body::Body;

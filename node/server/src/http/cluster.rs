@@ -110,7 +110,6 @@ pub(super) async fn raise_semantics(
     Ok(Json(view(gateway).await?))
 }
 
-/// Parses a shard number from a path.
 pub(super) fn shard(text: &str) -> Result<ShardId, GatewayError> {
     let number = text.parse().map(ShardId);
     number.map_err(|_| GatewayError::BadRequest(format!("invalid shard number `{text}`")))
@@ -189,7 +188,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
     }
 }
 
-/// Describes a move for `cluster status`, which prints it after the shard.
+/// Describes a replica move or leadership transfer for `troupe cluster status`, such as `add on node-2`.
 fn describe_move(step: Move, system: &SystemState) -> String {
     let name = |node: NodeId| {
         let member = system.members.get(&node);

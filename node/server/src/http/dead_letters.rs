@@ -104,7 +104,6 @@ async fn settle(
     Ok(Json(DeadLettersResult { letters }))
 }
 
-/// Parses `SHARD/NUMBER`.
 fn parse_id(text: &str) -> Result<DeadLetterId, GatewayError> {
     let parts = text
         .split_once('/')

@@ -1,6 +1,6 @@
 //! `POST …/{key}/fork`: simulates an instance from a past point and compares the result with history.
 //!
-//! The response lists each sender's messages from its first difference on.
+//! For each sender, the response lists the messages from the first one that differs between the fork and history.
 
 use api::{ForkInstanceView, ForkMessageView, ForkRequest, ForkView, JsonText};
 use axum::Json;

@@ -1,8 +1,7 @@
 //! The liveness (`/healthz`) and readiness (`/readyz`) probes.
 //!
-//! A node is ready if it has joined a cluster, reaches a majority of the nodes, has free disk space, is neither leaving
-//! nor removed, and every shard has a leader. `/readyz` also lists failing subscriptions, which do not affect
-//! readiness.
+//! A node is ready if it has joined a cluster, reaches a majority of the nodes, has free disk space, is not shutting
+//! down or removed, and every shard has a leader. Failing subscriptions are listed but do not affect readiness.
 
 mod problems;
 
@@ -33,7 +32,6 @@ pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<R
     (status, Json(body))
 }
 
-/// Returns the body of `/readyz`.
 pub(super) fn readiness(context: &Context) -> Readiness {
     let leaving = *context.leaving.borrow();
     let (mut shards, mut led, mut serves, mut obstacle) = (0, 0, false, None);
@@ -118,7 +116,6 @@ fn without_quorum(gateway: &Gateway, leaderless: &[ShardId]) -> Option<String> {
     ))
 }
 
-/// Returns the failing subscriptions on this node.
 fn of_subscriptions(context: &Context) -> Vec<FailingSubscription> {
     let failing = context.subscriptions.failing().into_iter();
     let shown = failing.map(|one| FailingSubscription {

@@ -14,9 +14,8 @@ use super::lists::cursor;
 use super::request::{Body, PathParameters};
 use crate::gateway::{Consistency, GatewayError, Row, Select, StateExpression};
 
-/// The maximum number of rows per page.
 const ROWS_MAX: usize = 1000;
-/// How long a page scans before it returns.
+/// How long one request scans instances before it returns a partial page with a cursor.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// `POST …/query`
@@ -35,7 +34,7 @@ pub(super) async fn find(
     let started = Instant::now();
     for shard in gateway.shards().into_iter().filter(|shard| *shard >= first) {
         loop {
-            // Only a shard's first page needs a linearisable read; later pages use the same replica.
+            // Only a shard's first page needs a linearisable read, which brings the replica up to date for the rest.
             let consistency = match after {
                 None => Consistency::Linearisable,
                 Some(_) => Consistency::Local,
@@ -78,7 +77,7 @@ pub(super) async fn find(
             }
         }
     }
-    // An undeployed worker may still have instances, so check the name only if there are none.
+    // An undeployed worker may still have instances, so report an unknown worker only if there are none.
     if request.cursor.is_none() && page.looked_at == 0 {
         gateway.require_worker(&name).await?;
     }

@@ -13,7 +13,6 @@ use super::{Context, views};
 use crate::gateway::queries::Instances;
 use crate::gateway::{GatewayError, InstanceFilter};
 
-/// The status of an instance that ended by cancellation.
 const CANCELLED: &str = "cancelled";
 
 /// `?status=&where=&limit=&cursor=`
@@ -57,7 +56,7 @@ pub(super) async fn list_of_name(
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
     let namespace = name.namespace().clone();
     let found = page(&context, namespace, Some(name.clone()), &parameters).await?;
-    // An undeployed worker may still have instances, so check the name only if there are none.
+    // An undeployed worker may still have instances, so report an unknown worker only if there are none.
     let is_filtered = parameters.status.is_some() || parameters.labels.is_some();
     if found.instances.is_empty() && !is_filtered && parameters.cursor.is_none() {
         gateway.require_worker(&name).await?;
@@ -80,7 +79,7 @@ async fn page(
             .as_deref()
             .map_or(Ok(Vec::new()), labels)?,
     };
-    // Shards index cancelled instances as killed.
+    // Shards index cancelled instances as killed, so a filter for `cancelled` needs a second check here.
     let is_wanted =
         |instance: &Instance| status != Some(CANCELLED) || views::status(instance) == CANCELLED;
     let limit = parameters.limit.clamp(1, PAGE_MAX);
@@ -125,7 +124,6 @@ async fn page(
     Ok(Json(InstancePage { instances, next }))
 }
 
-/// Parses a label filter.
 fn labels(text: &str) -> Result<Vec<Label>, GatewayError> {
     let labels: Vec<Label> = url::form_urlencoded::parse(text.as_bytes())
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
@@ -183,8 +181,8 @@ pub(super) async fn count(
 
 /// Parses a cursor into a shard and the last listed instance.
 ///
-/// When listing one `worker`, a cursor that names another is rejected: the scan would start there and return instances
-/// that the client may not read.
+/// If `worker` is given, rejects a cursor that names a different worker, because the scan would then return that
+/// worker's instances, which the client may not be allowed to read.
 pub(super) fn cursor(
     namespace: &Namespace,
     worker: Option<&Address>,

@@ -57,7 +57,7 @@ impl Collector for Scrape {
         secret_metrics(out, context)?;
         context.request_latencies.encode(out)?;
         let Ok(gateway) = context.gateway() else {
-            // A starting node reports what it has opened so far.
+            // A node that is still starting has no gateway, so report only its log and memory statistics.
             return context.startup.statistics().map_or(Ok(()), |counts| {
                 log_metrics(out, counts.log, counts.is_full)?;
                 memory_metrics(out, counts.memory)
@@ -91,7 +91,7 @@ fn gauge(out: &mut Encoder<'_>, name: &str, help: &str, value: u64) -> fmt::Resu
 }
 
 fn counter(out: &mut Encoder<'_>, name: &str, help: &str, value: u64) -> fmt::Result {
-    // The encoder appends the suffix itself.
+    // The encoder appends `_total` to the names of counters, so remove it here.
     let (name, counter) = (name.trim_end_matches("_total"), ConstCounter::new(value));
     counter.encode(out.encode_descriptor(name, help, None, counter.metric_type())?)
 }
@@ -223,7 +223,7 @@ fn node_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
 
 fn shard_metrics(out: &mut Encoder<'_>, gateway: &Gateway) -> fmt::Result {
     let (groups, shards) = (gateway.groups(), gateway.shards());
-    // Only a leader with a quorum counts, as in /readyz.
+    // As in /readyz, a shard counts as led only if its leader has a quorum.
     let led_by = |node| {
         let led = shards
             .iter()

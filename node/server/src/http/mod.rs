@@ -60,7 +60,7 @@ pub use tls::Encryption;
 pub struct Components {
     /// Sends messages and reads shards.
     pub gateway: Arc<Gateway>,
-    /// Deploys and migrates.
+    /// Deploys scripts and migrates instances to them.
     pub deployment: Arc<Deployment>,
     /// Inspects instances and their history.
     pub inspection: Arc<Inspection>,
@@ -92,7 +92,7 @@ pub struct Context {
     pub cluster: String,
     /// The node's startup progress.
     pub startup: Startup,
-    /// Set once the node has joined its cluster.
+    /// The components that carry out requests; unset until the node has joined its cluster.
     pub components: Arc<OnceLock<Components>>,
     /// The status of the worker subscriptions on this node.
     pub subscriptions: Arc<Subscriptions>,
@@ -119,7 +119,7 @@ impl Context {
         Arc::new(Semaphore::new(request::LARGE_BODIES))
     }
 
-    /// Fails if the node has not joined its cluster yet.
+    /// Returns the components, or an error if the node has not joined its cluster yet.
     fn components(&self) -> Result<&Components, GatewayError> {
         self.components
             .get()

@@ -7,7 +7,7 @@ const REMARKS_MAX: usize = 8;
 
 /// Adds a remark with the path of each non-finite number in `data`.
 pub(super) fn collect(data: &Data, path: &str, remarks: &mut Vec<String>) {
-    // Check first: most values have none, and building paths is expensive.
+    // Check without building paths first, because paths are expensive and most values have only finite numbers.
     if has_non_finite(data) {
         report_each(data, path, remarks);
     }

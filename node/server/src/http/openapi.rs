@@ -17,12 +17,12 @@ pub(super) struct Operation {
     pub(super) id: &'static str,
     pub(super) tag: &'static str,
     pub(super) summary: &'static str,
-    /// Run only when the document is requested, so that they cost nothing at startup.
+    /// Functions that describe the parameters and responses. They run only when the document is requested.
     pub(super) details: Vec<Detail>,
 }
 
-/// Builds the document. Generators support only one base address, so the routes of a namespace are listed twice: for
-/// the default namespace and for a named one.
+/// Builds the OpenAPI document. Client generators support only one base URL, so each namespaced route is listed twice:
+/// under `/v1` and under `/v1/ns/{namespace}`.
 pub(super) fn document(namespace: &[Operation], cluster: &[Operation]) -> Value {
     let (mut paths, mut schemas, mut tags) = (json!({}), Map::new(), Vec::new());
     for (prefix, suffix, operations) in [

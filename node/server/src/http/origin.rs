@@ -54,7 +54,6 @@ impl Hosts {
     }
 }
 
-/// Strips the port from a host.
 fn name_of(host: &str) -> &str {
     match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,

@@ -1,4 +1,4 @@
-//! `GET …/{key}/outbox`: a root instance's output as a page or, with `Accept: text/event-stream`, as a live stream.
+//! `GET …/{key}/outbox`: an instance's output for clients, as a page or (`Accept: text/event-stream`) a live stream.
 //!
 //! Ids are `INCARNATION-NUMBER`, and a stream resumes after `Last-Event-ID`. A request for pruned messages gets `410`
 //! with the oldest retained id.
@@ -42,7 +42,7 @@ pub(super) async fn page_or_stream(
     let shard = context.gateway()?.shard_of(&address)?;
     let incarnation = sse::incarnation(&context, shard)?;
     let (from_query, from_header) = (parameters.after.as_deref(), sse::last_id(&headers));
-    // A reconnecting stream reuses its original URL, so the header takes precedence.
+    // A reconnecting stream reuses its original URL, so `Last-Event-ID` takes precedence over `?after=`.
     let after = match sse::is_requested(&headers) {
         true => from_header.or(from_query),
         false => from_query.or(from_header),
@@ -75,7 +75,7 @@ pub(super) async fn page_or_stream(
         .iter()
         .map(|item| views::output(item.number, &item.record, incarnation));
     let messages: Vec<_> = messages.collect::<Result<_, _>>()?;
-    // A page of large values ends before its limit.
+    // A page also ends at a size limit, so more messages may follow even if it has fewer than `limit`.
     let ends_early = page
         .items
         .last()

@@ -19,12 +19,10 @@ impl IntoResponse for GatewayError {
     }
 }
 
-/// Responds to an unknown path.
 pub(super) async fn not_found(uri: Uri) -> Response {
     response(&Problem::new(404, "E-no-path", "unknown path", uri.path()))
 }
 
-/// Responds to a method that the path does not support.
 pub(super) async fn method_not_allowed(uri: Uri) -> Response {
     response(&Problem::new(
         405,

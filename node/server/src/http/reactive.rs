@@ -30,7 +30,7 @@ const WAIT_DEFAULT_MS: u64 = 10_000;
 /// The maximum time to wait for the first result.
 const WAIT_MAX_MS: u64 = 60_000;
 
-/// How often a stream renews its read, which expires after a minute.
+/// How often a stream asks again to keep the function up to date. Each request lasts for a minute.
 const RENEW_EVERY: Duration = Duration::from_secs(20);
 
 /// The number of results that a stream reads per batch.
@@ -150,7 +150,7 @@ impl Function {
         let incarnation = sse::incarnation(&self.context, shard)?;
         let (current, emitted) = self.current().await?;
         let from = match last {
-            // Pruned results are obsolete, so skipping them is not an error.
+            // Unlike in an outbox, pruned events are not an error here, because newer results supersede them.
             Some(last) => sse::number_after(last)?,
             None if is_result(&current) => emitted.max(1),
             None => emitted + 1,
@@ -175,7 +175,7 @@ async fn renew_periodically(function: Function) {
     loop {
         tokio::time::sleep(RENEW_EVERY).await;
         if let Err(error) = function.renew(&Delivery::default()).await {
-            // The leader may be changing; the next attempt is still in time.
+            // The leader may be changing. The next attempt still comes before the function's minute expires.
             tracing::debug!(%error, function = %function.source, "cannot renew a reactive stream");
         }
     }
@@ -214,8 +214,8 @@ impl sse::Source for Results {
     }
 }
 
-/// Returns whether the function has a result. An `undefined` result has neither value nor error, but all its sources
-/// are known.
+/// Returns whether the function has been computed. If it returned `undefined`, there is no `value` or `error`, so the
+/// check is whether every source has delivered a value.
 fn is_result(current: &Data) -> bool {
     let sources = current.property("sources").and_then(Data::as_array);
     let is_known = |source: &Data| {

@@ -1,5 +1,4 @@
-//! The routes that recover a shard or the system group from one node after a loss of quorum. Without `confirmed` they
-//! change nothing.
+//! Routes that recover a shard or the system group after a loss of quorum. They act only if `confirmed` is set.
 
 use api::{ClusterView, RecoverRequest, RecoveryView, ReplicaView};
 use axum::Json;

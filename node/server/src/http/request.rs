@@ -29,7 +29,7 @@ use crate::gateway::{Delivery, GatewayError, Wait};
 pub(super) const PAGE_MAX: usize = 1000;
 /// The maximum body size, enough for a start with the largest configuration and message.
 const BODY_BYTES_MAX: usize = 18 * 1024 * 1024;
-/// The size above which a body needs a permit.
+/// The size above which reading a body needs one of the [`LARGE_BODIES`] permits.
 const LARGE_BYTES: usize = 256 * 1024;
 /// The number of large bodies processed concurrently. Others wait.
 pub(super) const LARGE_BODIES: usize = 16;
@@ -99,9 +99,9 @@ pub(super) struct Body {
     bytes: Bytes,
     /// Whether the body is a URL-encoded form.
     is_form: bool,
-    /// The `charset` of its content type.
+    /// The `charset` parameter of the `Content-Type` header.
     charset: Option<String>,
-    /// Held until the handler drops the body.
+    /// The permit for a large body, held until the handler drops the body.
     _permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -140,7 +140,7 @@ impl FromRequest<Context> for Body {
     }
 }
 
-/// Returns whether the content type is a form. `curl -d` sends that type for any body.
+/// Returns whether the content type is a form. That alone is not proof: `curl -d` also sends it for JSON.
 fn declares_form(headers: &HeaderMap) -> bool {
     let content_type = headers.get("content-type");
     let content_type = content_type
@@ -157,7 +157,6 @@ fn is_form(bytes: &[u8]) -> bool {
     !is_json && bytes.contains(&b'=')
 }
 
-/// Returns the next chunk of a body; `None` at its end.
 async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, GatewayError> {
     let broken = |why: String| GatewayError::BadBody(format!("incomplete request body: {why}"));
     match tokio::time::timeout(CHUNK_TIMEOUT, body.next()).await {
@@ -169,7 +168,6 @@ async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, GatewayEr
     }
 }
 
-/// Waits for a permit to read a large body.
 async fn acquire_permit(context: &Context) -> Result<OwnedSemaphorePermit, GatewayError> {
     let permits = Arc::clone(&context.large_bodies);
     match tokio::time::timeout(PERMIT_TIMEOUT, permits.acquire_owned()).await {
@@ -195,8 +193,7 @@ impl Body {
         }
     }
 
-    /// Parses a third-party server's body leniently: as a form, as JSON in the way that `Http` reads responses, or else
-    /// as a string.
+    /// Parses a webhook body leniently: as a form, as JSON (like the `Http` service parses responses), or as a string.
     pub(super) fn parse_lenient(&self, context: &Context) -> Result<vm::Data, GatewayError> {
         if self.is_form {
             return self.form();
@@ -204,7 +201,7 @@ impl Body {
         let limits = context.gateway()?.limits();
         let text = match self.text() {
             Ok(text) => text,
-            // Latin-1 maps each byte to one character, so nothing is lost.
+            // Fall back to Latin-1, which maps each byte to one character and so loses nothing.
             Err(_) => self.bytes.iter().map(|byte| char::from(*byte)).collect(),
         };
         match vm::data::parse_foreign_json(&text, limits, false) {

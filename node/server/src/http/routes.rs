@@ -1,7 +1,7 @@
 //! The route table, from which both the router and the OpenAPI document are built.
 //!
-//! A route cannot be added without its permission and its description. Query parameters and the response type come from
-//! the handler's signature; the brackets add the details that a signature does not show.
+//! Every route must state its permission and description. Query parameters and the response type come from the
+//! handler's signature; the `[…]` list after a route adds other OpenAPI details, such as the request body.
 
 use std::sync::LazyLock;
 use std::time::Instant;
@@ -250,7 +250,6 @@ fn cluster_routes() -> Vec<Route> {
     }
 }
 
-/// Builds the router of the HTTP API.
 pub(super) fn router(context: Context) -> Router {
     let keep_out = from_fn_with_state(context.hosts.clone(), origin::reject_foreign);
     let access = context.access.clone();

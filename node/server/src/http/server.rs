@@ -22,7 +22,7 @@ use super::tls::{self, Encryption};
 
 /// The timeout for receiving a complete request header.
 const IDLE: Duration = Duration::from_secs(60);
-/// The grace period for in-flight requests at shutdown. Live streams would never finish.
+/// The grace period for in-flight requests at shutdown. A limit is needed because event streams never finish.
 const STOP: Duration = Duration::from_secs(2);
 /// The delay after a failed `accept`, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -108,12 +108,11 @@ pub(super) fn number_after(id: &str) -> Result<u64, GatewayError> {
     })
 }
 
-/// Returns the `Last-Event-ID` header.
 pub(super) fn last_id(headers: &HeaderMap) -> Option<&str> {
     headers.get("last-event-id").and_then(|id| id.to_str().ok())
 }
 
-/// Returns the current incarnation of a shard, which prefixes event ids.
+/// Returns the prefix of event ids: the shard's incarnation, which each recovery from a lost quorum increases.
 pub(super) fn incarnation(context: &Context, shard: ShardId) -> Result<Incarnation, GatewayError> {
     let system = context.gateway()?.system();
     let assignment = system.shards.get(&shard);

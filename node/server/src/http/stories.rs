@@ -1,4 +1,4 @@
-//! `GET /v1/messages/{id}` and `…/trace`: the status of a message and the causal tree of its story.
+//! `GET /v1/messages/{id}` and `…/trace`: the status of a message, and all messages caused by the same request.
 
 use api::{MessageView, Outcome, StoryMessage, StoryView};
 use axum::Json;
@@ -24,7 +24,7 @@ pub(super) async fn message(
     let id = message_id(&path)?;
     let known = context.inspection()?.message(id).await?;
     let known = known.filter(|known| is_in(&path, known));
-    // Ids are not secret: histories show the ids of other workers' messages as causes.
+    // Check permissions for the receiver, because a client can learn other workers' message ids from its own history.
     if let Some(known) = &known
         && let Err(problem) = caller.require_outcome(&known.record.to)
     {

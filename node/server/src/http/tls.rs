@@ -29,7 +29,6 @@ use crate::secrets::{self, AUTHORITY, CERTIFICATE, CERTIFICATE_KEY as KEY};
 const RELOAD_EVERY: Duration = Duration::from_secs(2);
 /// How long a client's certificate is trusted before it is verified again.
 const VERIFY_EVERY: Duration = Duration::from_secs(1);
-/// The TLS handshake timeout.
 const HANDSHAKE: Duration = Duration::from_secs(5);
 /// The first byte of a TLS handshake.
 const HANDSHAKE_BYTE: u8 = 0x16;
@@ -39,7 +38,6 @@ const PLAIN: &str = "HTTP/1.1 400 Bad Request\r\ncontent-type: application/probl
                      close\r\n\r\n{\"type\":\"docs/errors/E-https.md\",\"status\":400,\"code\":\"E-https\",\"title\":\"this \
                      node requires HTTPS\",\"detail\":\"use https:// in the address\"}";
 
-/// The contents of the TLS files.
 #[derive(Clone, PartialEq, Eq)]
 struct Files {
     certificate: Vec<u8>,
@@ -174,7 +172,6 @@ impl Encryption {
     }
 }
 
-/// Reloads the files whenever they change.
 async fn watch_files(encryption: Weak<Encryption>, mut known: Option<Files>) {
     loop {
         tokio::time::sleep(RELOAD_EVERY).await;
@@ -256,7 +253,7 @@ fn accept(files: &Files) -> anyhow::Result<ActiveConfig> {
             for root in CertificateDer::pem_slice_iter(authority) {
                 roots.add(root?)?;
             }
-            // Clients without a certificate authenticate with a token.
+            // A certificate is optional, because clients can authenticate with a token instead.
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
                 .allow_unauthenticated()
                 .build()?;

@@ -17,7 +17,6 @@ use crate::gateway::outcomes::{data, failure, turn_outcome, value};
 use crate::gateway::{DecodedInstance, GatewayError, MessageInfo};
 use crate::inspection::InstanceDetails;
 
-/// Returns the key of an instance address.
 fn key(address: &transport::Address) -> String {
     address.key().unwrap_or("default").to_owned()
 }
@@ -68,7 +67,6 @@ pub fn instance(
     })
 }
 
-/// Converts an unresolved side effect.
 pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {
     UnresolvedView {
         kind: entry.kind.as_str().to_owned(),
@@ -78,7 +76,6 @@ pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {
     }
 }
 
-/// Converts a script location.
 pub(super) fn line(at: &SourceLine) -> LineView {
     LineView {
         file: at.file.clone(),
@@ -173,7 +170,7 @@ pub fn migrated(migration: Migration) -> MigratedView {
     }
 }
 
-/// Converts the overridden migration checks.
+/// Converts the `accept` values of a migration request to the VM's flags.
 #[must_use]
 pub fn accepted(checks: &[Accept]) -> AcceptedRisks {
     AcceptedRisks {

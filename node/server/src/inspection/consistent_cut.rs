@@ -1,6 +1,6 @@
 //! Reconstructs several instances at one causally consistent point in time.
 //!
-//! No instance shows the effect of a step that another has not taken yet. Messages in flight are not shown.
+//! If one instance has processed a message, its sender is shown as having sent it. Messages in flight are not shown.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ const INSTANCES_MAX: usize = 200;
 pub struct CutSelection {
     /// The explicitly named instances.
     pub instances: Vec<Address>,
-    /// Adds every instance that processed a message of this message's story.
+    /// A message id. Adds every instance that processed a message caused by the same request.
     pub story: Option<MessageId>,
     /// The point in time; `None` for now. A step number refers to the first instance.
     pub when: Option<HistoryPoint>,
@@ -79,7 +79,7 @@ impl Inspection {
         Ok(applied.map(|known| known.record.to).collect())
     }
 
-    /// Resolves a point in history to a hybrid time, which is comparable across shards.
+    /// Resolves a point in history to a hybrid logical clock time, which is comparable across shards.
     async fn resolve_time(
         &self,
         first: Option<&Address>,

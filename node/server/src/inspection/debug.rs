@@ -16,7 +16,7 @@ use super::{Inspection, PastStep, StepRange};
 use crate::gateway::replaying::program_of;
 use crate::gateway::{GatewayError, StateExpression};
 
-/// The number of steps replayed per batch; roughly the distance between stored frames.
+/// The number of steps replayed per batch; roughly the distance between stored snapshots of a run.
 const BLOCK: u64 = 256;
 /// The time limit for one search request.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -119,7 +119,7 @@ impl Inspection {
                 _ => high = from - 1,
             }
             if started.elapsed() > SEARCH_TIMEOUT && low <= high {
-                // The next request needs the last value again, to see it change.
+                // Resume at a step that still has the final value, so that the next request can see it change.
                 let resume_at = search.target.as_ref().map(|(_, since)| *since);
                 return Ok(SearchResult::ResumeAt(resume_at.unwrap_or(match find {
                     SearchMode::First => low,
@@ -155,7 +155,6 @@ impl Inspection {
     }
 }
 
-/// The state of a search in progress.
 struct Search<'a> {
     expression: &'a StateExpression,
     find: SearchMode,
@@ -200,7 +199,7 @@ impl Search<'_> {
         self.value(step).is_some_and(|value| value.is_truthy())
     }
 
-    /// Returns the following step if this step's value differs from the final one.
+    /// Called from newest to oldest. If this step's value differs from the final one, returns the step that changed it.
     fn changes(&mut self, step: &PastStep) -> Option<u64> {
         let value = self.value(step);
         match &self.target {

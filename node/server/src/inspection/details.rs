@@ -1,5 +1,4 @@
-//! Collects the details of an instance that require its program: state names, labels, undo status and what it waits
-//! for.
+//! Collects the details of an instance that need its program: state names, labels, undo status and what it awaits.
 
 mod open_calls;
 
@@ -39,8 +38,8 @@ pub struct InstanceDetails {
 impl Inspection {
     /// Returns the details of an instance.
     ///
-    /// Most details are empty if the program cannot be read: the worker's home shard may have lost its quorum while the
-    /// instance keeps running.
+    /// Most details are empty if the program cannot be read. It is read from the shard that routes the worker's name,
+    /// which may have lost its quorum while the instance's own shard keeps running.
     pub async fn instance_details(
         &self,
         view: &InstanceView,
@@ -93,7 +92,7 @@ impl Inspection {
             },
             waits_for: match awaits_slot {
                 true => vec!["limit".to_owned()],
-                // Many branches may wait for one service.
+                // List each service once, even if several parallel branches wait for it.
                 false => {
                     let workers = waiting.map(|run| run.called_workers(&program));
                     let callees = callees.into_iter().map(|(_, callee)| callee.to_string());
@@ -104,7 +103,7 @@ impl Inspection {
         })
     }
 
-    /// Returns when the next timer fires; `None` while nodes of an earlier release, which lack this query, may serve.
+    /// Returns when the instance's next timer fires; `None` during an upgrade, because older nodes lack this query.
     async fn next_timer(&self, view: &InstanceView) -> Result<Option<u64>, GatewayError> {
         if !self.gateway.supports(vm::semantics::exposes_waits) {
             return Ok(None);

@@ -1,8 +1,6 @@
-//! Forks an instance: simulates it from a past point with changed inputs, together with every instance that its
-//! messages reach.
+//! Forks an instance: simulates it from a past point with changed inputs, along with the instances it sends to.
 //!
-//! Each instance starts in its state at the fork point. If that state is no longer retained, the fork fails instead of
-//! guessing.
+//! Each instance starts in its state at the fork point. If that state is no longer retained, the fork fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +33,7 @@ const LATER_MAX: u64 = 2000;
 const SANDBOX_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum duration of a fork in virtual time: 30 days.
 const FOR_MS_MAX: u64 = 30 * 24 * 3_600_000;
-/// The maximum number of reruns to add newly reached instances.
+/// The maximum number of times that a fork is rerun to include further instances that it sent messages to.
 const ROUNDS_MAX: usize = 100;
 
 /// The changes that a fork makes to history.
@@ -47,20 +45,20 @@ pub struct ForkChanges {
     pub answers: BTreeMap<String, vm::Data>,
     /// The duration in milliseconds of virtual time.
     pub for_ms: u64,
-    /// Whether to replay the external inputs that arrived after the fork point.
+    /// Whether the fork also receives the external inputs that really arrived after the fork point.
     pub is_live: bool,
-    /// The later steps whose inputs are omitted.
+    /// The steps after the fork point whose messages the fork does not receive.
     pub without: BTreeSet<u64>,
-    /// Replacement messages for later steps.
+    /// The messages that the fork receives instead of the real ones, by step number.
     pub replaced: BTreeMap<u64, vm::Data>,
 }
 
-/// The fork point, which is consistent across shards.
+/// The point in time at which a fork starts, in a form that is comparable across shards.
 struct Cut {
     at_ms: u64,
     until_ms: u64,
     at: HybridTime,
-    /// For inputs in the same millisecond as the fork point: whether each was processed by then.
+    /// Caches, for messages in the same millisecond as the fork point, whether they were processed before it.
     processed: BTreeMap<MessageId, bool>,
     /// Warnings about omissions from the fork.
     warnings: BTreeSet<String>,
@@ -134,7 +132,7 @@ impl Inspection {
             self.join(&mut forking, other, &mut cut).await?;
         }
         let reproduced = self.reproduce(&forking, scope, &mut cut).await;
-        // Instances that only history reached belong to the comparison too: the change leaves them untouched.
+        // Keep the instances that the unchanged run loaded, so that they are compared even if the change bypasses them.
         let mut forking = reproduced.filter(|_| changes.is_live).unwrap_or(forking);
         forking.loaded[0] = changed;
         let given = changes.messages.into_iter();
@@ -150,8 +148,8 @@ impl Inspection {
         Ok((step, forked))
     }
 
-    /// Runs the fork without any change, and warns if that does not reproduce history. A sandbox cannot simulate
-    /// everything, and its own deviations must not pass for effects of a change.
+    /// Runs the fork without changes and warns if the result differs from history. The sandbox cannot simulate
+    /// everything, and the user must not mistake its inaccuracies for effects of the requested change.
     async fn reproduce(
         &self,
         forking: &ForkSetup,
@@ -213,7 +211,7 @@ impl Inspection {
                 if (scope.may_read)(&address) {
                     self.join(&mut forking, &address, cut).await?;
                 } else {
-                    // An address without a generated key may be a service; `load_programs` decides that.
+                    // Other addresses may be services; `load_programs` warns if they are workers.
                     if has_generated_key(&address) {
                         cut.warnings.insert(withheld(&address));
                     }
@@ -278,8 +276,8 @@ impl Inspection {
         Ok(to.into_iter().collect())
     }
 
-    /// Returns whether a message was sent by a turn at or before the fork point. A message's stamp is later than its
-    /// turn, so close to the fork point the sending turn decides.
+    /// Returns whether a message was sent at or before the fork point. Its timestamp is slightly later than the step
+    /// that sent it, so near the fork point this checks whether that step had been executed.
     async fn was_sent(&self, stamp: &Stamp, cut: &mut Cut) -> Result<bool, GatewayError> {
         let Some(cause) = stamp.cause.filter(|_| stamp.time > cut.at) else {
             return Ok(stamp.time <= cut.at);
@@ -421,7 +419,7 @@ impl Inspection {
                 ));
                 break;
             }
-            // A start that was triggered by the following message counts as sent with that message.
+            // If the next message caused this run to start, use that message's send time for the start too.
             let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
             let next = next.filter(|next| begins.is_some() && record.stamp.cause == Some(next.id));
             let stamp = next.unwrap_or(&record.stamp);
@@ -438,7 +436,7 @@ impl Inspection {
     }
 }
 
-/// Returns the reached instances that have not been looked up yet.
+/// Returns the instances that the fork sent messages to and that have not been looked up yet.
 fn unknown(forking: &ForkSetup, forked: &ForkResult, of: &Address) -> Vec<Address> {
     let is_known = |address: &Address| {
         let text = plain(address);

@@ -1,4 +1,4 @@
-//! Reconstructs past states by replaying an instance's recorded inputs from the nearest frame or start.
+//! Reconstructs past states by replaying an instance's recorded inputs from the nearest snapshot or start of a run.
 //!
 //! A replay has no side effects and holds one page of history in memory. A node runs one replay at a time, on a
 //! blocking thread.
@@ -60,7 +60,7 @@ pub struct PastStates {
 /// The result of replaying a whole history.
 #[derive(Debug)]
 pub struct Verified {
-    /// The number of turns and the first difference.
+    /// The number of replayed steps and the first step that differs from history.
     pub replayed: ReplayResult,
     /// The first replayed step, if any.
     pub from: Option<u64>,
@@ -243,12 +243,11 @@ impl Inspection {
             Some(bytes) => replay
                 .add_program(program, &bytes)
                 .map_err(|error| failed(&error)),
-            // The step that needs the missing program reports the error.
+            // A missing program is reported later, by the first step that needs it.
             None => Ok(()),
         }
     }
 
-    /// Returns an encoded program from a shard.
     pub(super) async fn installed(
         &self,
         shard: ShardId,
@@ -271,7 +270,7 @@ impl Inspection {
         replay.resume(step, frame).map_err(|error| failed(&error))
     }
 
-    /// Returns the last frame at or before step `at`.
+    /// Returns the last frame (a snapshot from which a replay can start) at or before step `at`.
     pub(super) async fn frame(
         &self,
         shard: ShardId,
@@ -287,7 +286,7 @@ impl Inspection {
             .await
     }
 
-    /// Returns the oldest retained frame of an instance whose start has been pruned.
+    /// Returns the oldest retained snapshot, from which to replay an instance whose first steps have been pruned.
     pub(super) async fn first_frame(
         &self,
         shard: ShardId,

@@ -1,7 +1,7 @@
 //! Exports the history of instances as a recording, which `troupe test` can replay.
 //!
-//! Every step is replayed and checked against history. A recording starts at the start of a run, or at a step after
-//! which the worker waits at the same point as after its start.
+//! Every step is replayed and checked against history. A recording begins at the start of a run, or mid-run if the
+//! script is waiting at the same line as a newly started run, so that a restart can reproduce its state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(super) type MayRead<'a> = &'a (dyn Fn(&Address) -> bool + Sync);
 pub struct RecordingOptions {
     /// The instances to record, with their children.
     pub instances: Vec<Address>,
-    /// Records every instance that processed a message of this message's story.
+    /// A message id. Records every instance that processed a message caused by the same request.
     pub story: Option<MessageId>,
     /// The start; `None` for the oldest retained step.
     pub from: Option<HistoryPoint>,
@@ -68,7 +68,7 @@ pub(super) struct ReplayedPart {
     pub(super) steps: Vec<(u64, HistoryRecord)>,
     /// The step before the range, with the snapshot of the run after it.
     pub(super) before: Option<(u64, HistoryRecord, Bytes)>,
-    /// The program of that run.
+    /// The program that the instance ran before the range.
     pub(super) program: Option<ProgramId>,
     /// The due times of the run's timers. Includes only timers set since the replay started.
     pub(super) timers: BTreeMap<u64, u64>,
@@ -77,11 +77,10 @@ pub(super) struct ReplayedPart {
 }
 
 impl Inspection {
-    /// Builds a recording. Children and story members that the client may not read are omitted.
+    /// Builds a recording. Omits children and other related instances that the client may not read.
     ///
     /// # Errors
-    /// If an instance or step does not exist, the start of a run is no longer retained, or a property cannot be
-    /// anonymized.
+    /// If an instance or step does not exist, a run's start is no longer retained, or a property cannot be anonymized.
     pub async fn recording(
         &self,
         options: RecordingOptions,
@@ -95,7 +94,7 @@ impl Inspection {
             let recording = compute(&gathered, Vec::new()).await?;
             let known = gathered.histories.len();
             for child in children(&recording, &gathered) {
-                // A child that ended long ago has been pruned; its messages become external inputs.
+                // Skip a child whose history was pruned. The recording treats its messages as external inputs.
                 if may_read(&child)
                     && let Some(part) = self.retained_part(&child).await?
                 {
@@ -151,8 +150,7 @@ impl Inspection {
         }))
     }
 
-    /// Returns the messages of a story whose receivers the client may read. Knowing an id grants no access to other
-    /// namespaces.
+    /// Returns the messages caused by the same request as `id`, limited to receivers that the client may read.
     pub(super) async fn readable_story(
         &self,
         id: MessageId,
@@ -194,7 +192,7 @@ impl Inspection {
         Ok(parts.into_values().collect())
     }
 
-    /// Collects an instance's steps, from the start of a run or from a state in which a run can start.
+    /// Collects an instance's steps. Extends the range back to the start of the run if it cannot begin mid-run.
     async fn gather(&self, gathered: &mut Gathered, part: Part) -> Result<(), GatewayError> {
         if gathered.histories.len() >= INSTANCES_MAX {
             return Err(too_long(&format!("more than {INSTANCES_MAX} instances")));
@@ -265,7 +263,7 @@ impl Inspection {
         Ok(Some((record.stamp.time, initial_step, Some(id))))
     }
 
-    /// Replays the range from the last start before it or, if that was pruned, from the first start within it.
+    /// Replays the range from the start of its run or, if that start was pruned, from the next start of a run.
     async fn replay_from_start(
         &self,
         shard: ShardId,
@@ -333,7 +331,7 @@ impl Inspection {
         self.replay_from(shard, part, true).await
     }
 
-    /// Replays a range of steps from the nearest frame.
+    /// Replays a range of steps from the nearest earlier snapshot.
     pub(super) async fn replay_part(
         &self,
         shard: ShardId,

@@ -1,6 +1,6 @@
-//! Collects the records of a message, or of its whole story, from all shards.
+//! Collects the records of a message, or of its story (all messages caused by the same request), from all shards.
 //!
-//! A message id starts with its story's tag, so each shard finds its part without an index.
+//! The ids of a story's messages share a prefix, so each shard finds its part without an index.
 
 use futures::future::try_join_all;
 use transport::{MessageId, ShardId, Stamp, TraceContext};
@@ -30,7 +30,7 @@ pub struct Story {
 }
 
 impl Inspection {
-    /// Returns the most advanced record of a message. A shard that only routed it has a record too.
+    /// Returns the record of a message from the shard where it got furthest. Shards that forwarded it have records too.
     pub async fn message(&self, id: MessageId) -> Result<Option<MessageInfo>, GatewayError> {
         let known = self.message_everywhere(id).await?;
         Ok(known.into_iter().max_by_key(MessageInfo::rank))
@@ -51,8 +51,8 @@ impl Inspection {
         Ok(try_join_all(read).await?.into_iter().flatten().collect())
     }
 
-    /// Returns the story of a message; `None` if no shard has it. If truncation would omit the message, returns its
-    /// ancestors and the later messages instead.
+    /// Returns all messages caused by the same request as `id`; `None` if no shard has it. If the size limit would cut
+    /// off `id`, returns its ancestors and the messages after it instead.
     pub async fn story(&self, id: MessageId) -> Result<Option<Story>, GatewayError> {
         let known = self.message_everywhere(id).await?;
         let Some(first) = known.first() else {
@@ -124,7 +124,7 @@ impl Inspection {
                 .await?;
             after = page.last().map(|(record, _)| record.stamp.id);
             let full = page.len() == cluster::limits::PAGE_ROWS_MAX;
-            // Two stories may share a tag.
+            // Unrelated requests may share an id prefix, so compare the root message too.
             let mine = page
                 .into_iter()
                 .filter(|(record, _)| record.stamp.root == stamp.root);

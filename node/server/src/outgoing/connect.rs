@@ -21,9 +21,7 @@ use crate::access::AddressScope;
 use crate::telemetry::{child_of, operation, traced};
 
 pub(super) enum Connection {
-    /// Without TLS.
     Plain(TokioIo<TcpStream>),
-    /// With TLS.
     Secure(TokioIo<Box<TlsStream<TcpStream>>>),
 }
 
@@ -31,7 +29,6 @@ pub(super) enum Connection {
 pub(super) struct Tls(OnceLock<Result<TlsConnector, String>>);
 
 impl Tls {
-    /// Trusts the system's root certificates.
     pub(super) fn with_system_roots() -> Tls {
         Tls(OnceLock::new())
     }
@@ -66,7 +63,6 @@ fn connector(roots: RootCertStore) -> Result<TlsConnector, String> {
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Connects to the host of a URL.
 pub(super) async fn open(
     url: &Url,
     addresses: AddressScope,

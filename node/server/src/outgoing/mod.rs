@@ -25,7 +25,6 @@ use crate::access::hosts::host_and_port;
 use connect::{Connection, Tls};
 pub use policy::EgressPolicy;
 
-/// The default `User-Agent` header.
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
 /// An HTTP client that opens a new connection for each request.
@@ -140,7 +139,7 @@ fn broken(url: &Url, error: &dyn std::error::Error) -> HttpError {
     HttpError::Connection(text)
 }
 
-/// Builds the request for one hop.
+/// Builds the HTTP request for the original URL or for one redirect.
 fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpError> {
     let unusable = |error: &dyn std::fmt::Display| HttpError::Request(error.to_string());
     let mut target = url.path().to_owned();

@@ -1,6 +1,6 @@
 //! Enforces which hosts, subjects and secrets workers may use.
 //!
-//! A secret is sent only to its own hosts, and only over HTTPS or to the local machine.
+//! A secret is sent only to the hosts listed for it in `access.toml`, and only over HTTPS or to the local machine.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::access::{Access, AddressScope, AllowList, NamespacePolicy};
 
 /// The node's rules for outgoing traffic.
 pub struct EgressPolicy {
-    /// The hosts from `http_allow`, which apply if no namespace has a table.
+    /// The hosts from the `http_allow` setting. They apply if `access.toml` has no `[namespace.NAME]` table.
     hosts: AllowList,
     access: Option<Arc<Access>>,
 }
@@ -91,7 +91,7 @@ impl EgressPolicy {
         allowed.unwrap_or(true)
     }
 
-    /// Applies `check` to a namespace's policy; `None` if the node's settings apply instead.
+    /// Applies `check` to a namespace's policy; `None` if there are no `[namespace.NAME]` tables in `access.toml`.
     fn with_policy<T>(
         &self,
         namespace: &Namespace,

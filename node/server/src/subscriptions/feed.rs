@@ -17,7 +17,7 @@ pub(super) const IN_FLIGHT: usize = 64;
 /// The delay before a failed subscription is retried.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Consumes a subject for a worker until the task is aborted. Nodes that do so at the same time share a queue group.
+/// Delivers a subject's messages to a worker until aborted. A queue group prevents duplicates if two nodes overlap.
 pub(super) async fn consume(
     gateway: Arc<Gateway>,
     name: Address,

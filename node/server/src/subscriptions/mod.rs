@@ -1,7 +1,7 @@
 //! Implements the `subscribe` option, which delivers messages from a NATS subject or JetStream stream to a worker.
 //!
-//! The leader of the worker's home shard runs the subscription; two nodes that overlap briefly share its messages.
-//! Messages from a plain subject may be lost if the node fails. Each stream message is processed once.
+//! The leader of the shard that routes the worker's name runs the subscription. During a leader change, two nodes may
+//! share its messages. A node failure may lose messages from a plain subject; each stream message is processed once.
 
 mod feed;
 mod jetstream;
@@ -20,10 +20,10 @@ use crate::gateway::Gateway;
 use crate::outgoing::EgressPolicy;
 pub use status::{FailingSubscription, Subscriptions};
 
-/// How often the set of subscriptions is reconciled. Bounds the gap after an election.
+/// How often a node checks which subscriptions it should run. Bounds how long one is unserved after an election.
 const RECONCILE_EVERY: Duration = Duration::from_millis(500);
 
-/// Runs the subscriptions of the workers whose home shards this node leads, until the task is aborted.
+/// Spawns a task that runs each worker's subscription while this node leads the shard that routes its name.
 #[must_use]
 pub fn serve_subscriptions(
     gateway: &Arc<Gateway>,

@@ -47,7 +47,6 @@ pub struct FailingSubscription {
 }
 
 impl Subscriptions {
-    /// Registers a worker's subscription.
     pub(super) fn register(
         &self,
         worker: &Address,
@@ -126,14 +125,12 @@ impl SubscriptionStatus {
         self.counters.rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Marks the subscription as healthy.
     pub(super) fn set_healthy(&self) {
         if lock(&self.failure).take().is_some() {
             tracing::info!(worker = %self.worker, source = self.source, "subscription recovered");
         }
     }
 
-    /// Marks the subscription as failing.
     pub(super) fn set_failing(&self, reason: &str) {
         let mut failure = lock(&self.failure);
         if failure.as_deref() != Some(reason) {

@@ -58,7 +58,7 @@ impl Endpoint {
         let mut url = parse(&address, default_port)?;
         let has_path = url.path().ends_with(HTTP_PATH);
         let is_http = wants_http.unwrap_or(has_path || url.port() == Some(HTTP_PORT));
-        // The specification says that the variable for traces is used as it is.
+        // OpenTelemetry specifies that no path is appended to `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`.
         let is_complete =
             setting.is_none() && variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").is_some();
         if is_http && !has_path && !is_complete {

@@ -75,7 +75,7 @@ impl OtlpSink {
         })
     }
 
-    /// Sets the resource attributes. The id is unique; the name may be a host name that several nodes share.
+    /// Identifies this node in exported spans. Includes the id, because several nodes may share a host name.
     pub fn identify(&self, node: NodeId, name: &str) {
         let service = variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new("service.name", name));
         let resource = Resource::builder_empty()
@@ -125,7 +125,7 @@ impl SpanSink for OtlpSink {
     }
 }
 
-/// Builds the client. It reads the variables for headers and compression itself.
+/// Builds the OTLP client. The SDK reads the `OTEL_*` variables for headers and compression.
 fn otlp_exporter(endpoint: &Endpoint) -> anyhow::Result<OtlpExporter> {
     let url = endpoint.url.as_str();
     if endpoint.is_http {
@@ -154,7 +154,7 @@ async fn export(
 ) {
     match resource.wait_for(Option::is_some).await.as_deref() {
         Ok(Some(resource)) => exporter.set_resource(resource),
-        // The node did not start.
+        // The node failed to start, so `identify` was never called.
         _ => return,
     }
     let scope = InstrumentationScope::builder("troupe").build();

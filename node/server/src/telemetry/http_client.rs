@@ -19,7 +19,7 @@ impl HttpClient for BlockingClient {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let agent = self.0.clone();
         let send = move || {
-            // The exporter decides by the status whether to retry.
+            // Return error statuses as responses, because the exporter needs the status to decide whether to retry.
             let request = agent.configure_request(request.map(Vec::from));
             let request = request.http_status_as_error(false).build();
             let (head, mut body) = agent.run(request)?.into_parts();

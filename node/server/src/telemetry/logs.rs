@@ -16,10 +16,10 @@ use super::operations;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// Human-readable lines
+    /// Human-readable text, one line per log record
     #[default]
     Text,
-    /// One JSON object per line
+    /// One JSON object per log record, for log collectors
     Json,
 }
 
@@ -43,7 +43,7 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
         LogFormat::Text => records.with_target(false).boxed(),
         LogFormat::Json => records.json().flatten_event(true).boxed(),
     };
-    // Records show the trace id of their operation instead of its spans.
+    // Hide spans from the log. `EscapingWriter` adds the current trace id to each record instead.
     let filter = filter.and(filter_fn(|metadata| metadata.is_event()));
     let layers = tracing_subscriber::registry()
         .with(records.with_filter(filter))

@@ -21,8 +21,8 @@ use transport::TraceContext;
 use super::queue::{Item, Queue};
 use super::spans::span_context;
 
-/// The `tracing` subscriber is global, so all operation spans of a process go to the node that started last. Only
-/// `troupe demo` runs several nodes in one process.
+/// The export queue for operation spans. It is global like the `tracing` subscriber, so if a process runs several
+/// nodes, as `troupe demo` does, the node that started last exports all of these spans.
 static QUEUE: Mutex<Option<Queue>> = Mutex::new(None);
 
 /// Creates an operation span from a name and fields, as `tracing::info_span!` does.
@@ -43,7 +43,7 @@ pub(crate) async fn traced<T, E: Display>(
     result
 }
 
-/// Places a new operation span below a message span.
+/// Makes `span` a child of `parent`, the trace context of a message, if there is one.
 pub(crate) fn child_of(parent: Option<&TraceContext>, span: Span) -> Span {
     if let Some(parent) = parent {
         // This fails only if logging was not initialized, as in unit tests.
@@ -86,7 +86,7 @@ impl SpanProcessor for Enqueue {
         }
     }
 
-    // The node flushes the queue when it stops.
+    // Nothing to do here: the node flushes the export queue when it stops.
     fn force_flush(&self) -> OTelSdkResult {
         Ok(())
     }

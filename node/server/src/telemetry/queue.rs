@@ -12,10 +12,9 @@ use transport::Span;
 /// The capacity of the queue, about ten megabytes of spans.
 const QUEUE_SPANS_MAX: usize = 32_768;
 
-/// An element of the queue.
 #[derive(Debug)]
 pub(super) enum Item {
-    /// A message span. The export task converts it, which keeps that cost off the message path.
+    /// A span for a message. The export task converts it to the SDK's type, so that messages are not slowed down.
     Message(Box<Span>),
     Operation(Box<SpanData>),
     /// A request to export everything queued before it.

@@ -40,7 +40,6 @@ pub(super) fn span_data(span: Span, scope: &InstrumentationScope) -> SpanData {
     }
 }
 
-/// Converts a W3C trace context.
 pub(super) fn span_context(context: &TraceContext) -> SpanContext {
     SpanContext::new(
         TraceId::from_bytes(context.trace_id),

@@ -16,21 +16,19 @@ use super::Issuer;
 use crate::access::text_file;
 use crate::https_client::https_agent;
 
-/// The time between fetches for unknown keys, and after a failed fetch.
+/// The minimum time between fetches if a token names an unknown key, and the delay after a failed fetch.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// Bounds on how long keys are cached, whatever `Cache-Control` allows.
 const CACHE_MIN: Duration = Duration::from_secs(5);
 const CACHE_MAX: Duration = Duration::from_secs(60);
 /// The timeout for requests to an issuer.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
-/// The path of the OIDC discovery document.
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
 /// The keys of all issuers, by URL.
 #[derive(Debug, Default)]
 pub(super) struct Keys(Mutex<BTreeMap<String, Arc<Remote>>>);
 
-/// The keys of one issuer.
 #[derive(Debug, Default)]
 struct Remote {
     cache: Mutex<Cache>,
@@ -43,7 +41,7 @@ struct Cache {
     keys: Vec<Jwk>,
     /// When the last fetch started, whatever its result.
     fetched_at: Option<Instant>,
-    /// The time from that fetch until the next one is due.
+    /// The time from `fetched_at` until the next fetch is due.
     lifetime: Duration,
     has_failed: bool,
 }
@@ -86,7 +84,7 @@ impl Keys {
             };
             if guard.is_some() && lock(&remote.cache).needs_fetch(id, now) {
                 let (remote, url) = (Arc::clone(&remote), issuer.url.clone());
-                // The task stores the result even if the request is dropped.
+                // Fetch in a separate task, so that the keys are cached even if the client disconnects.
                 let fetched = tokio::task::spawn_blocking(move || {
                     remote.refresh(&url, now);
                     drop(guard);
@@ -125,8 +123,8 @@ fn find<'a>(keys: &'a [Jwk], id: &str) -> Option<&'a Jwk> {
         .find(|key| key.common.key_id.as_deref() == Some(id))
 }
 
-/// Parses a key set. Keys of unsupported types are skipped (RFC 7517, section 5): rejecting the set would keep withdrawn
-/// keys valid.
+/// Parses a key set. Skips keys of unsupported types (RFC 7517, section 5), because rejecting the whole set would leave
+/// the old keys cached, including withdrawn ones.
 fn parse(text: &str) -> anyhow::Result<Vec<Jwk>> {
     #[derive(Deserialize)]
     struct KeySet {

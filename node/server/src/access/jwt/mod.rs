@@ -14,7 +14,6 @@ use jsonwebtoken::{DecodingKey, Validation, dangerous, decode, decode_header};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The required audience.
 const AUDIENCE: &str = "troupe";
 
 pub(super) type Claims = BTreeMap<String, Value>;
@@ -41,7 +40,6 @@ impl Issuer {
     }
 }
 
-/// Validates tokens.
 #[derive(Debug, Default)]
 pub(super) struct Checker(keys::Keys);
 

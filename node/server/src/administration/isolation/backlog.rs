@@ -22,7 +22,7 @@ impl Administration {
             return Err(self.gateway.upgrade_in_progress());
         }
         let shards = self.gateway.shards().into_iter();
-        // Local reads: an overloaded shard is slow to confirm a read index, and this is how one diagnoses it.
+        // Read locally: this report is used to diagnose overloaded shards, which serve linearisable reads slowly.
         let parts = try_join_all(shards.map(|shard| {
             self.gateway
                 .query_shard(shard, Backlogs, Consistency::Local)

@@ -1,7 +1,7 @@
-//! Sets the quotas of namespaces, and keeps every shard informed of what the other shards use.
+//! Sets the quotas of namespaces, and keeps every shard informed of the other shards' usage.
 //!
-//! Each shard enforces a quota from its own log. The node that leads shard 0 collects the usage of all shards twice a
-//! second and logs an allowance in each. If it stops, the shards keep enforcing their last allowances.
+//! Twice a second, the node that leads shard 0 collects the usage of all shards and commits an allowance (a summary of
+//! that usage) to each shard. Shards enforce quotas from their last allowance, even if that node fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,13 +21,11 @@ use crate::administration::Administration;
 use crate::gateway::queries::{QuotaUsage, StoredBytes};
 use crate::gateway::{Consistency, GatewayError};
 
-/// Its leader balances the quotas, and its state lists them.
+/// The shard whose leader distributes allowances, for the quotas that this shard stores.
 const FIRST_SHARD: ShardId = ShardId(0);
-/// How often usage is collected.
 const BALANCE_EVERY: Duration = Duration::from_millis(500);
-/// A scan of stored bytes is followed by a pause this many times as long, so it takes at most 5% of a core.
+/// The pause after a scan of stored bytes, as a multiple of the scan's duration. Limits scanning to 5% of a core.
 const SCAN_BACKOFF: u32 = 19;
-/// The shortest pause between two scans.
 const SCAN_PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// The result of scanning one shard.
@@ -66,10 +64,10 @@ impl Administration {
         })
     }
 
-    /// Replaces the quota of a namespace; without any limit, removes it.
+    /// Replaces the quota of a namespace, or removes it if `limits` sets no limit.
     ///
     /// # Errors
-    /// A limit is zero, or a shard has no leader in time. Repeating the request completes it.
+    /// If a limit is zero or a shard has no leader in time. Repeating the request updates the remaining shards.
     pub async fn set_quota(
         &self,
         namespace: &Namespace,
@@ -119,7 +117,7 @@ impl Administration {
         try_join_all(self.gateway.shards().into_iter().map(read)).await
     }
 
-    /// Logs a new allowance in each shard whose allowance has changed.
+    /// Recomputes each shard's allowance from the usage of all shards, and commits the allowances that changed.
     async fn balance(
         &self,
         namespace: &Namespace,
@@ -135,7 +133,7 @@ impl Administration {
         try_join_all(changed).await.map(drop)
     }
 
-    /// Measures what a namespace stores, one shard after the other. `None` if its bytes are not limited.
+    /// Measures the bytes that a namespace stores in each shard. Returns `None` if it has no `stored_bytes` limit.
     async fn scan(&self, namespace: &Namespace) -> Result<Option<Vec<Scanned>>, GatewayError> {
         let mut all = Vec::new();
         for shard in self.gateway.shards() {
@@ -171,7 +169,7 @@ impl Administration {
         Ok(Some(all))
     }
 
-    /// Returns the namespaces whose quotas this node must balance.
+    /// Returns the namespaces that have a quota if this node leads shard 0, and none otherwise.
     async fn balanced_namespaces(&self) -> Vec<Namespace> {
         if !self.gateway.groups().leads(FIRST_SHARD) {
             return Vec::new();
@@ -197,7 +195,7 @@ fn allowances(usages: &[Usage], scan: Option<&[Scanned]>, now_ms: u64) -> Vec<Op
         let record = usage.record.as_ref()?;
         let (turns, earlier_turns) = record.turns_at(now_ms);
         let turns = turns.max(earlier_turns);
-        // A shard with a backlog, or one that reached its allowance, might use any amount.
+        // A throttled shard's turn count understates its demand, so treat the demand as unbounded.
         let is_limited = usage.has_backlog || record.turns_max().is_some_and(|max| turns >= max);
         Some(if is_limited { u64::MAX } else { turns })
     });
@@ -205,7 +203,7 @@ fn allowances(usages: &[Usage], scan: Option<&[Scanned]>, now_ms: u64) -> Vec<Op
         .quota
         .turns_per_second
         .map(|rate| fair_level(rate, demands.collect()));
-    // The total of the last scan or round, plus what each shard has written since.
+    // Start from the new scan, or else the previous estimate, and add the bytes that each shard has written since.
     let stored_bytes: u64 = match scan {
         Some(scan) => records()
             .zip(scan)
@@ -237,7 +235,7 @@ fn allowances(usages: &[Usage], scan: Option<&[Scanned]>, now_ms: u64) -> Vec<Op
     usages.iter().map(allowance).collect()
 }
 
-/// Max-min fairness: the highest rate for each shard that keeps the sum within `rate` at these demands; at least 1.
+/// Returns the highest per-shard turn rate (at least 1) at which `demands` total at most `rate` (max-min fairness).
 fn fair_level(mut rate: u64, mut demands: Vec<u64>) -> u64 {
     demands.sort_unstable();
     let mut level = rate;
@@ -251,7 +249,7 @@ fn fair_level(mut rate: u64, mut demands: Vec<u64>) -> u64 {
     level.max(1)
 }
 
-/// Balances the quotas whenever this node leads the first shard, until the task is aborted.
+/// Spawns a task that updates the shards' quota allowances whenever this node leads shard 0.
 pub fn balance_quotas(administration: &Arc<Administration>) -> JoinHandle<()> {
     let administration = Arc::clone(administration);
     tokio::spawn(async move {

@@ -1,7 +1,7 @@
 //! Pauses, resumes, cancels or kills all instances of a worker, in every shard and with their queued work.
 //!
-//! Once a kill or cancel has returned, nothing that was queued or in flight before it starts a run. An
-//! operation that was interrupted is completed by repeating it. `cluster::shard::commands::control` has the protocol.
+//! After a kill or cancel returns, no message that was already queued or in flight can start a run. Repeating an
+//! interrupted operation completes it. `cluster::shard::commands::control` describes the protocol.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use transport::{Address, HybridTime, MessageId, ShardId, Stamp};
 use crate::administration::Administration;
 use crate::gateway::GatewayError;
 
-/// How often the fences of all shards are renewed during a long sweep. Their lease is a minute.
+/// How often a long kill or cancel renews each shard's fence, which discards queued work and expires after a minute.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
 
 impl Administration {
@@ -43,7 +43,7 @@ impl Administration {
                 let swept = self.sweep(name, &stamp, action).await?;
                 (swept, control(ControlChange::Pause).await?.queued)
             }
-            // Instances first, or the released messages would overflow their mailboxes.
+            // Resume the instances before releasing the queued messages, which would otherwise overflow the mailboxes.
             WorkerAction::Resume => {
                 let swept = self.sweep(name, &stamp, action).await?;
                 (swept, control(ControlChange::Resume).await?.queued)
@@ -75,12 +75,12 @@ impl Administration {
         let operation = self.gateway.header(None, None)?.stamp.id;
         let control = |change| self.control(names, operation, change);
         control(ControlChange::Redirect(to)).await?;
-        // Only now has every shard stopped starting runs in the old program.
+        // Ask again for the time: only after the first round has every shard stopped starting the old program.
         let until = control(ControlChange::Redirect(to)).await?.time;
         control(ControlChange::Close(until)).await.map(drop)
     }
 
-    /// Accepts a deployed worker, and one that has instances or is paused: a child, or one that was undeployed.
+    /// Fails unless the worker is deployed, has instances or is paused. Child workers are never deployed by name.
     async fn require_known(&self, name: &Address) -> Result<(), GatewayError> {
         let Err(unknown) = self.gateway.require_worker(name).await else {
             return Ok(());
@@ -102,7 +102,7 @@ impl Administration {
         }
     }
 
-    /// Proposes a change to every shard. Returns the latest time and the sum of the queued jobs.
+    /// Proposes a change to every shard. Returns the latest shard time and the total number of queued jobs.
     async fn control(
         &self,
         names: &[Address],
@@ -137,7 +137,7 @@ impl Administration {
         }
     }
 
-    /// Visits the instances of all shards, and returns how many were changed.
+    /// Applies `action` to the worker's instances in all shards, and returns how many instances changed.
     async fn sweep(
         &self,
         name: &Address,
@@ -171,7 +171,7 @@ impl Administration {
         }
     }
 
-    /// Sweeps one shard until it is done or the deadline has passed; then also returns where to continue.
+    /// Applies an action in one shard until `deadline`. Returns the number of changed instances and any remaining work.
     async fn sweep_in(
         &self,
         shard: ShardId,

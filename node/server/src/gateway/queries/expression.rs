@@ -15,14 +15,13 @@ use crate::gateway::GatewayError;
 const WORKER: &str = "Lens";
 /// The instruction limit per evaluation. One request may evaluate thousands of states.
 const INSTRUCTIONS: u64 = 1_000_000;
-/// The number of cached expressions.
 const CACHED_MAX: usize = 16;
 
 /// A compiled expression.
 pub struct StateExpression(Program);
 
 impl StateExpression {
-    /// Compiles a function `(s, w) => …` of the outermost state and its context.
+    /// Compiles a function `(s, w) => …`, in which `s` is the outermost state and `w` describes the instance or step.
     ///
     /// # Errors
     /// If the expression does not compile.

@@ -14,10 +14,10 @@ use super::ShardQuery;
 use super::wire::Consistency;
 use crate::gateway::Gateway;
 
-/// How long the search for a deadlock may delay the response about an instance.
+/// How long the search for a deadlock may delay the response to a read of an instance.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The times of a schedule that started no run.
+/// Queries the scheduled times at which a worker's schedule started no run.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Missed(pub Address);
 
@@ -31,7 +31,7 @@ impl ShardQuery for Missed {
     }
 }
 
-/// The dependencies of a blocked run or concurrency limiter.
+/// Queries what a blocked run or concurrency limiter is waiting for, to detect deadlocks.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct WaitsFor(pub Node);
 
@@ -66,8 +66,8 @@ impl Gateway {
             let program = self.program(view.program, &view.address).await.ok()?;
             let run = script::run(&program, view.snapshot.as_ref()?).ok()?;
             run.waits_only_for_replies().then_some(())?;
-            // Shards are read at different times. If no run advanced between two searches, all were blocked
-            // simultaneously.
+            // Shards are read at different times, so search twice. If no run advanced in between, all of the runs were
+            // blocked at the same time.
             let found = self.search(&view.address, Consistency::Local).await?;
             let again = self.search(&view.address, Consistency::Linearisable);
             (again.await? == found).then(|| found.to_string())
@@ -88,7 +88,7 @@ impl Gateway {
                 .query_shard(shard, WaitsFor(node.clone()), consistency)
                 .await;
             search.add(node, blocked.ok()?);
-            // Local reads are ready at once, and would keep the timeout from firing.
+            // Yield, because local reads complete without suspending and would keep the timeout from firing.
             tokio::task::yield_now().await;
         }
     }

@@ -11,7 +11,7 @@ use transport::{Address, Namespace};
 use super::ShardQuery;
 use crate::gateway::Gateway;
 
-/// The backlogs of a shard by name, and the quotas that may throttle them.
+/// Queries a shard's backlog for each worker and service, and the quotas that may throttle them.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Backlogs;
 
@@ -25,7 +25,7 @@ impl ShardQuery for Backlogs {
     }
 }
 
-/// The quota of a namespace and its usage in a shard.
+/// Queries the quota of a namespace and its usage in one shard.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct QuotaUsage(pub Namespace);
 
@@ -39,7 +39,7 @@ impl ShardQuery for QuotaUsage {
     }
 }
 
-/// One page of a scan of a namespace's stored bytes in a shard.
+/// Queries the number of bytes that a namespace stores in a shard, one page of the scan at a time.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StoredBytes {
     /// The namespace.

@@ -36,7 +36,7 @@ pub struct PreviewPage {
     pub previews: Vec<MigrationPreview>,
     /// The instances that cannot be migrated safely.
     pub blocked: Vec<Address>,
-    /// The instances to restart because they still await a concurrency slot that the new program does not require.
+    /// Instances to restart: they have not begun because of a concurrency limit that the new program no longer has.
     pub unstarted: Vec<Address>,
     /// The cursor of the next page; `None` on the last page.
     pub next: Option<Address>,
@@ -45,17 +45,17 @@ pub struct PreviewPage {
 /// A group of instances with the same wait location and predicted result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MigrationPreview {
-    /// Their current program.
+    /// The program that the instances currently run.
     pub program: ProgramId,
-    /// Where they wait, as `FILE:LINE`.
+    /// The line at which the instances wait, as `FILE:LINE`.
     pub at: String,
-    /// Where they would resume, or why they cannot be migrated.
+    /// The line at which the instances would resume, or the reason why they cannot be migrated.
     pub to: Result<String, Blocker>,
     /// The number of instances.
     pub instances: u64,
-    /// A few of their keys.
+    /// The keys of a few of the instances.
     pub examples: Vec<String>,
-    /// The states of the first example before and after, if the migration changes them.
+    /// The states of the first instance in `examples` before and after the migration, if they change.
     pub states: Option<(String, String)>,
 }
 
@@ -86,7 +86,7 @@ impl MigrationPreview {
             return all.push(self);
         };
         known.instances += self.instances;
-        // The states belong to the first example, which must be one that changes if any does.
+        // `states` describes the first example, so put an instance whose states change at the front.
         let at = match known.states.is_none() && self.states.is_some() {
             true => {
                 known.states = self.states;
@@ -188,7 +188,7 @@ impl Gateway {
             program: view.program,
             at: waits_at(&old, &worker),
             to: match moved {
-                // The run has executed nothing and awaits a slot that the new program does not require.
+                // The run has not begun, because it waits under a concurrency limit that the new program no longer has.
                 Err(Blocker::NoMatch) if worker.waits_for_slot(&old) => Ok(BEGINNING.to_owned()),
                 moved => moved.map(|moved| waits_at(&new, &moved.worker)),
             },

@@ -59,7 +59,7 @@ pub struct DecodedInstance {
     pub computed: Option<Body>,
 }
 
-/// An instance with its decoded state.
+/// Queries an instance with its decoded state.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Instance(pub Address);
 
@@ -90,7 +90,7 @@ impl ShardQuery for Instance {
     }
 }
 
-/// A page of the instances of a namespace or worker.
+/// Queries a page of the instances of a namespace or worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Instances {
     /// The namespace.
@@ -114,7 +114,7 @@ impl ShardQuery for Instances {
     }
 }
 
-/// Steps of an instance's history, with their numbers.
+/// Queries a page of an instance's history steps, with their numbers.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct History {
     /// The instance.
@@ -135,7 +135,7 @@ impl ShardQuery for History {
     }
 }
 
-/// A page of an instance's outbox; `None` if the instance does not exist.
+/// Queries a page of an instance's outbox. The response is `None` if the instance does not exist.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Output {
     /// The instance.
@@ -156,7 +156,7 @@ impl ShardQuery for Output {
     }
 }
 
-/// An instance of a reactive function with its result, if it has one.
+/// Queries an instance of a reactive function and its current result.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Computed(pub Address);
 
@@ -175,7 +175,7 @@ impl ShardQuery for Computed {
     }
 }
 
-/// The record and kind of a message.
+/// Queries the shard's record of a message, and the message's `type` or kind of input.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Message(pub MessageId);
 
@@ -190,7 +190,7 @@ impl ShardQuery for Message {
     }
 }
 
-/// A page of the messages of a story, with their kinds.
+/// Queries a page of the messages of a story (all messages that follow from one request).
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Story {
     /// Any message of the story.
@@ -219,7 +219,7 @@ fn with_kind(
     Ok((message, kind))
 }
 
-/// The active program of a worker name. Must be sent to the name's home shard.
+/// Queries the active program of a worker. Must be sent to the shard that routes the worker's name.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Serving(pub Address);
 
@@ -233,7 +233,7 @@ impl ShardQuery for Serving {
     }
 }
 
-/// An encoded program, if it is installed in the shard.
+/// Queries an encoded program. The response is `None` if it is not installed in the shard.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Program(pub ProgramId);
 
@@ -247,7 +247,7 @@ impl ShardQuery for Program {
     }
 }
 
-/// Dead letters with their numbers.
+/// Queries a page of the shard's dead letters, with their numbers.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct DeadLetters {
     /// The first number.
@@ -266,7 +266,7 @@ impl ShardQuery for DeadLetters {
     }
 }
 
-/// The last sequence number that the shard sent to another shard; 0 if none.
+/// Queries the sequence number of the last message that the shard sent to another shard; 0 if none.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Sent {
     /// The target shard.
@@ -283,7 +283,7 @@ impl ShardQuery for Sent {
     }
 }
 
-/// The last sequence number that the shard received from another shard; 0 if none.
+/// Queries the sequence number of the last message that the shard received from another shard; 0 if none.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Received {
     /// The source shard.
@@ -300,7 +300,7 @@ impl ShardQuery for Received {
     }
 }
 
-/// The last retained frame of an instance at or before a step, with its step number.
+/// Queries the last frame (a snapshot from which a replay can start) at or before a step, with its step number.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Frame {
     /// The instance.
@@ -319,7 +319,7 @@ impl ShardQuery for Frame {
     }
 }
 
-/// The status of the reply to a client's message.
+/// Queries whether the worker has replied to a client's message.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Reply(pub MessageId);
 
@@ -337,7 +337,7 @@ impl ShardQuery for Reply {
     }
 }
 
-/// A page of running instances, counted by program, with an optional migration preview.
+/// Counts one page of a worker's running instances by program, and optionally previews their migration.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct PreviewMigration {
     /// The worker.
@@ -363,12 +363,12 @@ impl ShardQuery for PreviewMigration {
     }
 }
 
-/// A page of instances with a given status; `None` if the shard has no complete index for it.
+/// Queries a page of the instances with a status. The response is `None` if that status is not fully indexed.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct InstancesByStatus {
     /// The status.
     pub status: DisplayStatus,
-    /// The scope and page.
+    /// The namespace or worker to list, and the page to return.
     pub of: Instances,
 }
 
@@ -384,12 +384,12 @@ impl ShardQuery for InstancesByStatus {
     }
 }
 
-/// A page of instances with the given labels, and the cursor of the next page.
+/// Queries a page of the instances with the given labels, and the cursor of the next page.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Labelled {
     /// The required labels.
     pub labels: Vec<Label>,
-    /// The scope and page.
+    /// The namespace or worker to list, and the page to return.
     pub of: Instances,
 }
 
@@ -405,7 +405,7 @@ impl ShardQuery for Labelled {
     }
 }
 
-/// The labels of an instance.
+/// Queries the labels of an instance.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LabelsOf(pub Address);
 
@@ -419,7 +419,7 @@ impl ShardQuery for LabelsOf {
     }
 }
 
-/// A page of instance counts by worker and status; `None` if the shard is still counting.
+/// Queries a page of instance counts by worker and status; `None` while the shard recounts after an upgrade.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Counts {
     /// The namespace.
@@ -438,7 +438,7 @@ impl ShardQuery for Counts {
     }
 }
 
-/// The last retained step of an instance up to a point in time.
+/// Queries the number of an instance's last retained step at or before a point in time.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LastUntil {
     /// The instance.
@@ -457,7 +457,7 @@ impl ShardQuery for LastUntil {
     }
 }
 
-/// The time of a step, if it is retained.
+/// Queries the time at which a history step was executed; `None` if the step is not retained.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StepTime {
     /// The instance.
@@ -476,7 +476,7 @@ impl ShardQuery for StepTime {
     }
 }
 
-/// The history of the VM limits, each with the time at which it took effect.
+/// Queries the script limits that the shard has used, each with the time at which it took effect.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LimitsSince;
 
@@ -490,7 +490,7 @@ impl ShardQuery for LimitsSince {
     }
 }
 
-/// The program that was active for a worker name at a point in time, if that is still known.
+/// Queries the program that was deployed for a worker at a point in time, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ServedAt {
     /// The worker.
@@ -509,7 +509,7 @@ impl ShardQuery for ServedAt {
     }
 }
 
-/// The program that was active for a worker name before the current one, if that is still known.
+/// Queries the program that was deployed for a worker before the current one, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ServedBefore {
     /// The worker.
@@ -526,7 +526,7 @@ impl ShardQuery for ServedBefore {
     }
 }
 
-/// Whether a worker's schedule is paused.
+/// Queries whether a worker's schedule is paused.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IsPaused(pub Address);
 
@@ -540,7 +540,7 @@ impl ShardQuery for IsPaused {
     }
 }
 
-/// The active run that a worker's schedule started.
+/// Queries the still-active run that a worker's schedule started, if any.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ScheduledRun(pub Address);
 
@@ -554,7 +554,7 @@ impl ShardQuery for ScheduledRun {
     }
 }
 
-/// When the next timer of an instance fires.
+/// Queries the time at which the next timer of an instance fires.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NextTimer(pub Address);
 
@@ -568,7 +568,7 @@ impl ShardQuery for NextTimer {
     }
 }
 
-/// Whether an instance has deferred all messages in its mailbox to a later wait.
+/// Queries whether an instance has set aside every message in its mailbox until the script is ready for it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct DefersMailbox(pub Address);
 
@@ -582,7 +582,7 @@ impl ShardQuery for DefersMailbox {
     }
 }
 
-/// The callback token of a step, and the id of its last request.
+/// Queries the secret token in the webhook address of a script step, and the id of that step's last request.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct CallbackToken(pub vm::StepKey);
 
@@ -599,7 +599,7 @@ impl ShardQuery for CallbackToken {
     }
 }
 
-/// The status of the requests of these calls.
+/// Queries the status of the stored service request of each call.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Requests(pub Vec<vm::CallId>);
 
@@ -614,7 +614,6 @@ impl ShardQuery for Requests {
     }
 }
 
-/// A page of the instances that match an expression.
 impl ShardQuery for Select {
     type Response = Selected;
     const QUERY_TAG: u32 = 15;

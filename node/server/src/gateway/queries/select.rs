@@ -135,7 +135,7 @@ impl Gateway {
         at_ms: Option<u64>,
     ) -> Result<InstanceAt, QueryError> {
         let step = match at_ms {
-            // Use the hybrid time, which gives a causally consistent cut across shards.
+            // Hybrid logical time ensures that no instance shows an effect without its cause in another shard.
             Some(at_ms) => {
                 let until = PointInTime::Turn(HybridTime::new(at_ms, u16::MAX));
                 query::last_step_at(reader, &view.address, until)?.unwrap_or(0)

@@ -12,8 +12,7 @@ use transport::codec::{self, EncodeError};
 use super::{Select, ShardQuery};
 use crate::gateway::Gateway;
 
-/// The maximum size of an encoded query or response. It fits a page of the largest rows, or an instance with its
-/// decoded state.
+/// The maximum size of an encoded query or response: enough for the largest page or decoded instance.
 const READ_BYTES_MAX: usize = 4 * cluster::limits::PAGE_BYTES_MAX;
 
 /// The consistency level of a read.
@@ -35,10 +34,8 @@ struct QueryEnvelope<Q> {
     consistency: Consistency,
 }
 
-/// The wire form of a response.
 #[derive(Serialize, Deserialize)]
 enum Reply<A> {
-    /// The response tag and the response.
     Answer(u32, A),
     Failed(String),
 }
@@ -123,7 +120,6 @@ impl<Q: ShardQuery> AnyQuery for Pending<Q> {
     }
 }
 
-/// Encodes an error response.
 pub(in crate::gateway) fn failed(why: &str) -> Bytes {
     codec::encode(&Reply::<()>::Failed(why.to_owned()), READ_BYTES_MAX)
         .expect("an error message fits in a response")

@@ -21,11 +21,11 @@ pub struct Leftovers {
     pub unresolved: Vec<vm::Unresolved>,
     /// The number of children started.
     pub children: u64,
-    /// The number of children that are too old to be checked.
+    /// The number of older children that are not checked for whether they still run.
     pub earlier: u64,
     /// The awaited children, which are cancelled with their parent.
     pub awaited: Vec<Address>,
-    /// The possible addresses of the most recent other children.
+    /// Possible addresses of recent children that are not awaited. `running_children` checks which still run.
     latest: Vec<Address>,
 }
 

@@ -1,7 +1,7 @@
 //! Identifies the client of a request and checks its permissions.
 //!
-//! A route is authorized by its path. A handler that returns data of workers that the path does not name must also
-//! check each owner of that data with [`Caller`].
+//! The middleware authorizes only the worker named in the path. A handler that returns data of other workers must check
+//! each of those workers with [`Caller`].
 
 use std::sync::{Arc, OnceLock};
 
@@ -47,11 +47,11 @@ impl Credential {
     }
 }
 
-/// The client of an admitted request.
+/// The client of a request that passed authorization.
 #[derive(Debug)]
 pub(super) struct Authenticated {
     pub(super) client: Client,
-    /// The worker that the request turned out to be about, if its path names none.
+    /// The receiving worker, if the path names only a message id. Later permission checks apply to this worker.
     pub(super) owner: OnceLock<String>,
 }
 
@@ -74,10 +74,10 @@ impl Caller {
         self.may(Permission::Read, owner)
     }
 
-    /// Authorizes access to the outcome of a message by its receiver, for as long as the request is open.
+    /// Checks that the client may see outcomes of messages to `receiver`, and records `receiver` for later rechecks.
     ///
     /// # Errors
-    /// The caller may neither send to the receiver nor read it. The problem does not name the receiver.
+    /// If the client may neither send to the receiver nor read it. The error does not reveal the receiver.
     pub(in crate::http) fn require_outcome(&self, receiver: &Address) -> Result<(), Box<Problem>> {
         let Some(known) = &self.0 else {
             return Ok(());

@@ -1,7 +1,7 @@
 //! Rechecks the credentials of a request while it is open.
 //!
-//! A stream or long poll can outlive the token, key, certificate or permission that admitted it. A change of the rules
-//! is noticed before the next byte is sent; everything else within [`RECHECK_EVERY`].
+//! A stream or long poll can outlive the token, key, certificate or permission that authorized it. Changed access rules
+//! apply before the next byte is sent; expired or withdrawn credentials are noticed within [`RECHECK_EVERY`].
 
 use std::io;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const RECHECK_EVERY: Duration = Duration::from_secs(1);
 /// An admitted request, with everything needed to authorize it again.
 pub(super) struct Session {
     pub(super) access: Arc<Access>,
-    /// Subscribed before the first check, so that no change is missed.
+    /// Notifies of changed access rules. Subscribed before the first check, so that no change is missed.
     pub(super) rules: watch::Receiver<Arc<Rules>>,
     pub(super) credential: Credential,
     pub(super) known: Arc<Authenticated>,
@@ -36,7 +36,7 @@ impl Session {
     /// Resolves with the reason once the request would no longer be admitted.
     pub(super) async fn revoked(mut self) -> Problem {
         loop {
-            // `access` owns the sender, so the only outcomes are a change and the timeout.
+            // Recheck after a change or the timeout. The channel cannot close, because `access` owns the sender.
             let _ = tokio::time::timeout(RECHECK_EVERY, self.rules.changed()).await;
             let rules = Arc::clone(&self.rules.borrow_and_update());
             let client = self.credential.client(&self.access, &rules).await;
@@ -74,8 +74,8 @@ pub(super) fn guard_body(
         Body::from_stream(futures::stream::poll_fn(move |context| {
             chunks.poll_next_unpin(context).map(|next| match next {
                 Some(chunk) => Some(chunk.map_err(io::Error::other)),
-                // An event stream may end cleanly: the client reconnects and receives the rejection. A truncated
-                // download must not look complete.
+                // End an event stream normally: the client reconnects and is then rejected. End a download with an
+                // error, so that the truncated file does not look complete.
                 None => chunks
                     .take_result()
                     .filter(|_| !is_events)
@@ -94,7 +94,7 @@ mod tests {
 
     use super::*;
 
-    /// Reads one chunk of an endless body, revokes, and returns whether the body then ends cleanly.
+    /// Revokes access after one chunk of an endless body, and returns whether the body ends without an error.
     async fn ends_cleanly(content_type: &'static str) -> bool {
         let endless = futures::stream::repeat(Ok::<_, Infallible>("data"));
         let headers = [(header::CONTENT_TYPE, content_type)];

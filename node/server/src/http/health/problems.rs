@@ -1,5 +1,5 @@
-//! Lists the problems of the server's own parts. Every node reports them to all others, so that `troupe doctor` and
-//! `troupe cluster status` show them at whichever node they ask.
+//! Lists this node's problems with subscriptions, secrets, certificates and its state directory. Nodes exchange these
+//! lists, so that `troupe doctor` and `troupe cluster status` can get all of them from any node.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::http::Context;
 use crate::subscriptions::Subscriptions;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
-/// Automatic renewal would have replaced a certificate that expires sooner than this.
+/// Warn if a certificate expires within this many days. Automatic renewal should have replaced it by then.
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
 
 impl Context {
@@ -24,7 +24,7 @@ impl Context {
 }
 
 fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
-    // The gateway owns the groups, which own the source.
+    // Use a weak reference to avoid a cycle: the gateway owns the raft groups, which own this closure.
     let components = Arc::downgrade(&context.components);
     let subscriptions = Arc::clone(&context.subscriptions);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());

@@ -41,7 +41,6 @@ const COUNTERS: [Counter; 6] = [
     ),
 ];
 
-/// Encodes the per-worker metrics.
 pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
     let activity = groups.activity();
     for (metric, help, value) in COUNTERS {

@@ -22,7 +22,7 @@ pub(in crate::http) struct Description<'a> {
 pub(in crate::http) type Detail = fn(&mut Description<'_>);
 
 impl Description<'_> {
-    /// Registers a schema with those that it uses, and returns a reference to it.
+    /// Adds the schema of `T` and the schemas it depends on to the document, and returns a `$ref` to `T`.
     pub(super) fn reference<T: ToSchema>(&mut self) -> Value {
         let name = T::name();
         if !self.schemas.contains_key(&*name) {
@@ -51,7 +51,7 @@ impl Description<'_> {
     }
 }
 
-/// An extractor or a return type of a handler.
+/// An extractor or return type of a handler that can add itself to the OpenAPI description.
 pub(in crate::http) trait Describe {
     fn describe(_description: &mut Description<'_>) {}
 }
@@ -151,13 +151,13 @@ pub(in crate::http) fn binary(description: &mut Description<'_>) {
     description.success("application/octet-stream", schema);
 }
 
-/// The response is a stream of server-sent events if the client accepts that.
+/// Documents that the route can also respond with a stream of server-sent events.
 pub(in crate::http) fn streams(description: &mut Description<'_>) {
     description.header("Last-Event-ID", "Resumes a stream after this event.");
     description.success("text/event-stream", json!({ "type": "string" }));
 }
 
-/// The same body can come with another status.
+/// Documents that the body of the 200 response can also be returned with `STATUS`.
 pub(in crate::http) fn also<const STATUS: u16>(description: &mut Description<'_>) {
     let responses = &mut description.object["responses"];
     let mut response = responses["200"].clone();
@@ -166,7 +166,7 @@ pub(in crate::http) fn also<const STATUS: u16>(description: &mut Description<'_>
     responses[STATUS.to_string()] = response;
 }
 
-/// The status of success is not 200.
+/// Documents that a successful response has `STATUS` instead of 200.
 pub(in crate::http) fn status<const STATUS: u16>(description: &mut Description<'_>) {
     also::<STATUS>(description);
     if let Some(responses) = description.object["responses"].as_object_mut() {
@@ -186,7 +186,7 @@ pub(in crate::http) fn idempotent(description: &mut Description<'_>) {
     traced(description);
 }
 
-/// The request is a message. With `wait=reply`, a 200 response is the worker's reply instead of a receipt.
+/// Documents a route that sends a message. With `wait=reply`, a 200 response is the worker's reply, not a receipt.
 pub(in crate::http) fn message(description: &mut Description<'_>) {
     body::<JsonText>(description);
     idempotent(description);
@@ -201,7 +201,7 @@ pub(in crate::http) fn message(description: &mut Description<'_>) {
         json!("A receipt, or the reply with `wait=reply`");
 }
 
-/// The content of a `NAME.story.json` file.
+/// A recording of instances' history that `troupe test` can replay; the content of a `NAME.story.json` file.
 #[derive(ToSchema)]
 #[expect(
     dead_code,

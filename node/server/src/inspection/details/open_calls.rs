@@ -1,7 +1,7 @@
 //! Lists the open service calls of an instance, and retries, answers or fails one on an operator's request.
 //!
-//! The instance knows which calls are open. Their requests are stored in the instance's shard for built-in services,
-//! and in the service's home shard otherwise.
+//! The instance's state lists its open calls. The request of each call is stored in the instance's shard for built-in
+//! services, and otherwise in the shard that routes the service's name.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::gateway::queries::{History, Requests};
 use crate::gateway::{Consistency, Delivery, GatewayError};
 use crate::inspection::Inspection;
 
-/// How long `get` waits for the details of calls. The instance is shown without them if a service's shard is down.
+/// How long a read of an instance waits for the details of its calls. After that, their status is `unknown`.
 const DETAILS_DEADLINE: Duration = Duration::from_secs(2);
 
 /// How many of the latest steps are searched for the errors of calls that the script retries itself.
@@ -79,7 +79,7 @@ impl Inspection {
         Ok(calls.iter().zip(requests).map(show).collect())
     }
 
-    /// Reports a service without subscribers. Its requests have no failed attempts, so only the bus can reveal this.
+    /// Returns a note if the service has no subscriber. That causes no failed attempts, so only the bus can reveal it.
     async fn missing_listener(&self, service: &Address) -> Option<String> {
         if BuiltIn::of(service.name()).is_some() {
             return None;
@@ -233,8 +233,8 @@ fn request_view(call: &CallId, service: &Address, request: RequestStatus) -> Cal
     }
 }
 
-/// Describes a call that has no stored request. If the script handles retries itself, the errors are replies in
-/// history.
+/// Describes a call without a stored request. If the script retries the call itself, each failed attempt is an error
+/// reply in `steps`.
 fn history_view(call: &CallId, service: &Address, steps: &[(u64, HistoryRecord)]) -> CallView {
     let errors = steps.iter().filter_map(|(_, step)| match &step.input {
         TurnInput::Reply { call: of, body, .. } if of == call => {

@@ -14,9 +14,8 @@ use transport::{BusError, Headers, Subject};
 use super::super::feed::IN_FLIGHT;
 use crate::gateway::Gateway;
 
-/// The acknowledgement timeout before redelivery. Longer than the gateway's deadline.
+/// How long JetStream waits for an acknowledgement before redelivering. Longer than the gateway tries to commit.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(30);
-/// The timeout of an API call.
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
 
 /// A failed JetStream operation.
@@ -63,7 +62,7 @@ struct AckFloor {
 impl ConsumerInfo {
     /// Returns the sequence number up to which all messages are acknowledged.
     pub(super) fn acked_through(&self) -> u64 {
-        // Before its first acknowledgement, a consumer may report 0 wherever it started.
+        // Before its first acknowledgement, a consumer may report 0 even if it started later in the stream.
         let skipped = self.config.opt_start_seq.saturating_sub(1);
         self.ack_floor.stream_seq.max(skipped)
     }

@@ -11,7 +11,7 @@ use super::super::feed::{RETRY_DELAY, deliver};
 use crate::gateway::{Gateway, GatewayError};
 use crate::subscriptions::status::SubscriptionStatus;
 
-/// The fields that identify a redelivered message.
+/// The fields of a stream message that form its idempotency key, by which redeliveries are recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum DedupKey {
     /// The sequence number alone. Consumers created by the first release of 0.1 keep using it, because their messages

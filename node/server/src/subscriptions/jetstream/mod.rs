@@ -62,8 +62,8 @@ pub(super) async fn delete_consumer(gateway: Arc<Gateway>, name: Address, stream
     }
 }
 
-/// Returns a worker's consumer. Its name is a single token that is unique to the cluster, namespace and worker; the
-/// separator encodes the deduplication key.
+/// Returns a worker's consumer, whose name is unique to the cluster, namespace and worker. The separator in the name
+/// (`_` or `+`) records which [`DedupKey`] the consumer uses.
 fn consumer<'d>(
     gateway: &'d Gateway,
     name: &Address,
@@ -155,8 +155,8 @@ impl Listener<'_> {
         }
     }
 
-    /// Chooses the deduplication key. An existing consumer keeps its key; a new one uses timestamps if all nodes
-    /// support them.
+    /// Chooses how redeliveries are recognised. An existing consumer keeps its [`DedupKey`]; a new one includes
+    /// timestamps if all nodes support that.
     async fn dedup_key(&self) -> Result<DedupKey, StreamError> {
         if !self
             .gateway
@@ -186,7 +186,7 @@ impl Listener<'_> {
     }
 }
 
-/// Monitors the consumer and resolves stalls until the consumer is lost.
+/// Polls the consumer, and unblocks it if acknowledgements stop advancing. Returns once it is deleted or recreated.
 async fn watch(
     consumer: &Consumer<'_>,
     name: &Address,
@@ -194,7 +194,7 @@ async fn watch(
     progress: &mut StreamProgress,
     status: &SubscriptionStatus,
 ) -> StreamError {
-    // The acknowledged prefix at the last check, if messages were pending then.
+    // The acknowledged sequence number at the last check, if messages were pending. If unchanged, the consumer stalled.
     let mut pending_after = None;
     loop {
         tokio::time::sleep(CHECK_EVERY).await;

@@ -25,10 +25,10 @@ struct Fetched {
 struct Stored {
     subject: String,
     seq: u64,
-    /// In Base64.
+    /// The payload, in Base64.
     #[serde(default)]
     data: String,
-    /// In the format of RFC 3339.
+    /// The time at which the stream stored the message, in RFC 3339 format.
     time: String,
 }
 
@@ -57,7 +57,7 @@ pub(super) async fn resolve(
         processed.map_err(|error| {
             StreamError::Refused(format!("stream message {sequence} was rejected: {error}"))
         })?;
-        // The server processes acknowledgements asynchronously.
+        // Wait before checking progress, because the NATS server processes acknowledgements asynchronously.
         tokio::time::sleep(ACKNOWLEDGE_PAUSE).await;
         info = consumer.info().await?;
         if info.num_ack_pending == 0 || info.acked_through() == through {
