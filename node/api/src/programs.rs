@@ -199,7 +199,7 @@ pub struct ProgramView {
 pub struct WorkerView {
     /// The name to which messages are sent.
     pub name: String,
-    /// Whether the worker is a daemon, that is, a long-lived worker declared with the `daemon` option.
+    /// Whether the worker is a daemon: one that is meant to run indefinitely and restarts after a failure.
     pub daemon: bool,
     /// Whether the worker has the `key` option, a function that selects the instance for each message.
     pub keyed: bool,

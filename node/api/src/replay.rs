@@ -257,9 +257,9 @@ pub struct ForkInstanceView {
     pub then: Vec<JsonText>,
     /// The values of the open `withState` blocks in the fork.
     pub now: Vec<JsonText>,
-    /// The status in the fork: `waiting`, `completed`, `failed` or `killed`.
+    /// The status in the fork: `waiting`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
-    /// The status in the real history.
+    /// The status in the real history, with the same values as `status`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_then: Option<String>,
     /// The result in the fork.
