@@ -88,37 +88,37 @@ pub enum Command {
     Test(TestArguments),
     /// Deploy scripts to the cluster
     Deploy(DeployArguments),
-    /// Remove a deployed worker; running instances continue and messages to its name queue
+    /// Remove a deployed worker; its instances keep running, but no new ones start
     Undeploy(UndeployArguments),
     /// Revert a worker and its running instances to the previously deployed program
     Rollback(RollbackArguments),
-    /// List the bus services that scripts use, and whether they have subscribers
+    /// List the external services that deployed scripts call over NATS, and whether each is connected
     Services(ServicesArguments),
-    /// List, pause, resume, trigger or backfill schedules
+    /// List, pause, resume, trigger or backfill the cron schedules of workers
     Schedules(SchedulesArguments),
-    /// Start a run
+    /// Start a run of a deployed worker
     Start(StartArguments),
-    /// Send a message
+    /// Send a JSON message to an instance, starting a run if none is active
     Send(SendArguments),
     /// Send a message and print the worker's reply or result
     Call(CallArguments),
-    /// Terminate an instance, or all instances of a worker, without compensation
+    /// End an instance, or all instances of a worker, at once, without undoing completed saga steps
     #[command(after_help = KILL_HELP)]
     Kill(TargetArguments),
-    /// Cancel an instance, undoing the completed steps of its sagas first
+    /// End an instance after undoing (compensating) the completed steps of its sagas
     #[command(after_help = KILL_HELP)]
     Cancel(CancelArguments),
-    /// Pause an instance, or all instances of a worker; messages queue until `resume`
+    /// Pause an instance, or all instances of a worker; messages queue until `troupe resume`
     Pause(TargetArguments),
-    /// Resume an instance, or all instances of a worker
+    /// Resume a paused instance, or all paused instances of a worker
     Resume(TargetArguments),
-    /// Limit the instances, turns per second and stored bytes of a namespace
+    /// Limit a namespace's running instances, turns (processed inputs) per second and storage
     #[command(subcommand)]
     Quota(QuotaCommand),
-    /// Restart an instance on the deployed script, keeping its state
+    /// Restart an instance on the currently deployed script, keeping its state
     #[command(after_help = RESTART_HELP)]
     Restart(InstanceArguments),
-    /// Retry, answer or fail a pending service call; `get` lists pending calls
+    /// Retry, answer or fail an instance's pending call to a service; `troupe get` lists the calls
     #[command(subcommand)]
     Calls(CallsCommand),
     /// List instances or deployed workers
@@ -129,19 +129,19 @@ pub enum Command {
     Result(ResultArguments),
     /// Print the console output and errors of an instance
     Logs(LogsArguments),
-    /// Show the history of an instance, step by step
+    /// List the inputs (messages, replies and timers) that an instance processed, with their outcomes
     History(PageArguments),
-    /// Print the messages that a root instance sent to its outbox
+    /// Print the outbox (the output stream for clients) of a top-level instance
     Outbox(OutboxArguments),
     /// Show past states of an instance, after each step or at a point in time
     #[command(after_help = past::REPLAY_HELP)]
     Replay(ReplayArguments),
-    /// Replay histories and report any step that differs from the record
+    /// Replay the history of instances, and report any step whose outcome differs from the recorded one
     Verify(VerifyArguments),
     /// Step forwards and backwards through the history of an instance
     #[command(after_help = past::DEBUG_HELP)]
     Debug(DebugArguments),
-    /// Continue an instance from a past step in a sandbox, with different inputs
+    /// Simulate how an instance would have continued from a past step with different inputs
     #[command(after_help = past::FORK_HELP)]
     Fork(ForkArguments),
     /// Filter, group or rank instances by their state
@@ -150,9 +150,9 @@ pub enum Command {
     /// Generate a regression test from the history of instances
     #[command(after_help = past::RECORD_HELP)]
     Record(RecordArguments),
-    /// Print the value of a reactive function each time it changes
+    /// Print the value of a reactive function (a value derived from live state) each time it changes
     Watch(WatchArguments),
-    /// Show the tree of messages that follow from one request
+    /// Show the tree of messages that one message caused, across all instances
     Trace(TraceArguments),
     /// Inspect, retry or discard messages that could not be delivered or processed
     #[command(subcommand, name = "dead-letters")]
@@ -160,7 +160,7 @@ pub enum Command {
     /// Inspect and manage nodes and shards
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Create the secrets directory of a cluster, client tokens and bus keys
+    /// Create a cluster's secrets directory, tokens for HTTP clients, and keys for NATS
     #[command(subcommand)]
     Secrets(SecretsCommand),
     /// Show the identity and permissions of this client
@@ -209,7 +209,7 @@ pub struct ClientArguments {
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table, global = true)]
     pub output: Output,
-    /// Namespace to operate in
+    /// Namespace to operate in; namespaces separate the workers of different applications
     #[arg(
         long,
         env = "TROUPE_NAMESPACE",
@@ -274,10 +274,11 @@ pub struct DevArguments {
     /// Scripts to deploy at startup and whenever they change
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
-    /// NATS server through which to call services: nats://HOST:PORT
+    /// NATS server through which workers call external services, as nats://HOST:PORT; `embedded` runs without one
     #[arg(long, default_value = "embedded", value_name = "URL")]
     pub bus: String,
-    /// With --bus, the cluster whose services to use; none of its nodes may be running on that bus
+    /// Cluster name to use on the --bus server, which selects the services to call. Startup fails if nodes of that
+    /// cluster are running there
     #[arg(long, default_value = "dev", value_name = "NAME")]
     pub cluster: String,
     /// Address to listen on for HTTP
@@ -291,7 +292,7 @@ pub struct DevArguments {
     /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
-    /// Data directory
+    /// Directory in which the node stores its log and state
     #[arg(long, env = "TROUPE_DATA", default_value = ".troupe", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: PathBuf,
     /// Hosts that workers may send HTTP requests to, such as api.example.com or *.example.com:8443
@@ -303,7 +304,7 @@ pub struct DevArguments {
         default_value = "*"
     )]
     pub http_allow: Vec<String>,
-    /// External base URL for `webhook` callbacks, such as the address of a tunnel
+    /// Base URL at which other systems reach this node, such as a tunnel's address; used in `webhook` callback URLs
     #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
     pub public_url: Option<String>,
     /// Send traces to this OTLP endpoint (gRPC), such as http://127.0.0.1:4317
@@ -323,14 +324,14 @@ pub struct NodeArguments {
     /// Display name of this node [default: the host name]
     #[arg(long, env = "TROUPE_NAME", value_name = "NAME")]
     pub name: Option<String>,
-    /// Message bus: nats://HOST:PORT, or `embedded` for a single node
+    /// NATS server that connects nodes and services, as nats://HOST:PORT, or `embedded` for a single node without NATS
     #[arg(long, env = "TROUPE_BUS", value_name = "URL")]
     pub bus: Option<String>,
-    /// Address to listen on for direct connections between nodes, which are faster than the bus and survive its outages
+    /// Address to listen on for direct connections between nodes, which are faster than NATS and work while it is down
     #[arg(long, env = "TROUPE_DIRECT", value_name = "ADDR")]
     pub direct: Option<String>,
-    /// HOST or HOST:PORT that other nodes connect to [default: the --direct address, or --name if that is a wildcard
-    /// address]
+    /// HOST or HOST:PORT at which other nodes reach this node directly [default: the --direct address; if that is a
+    /// wildcard such as 0.0.0.0, the host is --name]
     #[arg(long, env = "TROUPE_DIRECT_ADVERTISE", value_name = "ADDR")]
     pub direct_advertise: Option<String>,
     /// PEM certificate for direct connections; requires --direct-key and --direct-authority
@@ -342,7 +343,7 @@ pub struct NodeArguments {
     /// PEM certificate of the CA that signed the certificates of all nodes
     #[arg(long, env = "TROUPE_DIRECT_AUTHORITY", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub direct_authority: Option<PathBuf>,
-    /// Data directory
+    /// Directory in which the node stores its log and state
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: Option<PathBuf>,
     /// Address to listen on for HTTP
@@ -356,10 +357,10 @@ pub struct NodeArguments {
         value_delimiter = ','
     )]
     pub http_hosts: Option<Vec<String>>,
-    /// External base URL for `webhook` callbacks [default: the --http address]
+    /// Base URL at which other systems reach the cluster; used in `webhook` callback URLs [default: the --http address]
     #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
     pub public_url: Option<String>,
-    /// Secrets directory from `troupe secrets new`; only the clients in its access.toml are served
+    /// Directory created by `troupe secrets new`; clients must then authenticate with a token listed in its access.toml
     #[arg(long, env = "TROUPE_SECRETS", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub secrets: Option<PathBuf>,
     /// Allow access from other machines without authentication; every client gets full permissions
@@ -368,12 +369,12 @@ pub struct NodeArguments {
     /// Number of nodes that must be present before a new cluster forms
     #[arg(long, env = "TROUPE_EXPECT", value_name = "N")]
     pub expect: Option<u32>,
-    /// Number of shards in a new cluster [default: 16]. It cannot be changed later, so allow two or three per node at
-    /// the largest planned size
+    /// Number of shards (partitions of the instances) in a new cluster [default: 16]. It cannot be changed later, so
+    /// allow two or three shards for each node that the cluster may ever have
     #[arg(long, env = "TROUPE_SHARDS", value_name = "N")]
     pub shards: Option<u32>,
-    /// Maximum round-trip time between nodes in milliseconds, from 40 to 300 [default: 40]. Failover time grows in
-    /// proportion
+    /// Longest expected network round trip between nodes, in milliseconds, from 40 to 300 [default: 40]. A higher value
+    /// makes failover proportionally slower
     #[arg(long, env = "TROUPE_ROUND_TRIP_MS", value_name = "MS")]
     pub round_trip_ms: Option<u64>,
     /// Send traces to this OTLP endpoint (gRPC)
@@ -390,8 +391,8 @@ pub struct NodeArguments {
     /// Log format
     #[arg(long, env = "TROUPE_LOG_FORMAT", value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
-    /// Make this node the only voter of the system group after its quorum is lost. Use for one start only; see `troupe
-    /// cluster recover --help`
+    /// Recover the system group (the Raft group that stores cluster metadata) from this node alone, after most nodes
+    /// are permanently lost. Pass it for one start only; see `troupe cluster recover --help`
     #[arg(long)]
     pub recover_system: bool,
     /// Print the effective settings as TOML and exit
@@ -414,7 +415,7 @@ pub struct CheckArguments {
     /// With --fix, print a diff instead of changing files
     #[arg(long, requires = "fix")]
     pub dry_run: bool,
-    /// Report whether instances that run this earlier version of the script could migrate
+    /// Earlier version of the script; report whether instances that still run it could be migrated to the new version
     #[arg(long, value_name = "OLD", value_hint = ValueHint::FilePath)]
     pub against: Option<PathBuf>,
     /// Output format
@@ -438,19 +439,20 @@ pub struct RunArguments {
     /// Worker to run, if the script defines several
     #[arg(long, value_name = "NAME")]
     pub worker: Option<String>,
-    /// Key of the instance
+    /// Key that identifies the instance, the KEY in `NAME/KEY`
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
-    /// Config of the run
+    /// JSON value that the script reads as `config`
     #[arg(long, value_name = "JSON")]
     pub config: Option<String>,
-    /// File of messages: JSON values that each start on a new line, or one JSON array; `-` reads standard input
+    /// File of messages to send to the instance: JSON values that each start on a new line, or one JSON array of
+    /// messages; `-` reads standard input
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub messages: Option<PathBuf>,
-    /// Stop at this virtual time [default: an hour after the last message]
+    /// Stop after this many milliseconds of simulated time [default: an hour after the last message]
     #[arg(long, value_name = "MS")]
     pub until: Option<u64>,
-    /// Virtual time at which the run starts
+    /// Timestamp at which the simulated clock starts
     #[arg(long, value_name = "TIME", default_value = "2000-01-01T00:00:00.000Z")]
     pub now: String,
     /// Seed for random numbers
@@ -491,14 +493,14 @@ pub struct TestArguments {
 /// The event that a request waits for before it returns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Wait {
-    /// The request is durable on a quorum
+    /// The request is stored on a majority of replicas, but may not have been processed yet
     #[default]
     Commit,
     /// The instance has processed the message
     Turn,
-    /// The run has ended
+    /// The run has completed, failed, or been cancelled or killed
     Outcome,
-    /// The worker has replied; prints only the reply
+    /// The worker has replied to the message; only the reply is printed (`send` only)
     Reply,
 }
 
@@ -539,13 +541,13 @@ pub struct ServicesArguments {
 pub struct StartArguments {
     /// Name of the worker
     pub name: String,
-    /// Key of the instance
+    /// Key that identifies the instance, the KEY in `NAME/KEY`
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
-    /// Config of the run
+    /// JSON value that the script reads as `config`
     #[arg(long, value_name = "JSON")]
     pub config: Option<String>,
-    /// First message of the run
+    /// JSON message to deliver to the run as soon as it starts
     #[arg(long, value_name = "JSON")]
     pub message: Option<String>,
     #[command(flatten)]
@@ -559,11 +561,12 @@ pub struct StartArguments {
 /// `troupe send`
 #[derive(Debug, Args)]
 pub struct SendArguments {
-    /// `NAME/KEY`, or `NAME` to route by the worker's `key` option (without one, each message starts a run)
+    /// Recipient, as `NAME/KEY` or a worker `NAME`. For a worker, its `key` option picks the instance from the message;
+    /// without that option, each message starts a new run unless the worker is a daemon
     pub target: String,
     /// Message as JSON; `-` reads standard input
     pub message: String,
-    /// Send to an existing run; never start one
+    /// Deliver the message only if the instance is already running, instead of starting a run
     #[arg(long)]
     pub existing: bool,
     #[command(flatten)]
@@ -577,7 +580,8 @@ pub struct SendArguments {
 /// `troupe call`
 #[derive(Debug, Args)]
 pub struct CallArguments {
-    /// `NAME/KEY`, or `NAME` to route by the worker's `key` option (without one, each message starts a run)
+    /// Recipient, as `NAME/KEY` or a worker `NAME`. For a worker, its `key` option picks the instance from the message;
+    /// without that option, each message starts a new run unless the worker is a daemon
     pub target: String,
     /// Message as JSON; `-` reads standard input
     pub message: String,
@@ -613,7 +617,7 @@ pub struct DoctorArguments {
 /// Arguments of the commands that act on one instance.
 #[derive(Debug, Args)]
 pub struct InstanceArguments {
-    /// Instance as `NAME/KEY`; `NAME` alone means `NAME/default`
+    /// Instance as `NAME/KEY` (worker name and key), such as Order/7; `NAME` alone means `NAME/default`
     pub instance: String,
     #[command(flatten)]
     #[allow(missing_docs)]
@@ -626,7 +630,7 @@ pub struct TargetArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Apply to all instances of the named worker, and to its queued messages and starts
+    /// Apply to every instance of the worker NAME, and to the messages and start requests still queued for it
     #[arg(long)]
     pub all: bool,
 }
@@ -637,13 +641,13 @@ pub struct GetArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Read from the contacted node's replica, which may be slightly stale
+    /// Read from the contacted node's own replica instead of the shard's leader; the result may be slightly stale
     #[arg(long)]
     pub local: bool,
-    /// Call this function of the worker's `query` option and print its result
+    /// Print the result of this query, a read-only function that the worker defines in its `query` option
     #[arg(long, value_name = "NAME")]
     pub query: Option<String>,
-    /// JSON array of arguments to pass to the query function after the state
+    /// Arguments for --query as a JSON array; the query function receives the state, followed by these arguments
     #[arg(long, value_name = "JSON", requires = "query", default_value = "[]")]
     pub args: String,
 }
@@ -720,7 +724,7 @@ pub struct OutboxArguments {
 /// `troupe watch`
 #[derive(Debug, Args)]
 pub struct WatchArguments {
-    /// Name of the reactive function
+    /// Name of a deployed reactive function, which a script defines with `reactive`
     pub name: String,
     /// Arguments of the function, as a JSON array
     #[arg(default_value = "[]")]

@@ -51,7 +51,6 @@ impl Authority {
         read.map_err(|error| anyhow::anyhow!("{VARIABLE}: {error}"))
     }
 
-    /// Loads the system's certificates.
     fn from_system() -> Authority {
         let found = rustls_native_certs::load_native_certs().certs.into_iter();
         let certificates = found.map(|certificate| Certificate::from_der(&certificate).to_owned());

@@ -15,12 +15,12 @@ use ureq::http::HeaderValue;
 use crate::arguments::ClientArguments;
 use crate::authority::tls_config;
 
-/// Longer than a node's own wait limit, so that the user sees the node's response instead of a client timeout.
+/// The response timeout. It exceeds the time that a node holds a request open, so that the node responds first.
 const TIMEOUT: Duration = Duration::from_secs(70);
 /// The timeout for migrations, which take minutes for a million instances.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// A client of one node.
+/// An HTTP client that sends all requests to one node.
 pub struct Client {
     agent: ureq::Agent,
     url: String,

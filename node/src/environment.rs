@@ -13,7 +13,7 @@ pub fn corrections(
 ) -> Vec<(OsString, String)> {
     let corrections = variables.filter_map(|(name, value)| {
         let intended = value.to_str()?.strip_suffix('\r')?;
-        // A data directory that was created under such a name must stay in use.
+        // Keep the value if such a path exists: a node may already use a data directory whose name ends in `\r`.
         let is_repaired = name.to_str()?.starts_with("TROUPE_") && !Path::new(&value).exists();
         is_repaired.then(|| (name, intended.to_owned()))
     });

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use node::arguments::Arguments;
 
-/// Messages cause many small allocations that are freed on another thread. The system allocator took a sixth of a
-/// node's CPU time.
+/// The allocator. Messages cause many small allocations that another thread frees, and with the system allocator these
+/// took a sixth of a node's CPU time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

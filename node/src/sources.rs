@@ -23,8 +23,8 @@ pub(crate) struct ScriptRoot {
 }
 
 impl ScriptRoot {
-    /// Returns the root of `files` and their names in it. Skips tests and type declarations, which a glob such as
-    /// `*.ts` also matches.
+    /// Returns the root directory for `files`, and their paths relative to it. Skips test files and type declarations,
+    /// which a glob such as `*.ts` also matches.
     ///
     /// Fails if a file is missing, its path is not UTF-8, or no script remains.
     pub(crate) fn of(files: &[PathBuf]) -> anyhow::Result<(ScriptRoot, Vec<String>)> {
@@ -60,7 +60,7 @@ impl ScriptRoot {
         self.root.join(name)
     }
 
-    /// Selects the entry points among `entries`.
+    /// Returns the files in `entries` that should be deployed as programs, rather than only be imported by one.
     ///
     /// A glob such as `src/*.js` also matches imported modules. This skips files without workers and files whose
     /// workers another entry re-exports, unless no entry would remain.

@@ -57,17 +57,17 @@ pub struct BenchArguments {
     #[arg(value_enum, default_values_t = [Work::Adds, Work::Ring], hide_default_value = true)]
     pub work: Vec<Work>,
 
-    /// Number of nodes; more than one requires a NATS server from PATH or --nats
+    /// Number of nodes, or a comma-separated list of cluster sizes; several nodes need nats-server in PATH or --nats
     #[arg(long, value_name = "N", default_values_t = [1], value_delimiter = ',', help_heading = "Cluster")]
     pub nodes: Vec<u32>,
     /// Number of shards
     #[arg(long, value_name = "N", default_value_t = 16, help_heading = "Cluster")]
     pub shards: u32,
-    /// Use direct connections between nodes
+    /// Connect the nodes to each other directly instead of through NATS
     #[arg(long, help_heading = "Cluster")]
     pub direct: bool,
-    /// Secure the nodes with this secrets directory and authenticate with TROUPE_TOKEN_FILE; uses HTTPS if it has a
-    /// certificate
+    /// Run the nodes with authentication, using this directory from `troupe secrets new`, and with HTTPS if it contains
+    /// a certificate. Set TROUPE_TOKEN_FILE to a file with an administrator's token
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, help_heading = "Cluster")]
     pub secrets: Option<PathBuf>,
     /// Path of the NATS server binary
@@ -77,8 +77,8 @@ pub struct BenchArguments {
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, help_heading = "Cluster")]
     pub data: Option<PathBuf>,
 
-    /// Number of concurrent clients, each with one connection and one request in flight [default: 1,64,256 for adds,
-    /// otherwise 64]
+    /// Number of concurrent clients, each with one request in flight; a comma-separated list measures each number in
+    /// turn [default: 1,64,256 for the `adds` benchmark, otherwise 64]
     #[arg(
         long,
         value_name = "N",
@@ -100,8 +100,8 @@ pub struct BenchArguments {
     /// Number of repetitions; the median is reported
     #[arg(long, default_value_t = 3, value_name = "N", help_heading = "Load")]
     pub rounds: u32,
-    /// Upper limit for `workers`, `messages` and `shards`, and number of steps for `past` [default: 100000, 100000, 64,
-    /// 10000]
+    /// Largest size to measure: instances for the `workers` benchmark (default 100000), messages for `messages`
+    /// (100000), shards for `shards` (64), or history steps for `past` (10000)
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub up_to: Option<u64>,
 
@@ -111,7 +111,7 @@ pub struct BenchArguments {
     /// Kind of fault to inject
     #[arg(long, value_enum, default_value_t = Fault::Kill, help_heading = "Failover")]
     pub fault: Fault,
-    /// Drain nodes, as before an upgrade, instead of injecting faults
+    /// Instead of injecting faults, move all shards off one node at a time, as before an upgrade
     #[arg(long, conflicts_with = "fault", help_heading = "Failover")]
     pub planned: bool,
     /// Seconds to observe the cluster after each fault and after each recovery
@@ -127,7 +127,7 @@ pub struct BenchArguments {
     /// Save the results to this JSON file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Results")]
     pub save: Option<PathBuf>,
-    /// Print the ratio of each result to the one in this file from --save
+    /// Compare with a file written by --save, and print each result as a multiple of the saved one
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Results")]
     pub compare: Option<PathBuf>,
 }
@@ -150,38 +150,38 @@ pub enum Fault {
     Kill,
     /// Suspend a node (SIGSTOP), then resume it
     Pause,
-    /// Alternate between kill and pause
+    /// Alternate between the `kill` and `pause` faults
     Both,
-    /// Cut a node off from the bus and the other nodes, but not from clients
+    /// Disconnect a node from NATS and the other nodes, but not from clients
     Partition,
-    /// Like partition, but drop only outgoing packets
+    /// Drop the packets that a node sends to NATS and the other nodes
     Mute,
-    /// Like partition, but drop only incoming packets
+    /// Drop the packets that NATS and the other nodes send to a node
     Deaf,
     /// Kill the NATS server and restart it after one second
     Bus,
-    /// Cycle through all kinds
+    /// Inject each kind of fault in turn
     All,
 }
 
 /// A benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Work {
-    /// Durable adds to 1000 counters over HTTP
+    /// Throughput and latency of adds: HTTP requests that each durably increment a counter
     Adds,
-    /// Tokens passed around a ring of instances; use --shards 1 to stay within a shard
+    /// Throughput of messages passed around a ring of instances; --shards 1 excludes traffic between shards
     Ring,
-    /// Messages to 1000 instances that each forward them to one instance
+    /// Throughput of messages that many instances forward to a single instance
     FanIn,
-    /// Workflows of five durable steps, each a call to an instance in the same key group
+    /// Throughput of five-step workflows; each step calls an instance in the workflow's own shard
     Workflow,
-    /// Like workflow, but each step calls an instance in any shard
+    /// Throughput of five-step workflows; each step calls an instance in any shard
     WorkflowAcross,
-    /// Lateness of timers that fire at a fixed rate
+    /// How late timers fire, with a fixed number of timers started per second
     Timers,
-    /// 70% adds, 20% reads and 10% workflows
+    /// A mix of 70% counter increments, 20% reads and 10% workflows
     Mixed,
-    /// Time from process start to the first durable add
+    /// Time from starting the nodes until the first message is committed
     Start,
     /// Time until a killed node is ready again
     Restart,
@@ -189,24 +189,24 @@ pub enum Work {
     Idle,
     /// Maximum latency when nodes fail under load
     Failover,
-    /// Throughput and rejections at twice the cluster's capacity
+    /// Throughput and rejected requests when clients send twice as much as the cluster can handle
     Overload,
-    /// Latency of adds before and during backups
+    /// Latency of counter increments before and during backups
     Backup,
-    /// Latency of adds before and during commits of 8 MiB values
+    /// Latency of counter increments before and while other clients send 8 MiB messages
     Large,
-    /// Latency of adds before and during queries over all instances
+    /// Latency of counter increments before and during queries over all instances
     Query,
-    /// Duration of a migration, and latency of adds before and during it
+    /// Time to migrate running instances to a new script, and their latency before and during the migration
     Migrate,
-    /// Latency of adds while another worker migrates or runs away
+    /// Latency of one worker while another is migrated, or floods the cluster with messages or children
     Isolation,
-    /// Time to compute a past state of one instance
+    /// Time to reconstruct a past state of one instance from its history
     Past,
-    /// Throughput, memory, disk usage and restart time as instances increase
+    /// Throughput, memory, disk usage and restart time as the number of instances grows
     Workers,
     /// Throughput and cost as the history of one instance grows
     Messages,
-    /// Adds and ring hops as shards increase
+    /// Throughput of the `adds` and `ring` benchmarks as the number of shards grows
     Shards,
 }

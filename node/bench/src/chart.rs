@@ -31,13 +31,11 @@ text { font: 12px system-ui, sans-serif; fill: var(--ink); }
 pub(super) struct Mark {
     /// Seconds since the start.
     pub at_s: f64,
-    /// The label.
     pub text: String,
     /// Whether this is a fault rather than a recovery.
     pub is_loss: bool,
 }
 
-/// The ranges of the chart's axes.
 struct Axes {
     seconds: f64,
     low_ms: f64,
@@ -215,7 +213,7 @@ mod tests {
         assert!(axes.y(700.0) < axes.y(2.0) && axes.x(2.0) > axes.x(1.0));
         assert_eq!(axes.y(0.1), HEIGHT - BOTTOM);
         assert_eq!(axes.y(1000.0), TOP);
-        // All decades have the same height.
+        // Each factor of ten has the same height.
         assert!(((axes.y(1.0) - axes.y(10.0)) - (axes.y(10.0) - axes.y(100.0))).abs() < 1e-9);
         // Values below the scale are clamped.
         assert_eq!(axes.y(0.0), axes.y(0.1));

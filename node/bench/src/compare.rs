@@ -1,8 +1,8 @@
-//! Compares a report with a saved baseline. Rows match if their work, nodes, clients and rate are equal.
+//! Compares a report with a saved baseline, pairing rows that have the same workload, node count, clients and rate.
 
 use super::report::{Figure, Ratio, Report, Row};
 
-/// Sets the ratio of each row and figure of `report` that has a match in `other`.
+/// Divides each result in `report` by the matching result in the baseline `other`, and stores the ratio in `report`.
 pub(super) fn compare(report: &mut Report, other: &Report) {
     for row in &mut report.rows {
         let twin = baseline(row, &other.rows);
@@ -20,7 +20,7 @@ fn baseline<'a>(row: &Row, others: &'a [Row]) -> Option<&'a Row> {
         (&other.work, other.nodes, other.clients, other.rate)
             == (&row.work, row.nodes, row.clients, row.rate)
     };
-    // Among several matches, prefer the most similar cluster.
+    // If several baseline rows match, prefer one with the same `--direct` setting, then the same number of shards.
     let alike = |other: &&Row| {
         (u32::from(other.direct == row.direct) * 2) + u32::from(other.shards == row.shards)
     };

@@ -55,7 +55,7 @@ pub(super) async fn drive<W: Workload>(
     .await
 }
 
-/// Creates the clients of a load. Those bound to one node are connected immediately.
+/// Creates the clients for `load`. Clients that do not retry use a single node, and connect to it right away.
 pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
     let each = (0..load.clients as usize).map(|number| async move {
         let node = nodes[number % nodes.len()];
@@ -66,7 +66,7 @@ pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
             }
             None => Caller::Plain {
                 node,
-                // On failure, the first request reconnects and reports the error.
+                // If connecting fails, the client's first request tries again and reports the error.
                 connection: Connection::open(node).await.ok(),
             },
         }
@@ -74,7 +74,7 @@ pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
     stream::iter(each).buffered(CONNECTING).collect().await
 }
 
-/// Sends from `callers` at a pace that another task can stop.
+/// Sends operations from `callers` until `pace` ends. Another task can end the load early with `Pace::stop`.
 pub(super) async fn drive_at<W: Workload>(
     pace: Arc<Pace>,
     job: Arc<Job<W>>,
@@ -136,9 +136,9 @@ async fn client<W: Workload>(
 
 enum Outcome {
     Done(Bytes),
-    /// Not applied. Contains the `Retry-EngineState` delay.
+    /// The node was overloaded and did not apply the operation. Holds the `Retry-After` delay, if there was one.
     Rejected(Option<Duration>),
-    /// May or may not have been applied.
+    /// The request failed with this error, and the operation may or may not have been applied.
     Unknown(String),
 }
 

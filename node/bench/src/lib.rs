@@ -97,7 +97,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
     print::print(&report, arguments.output, output)
 }
 
-/// Runs all benchmarks for one cluster size. Those that leave the nodes intact share a cluster.
+/// Runs all benchmarks for one cluster size. Benchmarks that do not need a fresh cluster share one.
 async fn measure(
     arguments: &BenchArguments,
     output: Output,

@@ -1,4 +1,4 @@
-//! Describes the benchmark machine: cores, kernel and flush time, which is the lower bound for every durable operation.
+//! Describes the benchmark machine: its cores, its kernel, and its disk flush time, which limits commit latency.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
@@ -9,7 +9,7 @@ use anyhow::Context;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-/// The number of timed flushes.
+/// The number of disk flushes to time.
 const FLUSHES: u64 = 200;
 /// The number of bytes written before each flush.
 const BLOCK: usize = 4096;
@@ -47,7 +47,6 @@ impl Machine {
         })
     }
 
-    /// Formats the description as one line.
     pub(super) fn line(&self) -> String {
         let build = if self.optimised {
             ""

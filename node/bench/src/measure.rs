@@ -36,7 +36,7 @@ pub(super) struct Usage {
     pub machine_cpu: Duration,
     /// Bytes that the nodes wrote to disk.
     pub written_bytes: u64,
-    /// Flushes of the nodes' logs.
+    /// The number of times that the nodes flushed their logs to disk.
     pub flushes: u64,
 }
 

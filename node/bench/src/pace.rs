@@ -8,15 +8,15 @@ use tokio::sync::Semaphore;
 
 use super::schedule::Schedule;
 
-/// The minimum sleep between releases. Shorter sleeps would take CPU time from the nodes.
+/// The minimum sleep of the thread that releases due requests. Shorter sleeps would take CPU time from the nodes.
 const RELEASE_EVERY: Duration = Duration::from_micros(200);
 
-/// The shape of a load.
+/// The parameters of a load: how many clients send requests, at what rate, and for how long.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Load {
     /// The number of clients, each with one request in flight.
     pub clients: u32,
-    /// The total requests per second, or `None` for a closed loop.
+    /// The total requests per second, or `None` if each client sends as soon as it has a response (closed loop).
     pub rate: Option<u64>,
     pub length: Duration,
     /// The maximum number of requests.
@@ -26,7 +26,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    /// Creates a closed-loop load.
+    /// Creates a load in which each client sends its next request as soon as it has a response (closed loop).
     pub(super) fn closed(clients: u32, length: Duration) -> Load {
         Load {
             clients,
@@ -42,7 +42,7 @@ impl Load {
 pub(super) struct Pace {
     until: Instant,
     taken: AtomicU64,
-    /// The number of open-loop requests handed to clients.
+    /// The number of fixed-rate requests that clients have picked up for sending.
     handed: AtomicU64,
     total: u64,
     stopped: AtomicBool,
@@ -100,12 +100,12 @@ impl Pace {
         self.stopped.load(Ordering::Relaxed)
     }
 
-    /// Returns whether this is an open loop.
+    /// Returns whether requests are sent at a fixed rate (open loop).
     pub(super) fn is_open(&self) -> bool {
         self.open.is_some()
     }
 
-    /// Returns the number of due requests for which no client was free. It is zero after `stop`.
+    /// Returns the number of requests that were due but not sent because all clients were busy, or 0 after `stop`.
     pub(super) fn unsent(&self) -> u64 {
         if self.is_stopped() {
             return 0;
@@ -137,8 +137,8 @@ impl Pace {
         self.end_when_taken(count);
     }
 
-    /// Allows up to a second for due requests to be sent, then closes the semaphore. Closing earlier would also fail
-    /// clients that have been granted a permit but not yet polled.
+    /// Waits up to a second for clients to pick up all `count` requests, then closes the semaphore. Closing it earlier
+    /// would also fail clients that have been granted a permit but have not been polled yet.
     fn end_when_taken(&self, count: u64) {
         let Some((_, released)) = &self.open else {
             return;

@@ -71,7 +71,6 @@ async fn follow(bar: ProgressBar, title: String, stats: Arc<ClientStats>) {
     }
 }
 
-/// Prints a progress message.
 pub(super) fn note(text: &str) {
     eprintln!("{text}");
 }

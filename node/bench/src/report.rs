@@ -13,13 +13,13 @@ use super::machine::Machine;
 pub struct Report {
     /// The machine and version that were measured.
     pub machine: Machine,
-    /// The results of workloads under load.
+    /// The throughput, latency and cost of each workload.
     pub rows: Vec<Row>,
-    /// The results that are single numbers.
+    /// The results that are a single number, such as the startup time.
     pub figures: Vec<Figure>,
 }
 
-/// The median round of one workload under one load.
+/// The results of one workload at one load level, taken from the round with the median throughput.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Row {
     /// The name of the operation.
@@ -32,9 +32,9 @@ pub struct Row {
     /// Whether the nodes used direct connections.
     #[serde(default)]
     pub direct: bool,
-    /// The number of concurrent clients or tokens.
+    /// The number of concurrent clients or, in the ring benchmark, of messages that circulate at once.
     pub clients: u32,
-    /// The target operations per second, or `None` for a closed loop.
+    /// The target operations per second, or `None` if each client sent as soon as it had a response.
     #[serde(default)]
     pub rate: Option<u64>,
     /// The completed operations per second.
@@ -42,10 +42,10 @@ pub struct Row {
     /// The latencies, or `None` if no client waits for an operation.
     #[serde(default)]
     pub waits_ms: Option<Latencies>,
-    /// The cost per operation, or `None` if nodes were killed and their counters lost.
+    /// The cost per operation, or `None` if the benchmark killed nodes, which resets their usage statistics.
     #[serde(default)]
     pub costs: Option<OperationCosts>,
-    /// The cores used by other processes, or `None` if nodes were killed.
+    /// The average number of cores used by unrelated processes, or `None` if the benchmark killed nodes.
     #[serde(default)]
     pub other_cores: Option<f64>,
     /// The number of operations rejected because of overload.
@@ -54,7 +54,7 @@ pub struct Row {
     /// The number of failed operations.
     #[serde(default)]
     pub failed: u64,
-    /// The number of due operations for which no client was free.
+    /// The number of operations that were due but not sent because all clients were busy.
     #[serde(default)]
     pub unsent: u64,
     /// The ratios to the `--compare` baseline.
@@ -100,7 +100,7 @@ pub struct OperationCosts {
     pub node_cpu_us: f64,
     /// CPU time of the load generator, in microseconds.
     pub load_cpu_us: f64,
-    /// Flushes of all nodes' logs.
+    /// The number of log flushes to disk, summed over all nodes.
     pub flushes: f64,
     /// Bytes that all nodes wrote to disk.
     #[serde(default)]
@@ -120,10 +120,10 @@ pub struct Ratio {
     pub node_cpu: Option<f64>,
 }
 
-/// A single number, measured in one or more runs.
+/// A result that is a single number, such as the startup time, summarized over one or more runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Figure {
-    /// The name of the figure.
+    /// The description of the measured quantity.
     pub what: String,
     /// The number of nodes.
     pub nodes: u32,
@@ -192,7 +192,6 @@ impl Report {
         std::fs::write(path, text).with_context(|| format!("cannot write `{}`", path.display()))
     }
 
-    /// Appends the results of a benchmark.
     pub(super) fn extend(&mut self, rows: Vec<Row>, figures: Vec<Figure>) {
         self.rows.extend(rows);
         self.figures.extend(figures);

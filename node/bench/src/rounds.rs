@@ -14,7 +14,7 @@ use super::servers::Servers;
 use super::stats::ClientStats;
 use super::work::Workload;
 
-/// The duration of the unmeasured load that creates instances and opens files.
+/// The duration of the warm-up load, which creates the instances and opens files before measuring starts.
 const WARM_UP: Duration = Duration::from_secs(1);
 
 /// Deploys a workload's scripts and warms it up.
@@ -55,7 +55,7 @@ pub(super) async fn round<W: Workload>(
     Ok((row, stats))
 }
 
-/// Runs one round concurrently with `beside`, which can end the round by stopping the pace.
+/// Runs one round concurrently with the task `beside`, which can end the round early by calling `Pace::stop`.
 pub(super) async fn round_beside<W: Workload, T>(
     servers: &Servers,
     job: &Arc<Job<W>>,

@@ -1,4 +1,4 @@
-//! Computes the due times of open-loop requests. Measuring latency from the due time corrects for coordinated omission.
+//! Computes when fixed-rate requests are due. Latency counts from that time, so that a stall cannot hide slow requests.
 
 use std::time::{Duration, Instant};
 

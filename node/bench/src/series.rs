@@ -1,4 +1,4 @@
-//! Records latency over time: by due time for the chart, and by response time for the maximum of a period.
+//! Records latency over time, grouping requests by due time for the chart and by completion time for maxima.
 
 use std::time::{Duration, Instant};
 
@@ -10,11 +10,11 @@ pub(super) const STEP: Duration = Duration::from_millis(50);
 /// The requests of one time bucket.
 #[derive(Clone, Debug)]
 struct Bucket {
-    /// The latencies of requests that were due in it.
+    /// The latencies of the requests that were due in this bucket's interval.
     due_us: Histogram<u64>,
-    /// The maximum latency of requests that completed in it.
+    /// The maximum latency of the requests that completed in this bucket's interval.
     longest_us: u64,
-    /// The number of requests that completed in it.
+    /// The number of requests that completed in this bucket's interval.
     answered: u64,
 }
 
@@ -42,7 +42,6 @@ impl Series {
         }
     }
 
-    /// Records a request.
     pub(super) fn add(&mut self, due: Instant, answered: Instant) {
         let wait_us = u64::try_from((answered - due).as_micros()).unwrap_or(u64::MAX);
         let _ = self.step(due).due_us.record(wait_us);

@@ -20,12 +20,11 @@ use crate::traffic::{Client, Connection};
 /// The timeout for nodes to become ready. It suffices to load a million instances.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// The simulated machine of the bus. The nodes use the following numbers.
+/// The number of the simulated machine (network namespace) that runs NATS. The nodes run on machines 1, 2, ….
 const BUS_MACHINE: u8 = 0;
-/// The counter that receives the first add.
+/// The URL path of the counter that is incremented once at startup to check that the cluster works.
 pub(super) const FIRST: &str = "/v1/workers/Counter/instances/first";
 
-/// The script of the counters.
 pub(crate) const COUNTER: Script = ("counter.js", include_str!("workers/counter.js"));
 
 /// A script's file name and source.
@@ -68,15 +67,15 @@ pub(super) struct Servers {
     nats: Option<Nats>,
     /// The HTTP addresses of the nodes.
     pub addresses: Vec<SocketAddr>,
-    /// The time from process start to the first acknowledged add.
+    /// The time from starting the node processes until the first counter increment was acknowledged.
     pub first_add_after: Duration,
     directory: TempDir,
-    // Declared last, so that it is dropped after the processes inside it.
+    // Declared last, so that the network is removed after the processes that run in it have been killed.
     network: Option<Network>,
 }
 
 impl Servers {
-    /// Starts the cluster, deploys the counter script and sends the first add.
+    /// Starts the cluster, deploys the counter script, and increments a counter to check that the cluster works.
     pub(super) async fn start(settings: &Settings) -> anyhow::Result<Servers> {
         let directory = match &settings.data {
             Some(data) => tempfile::tempdir_in(data)
@@ -150,7 +149,6 @@ impl Servers {
         Process::start(&mut command).context("cannot start a node")
     }
 
-    /// Returns a node's data directory.
     pub(super) fn data(&self, index: usize) -> PathBuf {
         self.directory.path().join(Servers::name(index))
     }
@@ -242,7 +240,7 @@ impl Servers {
         Ok(installed.migrated)
     }
 
-    /// Sends one add through a node, to a counter that no workload adds to.
+    /// Increments the `FIRST` counter through the node `index`. No workload increments that counter.
     pub(super) async fn first_add(&self, index: usize) -> anyhow::Result<()> {
         let add = json!({ "type": "ADD", "amount": 1 });
         let mut client = Client::new(vec![self.addresses[index]], 0);
@@ -257,12 +255,11 @@ impl Servers {
         Ok(())
     }
 
-    /// Creates a client of all nodes. `number` selects the node that it tries first.
+    /// Creates a client that can fail over to any node. `number` selects the node that it tries first.
     pub(super) fn client(&self, number: usize) -> Client {
         Client::new(self.addresses.clone(), number)
     }
 
-    /// Fetches the cluster status.
     pub(super) async fn view(&self) -> anyhow::Result<ClusterView> {
         self.client(0).get("/v1/cluster").await
     }

@@ -18,7 +18,7 @@ pub(super) struct Request {
     pub client: usize,
     pub due: Instant,
     pub sent: Instant,
-    /// The intended part of its duration, such as a timer's delay, which does not count as latency.
+    /// The time that the request is meant to take, such as a timer's delay, which is subtracted from its latency.
     pub intended_delay: Duration,
 }
 
@@ -101,7 +101,7 @@ impl ClientStats {
         }
     }
 
-    /// Records a request that was rejected because of overload. `has_time` is whether the response had `Retry-EngineState`.
+    /// Records a request rejected because of overload. `has_time` is whether the response had a `Retry-After` header.
     pub(super) fn refused(&self, request: &Request, has_time: bool) {
         let mut lane = locked(&self.lanes[request.client % LANES]);
         let _ = lane.refused_us.record(microseconds(request.sent.elapsed()));
@@ -128,7 +128,7 @@ impl ClientStats {
         self.done.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of rejections, and how many of them lacked `Retry-EngineState`.
+    /// Returns the number of rejections, and how many of them lacked a `Retry-After` header.
     pub(super) fn rejections(&self) -> (u64, u64) {
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
         (of(&self.refused), of(&self.refused_without_time))

@@ -1,8 +1,8 @@
 //! A virtual network of Linux network namespaces, for partition tests and benchmarks.
 //!
 //! Each simulated machine is a namespace attached to one bridge. Traffic between two machines can be dropped silently,
-//! in one or both directions, while the calling process can still reach all of them. Dropping a [`Network`] removes its
-//! namespaces. Those of a killed process are removed when the next network is created.
+//! in one or both directions, while the calling process can still reach all machines. Dropping a [`Network`] removes
+//! its namespaces. Namespaces left behind by a killed process are removed when the next network is created.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 use std::io::ErrorKind;
@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The prefix of link and namespace names. It is followed by the process id, network number and machine number.
 const PREFIX: &str = "tn";
-/// An unused MAC address. Frames sent to it are forwarded by the bridge but never received.
+/// A MAC address that no machine has. To cut a link, the peer's IP address is mapped to it, so that packets are lost.
 const UNUSED_MAC: &str = "02:00:00:00:00:01";
 /// The number of /24 subnets in the benchmarking block 198.18.0.0/15 (RFC 2544).
 const SUBNETS: u32 = 512;
@@ -185,7 +185,7 @@ fn is_orphaned(name: &str) -> bool {
     })
 }
 
-/// Removes the namespaces of killed processes, and with them their links.
+/// Removes the namespaces that killed processes left behind, which also removes the network links in them.
 fn sweep() {
     let namespaces = output("netns list").unwrap_or_default();
     let names = namespaces
@@ -200,7 +200,6 @@ fn ip(arguments: &str) -> Result<(), Error> {
     output(arguments).map(drop)
 }
 
-/// Runs `ip` and returns its output.
 fn output(arguments: &str) -> Result<String, Error> {
     let ran = Command::new("ip")
         .args(arguments.split_whitespace())

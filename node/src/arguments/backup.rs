@@ -18,7 +18,7 @@ Examples:
   troupe backup --to bank.backup --url http://node-2:7070
   troupe restore --check bank.backup")]
 pub struct BackupArguments {
-    /// New file to write, or a directory in which to create a file named after the cluster and time
+    /// File to create, or an existing directory, in which the file is named after the cluster and the current time
     #[arg(long, value_name = "FILE|DIR", default_value = ".", value_hint = ValueHint::AnyPath)]
     pub to: PathBuf,
     #[command(flatten)]

@@ -7,9 +7,9 @@ use super::InstanceArguments;
 /// `troupe calls`
 #[derive(Debug, Subcommand)]
 pub enum CallsCommand {
-    /// Resend the request now, with the same idempotency key
+    /// Resend a pending call to its service now, with the same idempotency key
     Retry(OpenCallArguments),
-    /// Complete a call with a reply, on behalf of its service
+    /// Complete a pending call with a reply that you provide, as if the service had sent it
     Answer {
         #[command(flatten)]
         #[allow(missing_docs)]
@@ -18,12 +18,12 @@ pub enum CallsCommand {
         #[arg(allow_negative_numbers = true)]
         reply: String,
     },
-    /// Fail a call with a non-retryable error
+    /// Fail a pending call with an error, without further retries
     Fail {
         #[command(flatten)]
         #[allow(missing_docs)]
         which: OpenCallArguments,
-        /// Error message
+        /// Error message that the calling instance receives
         message: Option<String>,
     },
 }

@@ -10,11 +10,11 @@ pub struct CancelArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Apply to all instances of the named worker, and to its queued messages and starts
+    /// Apply to every instance of the worker NAME, and to the messages and start requests still queued for it
     #[arg(long)]
     pub all: bool,
-    /// Wait for the run to end, and kill it after this duration, such as `30s` or `5m`. With --all, the command returns
-    /// without waiting
+    /// Time allowed for undoing saga steps, such as `30s` or `5m`; a run that takes longer is killed. The command waits
+    /// until the run has ended, except with --all
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub within: Option<u64>,
 }

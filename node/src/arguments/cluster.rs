@@ -7,7 +7,7 @@ use super::ClientArguments;
 /// `troupe cluster …`
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Show nodes, shard leaders, replicas and moves in progress
+    /// Show the nodes, each shard's leader and replicas, and any replicas that are being moved
     Status {
         #[command(flatten)]
         #[allow(missing_docs)]
@@ -15,17 +15,17 @@ pub enum ClusterCommand {
     },
     /// Transfer leadership of a shard to a node that has a replica of it
     Transfer(TransferArguments),
-    /// Balance leaders and replicas across nodes, by count and by load
+    /// Spread shard leaders and replicas evenly over the nodes, taking each shard's load into account
     Rebalance(RebalanceArguments),
-    /// Move all leaders and replicas off a node
+    /// Move all shard leaders and replicas off a node, so that it can be stopped or removed
     Drain(DrainArguments),
-    /// Allow a drained node to take leaders and replicas again
+    /// Allow a drained node to lead shards and store replicas again
     Undrain(NodeNameArguments),
     /// Remove a permanently stopped node from the cluster
     Remove(NodeNameArguments),
-    /// Show the semantics version of scripts, or raise it once all nodes support a newer one
+    /// Show the semantics version, which fixes how scripts behave on all nodes, or raise it after upgrading every node
     Semantics(SemanticsArguments),
-    /// Recover from one node after a quorum is permanently lost or all replicas have diverged
+    /// Recover shards from one node's data, after most of their replicas are permanently lost or all disagree
     Recover(RecoverArguments),
 }
 
@@ -42,7 +42,7 @@ pub struct NodeNameArguments {
 /// `troupe cluster semantics`
 #[derive(Debug, Args)]
 pub struct SemanticsArguments {
-    /// Raise the semantics version to this value; it cannot be lowered again
+    /// Switch the cluster to this semantics version, which every node must support; it cannot be lowered again
     #[arg(long, value_name = "VERSION")]
     pub raise: Option<u32>,
     #[command(flatten)]
@@ -56,7 +56,7 @@ pub struct DrainArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub node: NodeNameArguments,
-    /// Return without waiting for the moves to finish
+    /// Return at once, without waiting until the node's leaders and replicas have moved
     #[arg(long)]
     pub no_wait: bool,
 }
@@ -78,19 +78,19 @@ Example, after losing two of three nodes with node-1 surviving:
 If the surviving node has been restarted, it waits for the others. Start it once with `troupe node --recover-system` \
 instead of running the first command.")]
 pub struct RecoverArguments {
-    /// Recover this shard
+    /// Recover the shard with this number
     #[arg(long, value_name = "N")]
     pub shard: Option<u32>,
-    /// Recover every shard that has no quorum and has a replica on the node
+    /// Recover every shard that has lost its quorum and has a replica on the --from node
     #[arg(long)]
     pub all: bool,
-    /// Recover the system group, which stores members, programs and shard placement
+    /// Recover the system group, the Raft group that stores the node list, deployed programs and shard placement
     #[arg(long)]
     pub system: bool,
-    /// Name or id of the node to recover from
+    /// Name or id of the surviving node whose data to keep
     #[arg(long, value_name = "NODE")]
     pub from: String,
-    /// Perform the recovery and accept the data loss
+    /// Perform the recovery and accept the data loss; without this flag, the command only reports what would be lost
     #[arg(long)]
     pub yes: bool,
     #[command(flatten)]
@@ -111,7 +111,7 @@ pub struct TransferArguments {
     /// Shard number, as shown by `troupe cluster status`
     #[arg(long, value_name = "N")]
     pub shard: u32,
-    /// Name or id of the new leader
+    /// Name or id of the node that should lead the shard
     #[arg(long, value_name = "NODE")]
     pub to: String,
     /// Return without waiting for the transfer to finish
@@ -133,10 +133,10 @@ Examples:
   troupe cluster rebalance --dry-run
   troupe cluster rebalance")]
 pub struct RebalanceArguments {
-    /// Print the planned moves without making them
+    /// Print which leaders and replicas would move, without moving them
     #[arg(long)]
     pub dry_run: bool,
-    /// Return without waiting for the moves to finish
+    /// Return at once, without waiting until the leaders and replicas have moved
     #[arg(long)]
     pub no_wait: bool,
     #[command(flatten)]

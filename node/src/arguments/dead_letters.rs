@@ -10,9 +10,9 @@ const FILTER_FLAGS: [&str; 4] = ["to", "code", "since", "before"];
 /// `troupe dead-letters`
 #[derive(Debug, Subcommand)]
 pub enum DeadLettersCommand {
-    /// List dead letters and their causes
+    /// List dead letters (messages that could not be delivered or processed) and their causes
     List {
-        /// Start at this number in each shard
+        /// Skip dead letters whose number is below N; each shard numbers its own, as in `SHARD/NUMBER`
         #[arg(long, default_value_t = 0, value_name = "N")]
         from: u64,
         /// Maximum number of dead letters to list
@@ -61,16 +61,16 @@ pub struct DeadLettersArguments {
 /// Filters for dead letters. A dead letter must match all of them.
 #[derive(Debug, Args)]
 pub struct DeadLetterFilterArguments {
-    /// Only messages to this worker or instance, such as Order or Order/17
+    /// Select only dead letters addressed to this worker or instance, such as Order or Order/17
     #[arg(long, value_name = "NAME[/KEY]")]
     pub to: Option<String>,
-    /// Only dead letters with this error code, such as E0330
+    /// Select only dead letters with this error code, such as E0330
     #[arg(long, value_name = "CODE")]
     pub code: Option<String>,
-    /// Only dead letters from this time on, such as 2h (ago) or 2026-03-02T14:00:00Z
+    /// Select only dead letters created since this time: a timestamp (2026-03-02T14:00:00Z) or a duration ago (2h)
     #[arg(long, value_name = "WHEN")]
     pub since: Option<String>,
-    /// Only dead letters from before this time
+    /// Select only dead letters created before this time: a timestamp or a duration ago
     #[arg(long, value_name = "WHEN")]
     pub before: Option<String>,
 }

@@ -13,7 +13,8 @@ pub struct DeployArguments {
     /// Scripts to deploy
     #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
-    /// Also migrate running instances whose position in the new script is unambiguous
+    /// Also switch running instances to the new script, if the point where each is waiting can be identified in it. By
+    /// default, running instances keep their old script
     #[arg(long)]
     pub migrate: bool,
     /// Report how --migrate would affect running instances, without deploying
@@ -30,14 +31,15 @@ pub struct DeployArguments {
 /// Options for instances that cannot be migrated automatically. Each implies `--migrate`.
 #[derive(Debug, Args)]
 pub struct MigrationArguments {
-    /// Migrate despite these kinds of risky change
+    /// Migrate running instances even if the script has changed in these risky ways
     #[arg(long, value_enum, value_delimiter = ',', value_name = "RISK")]
     pub accept: Vec<Accept>,
-    /// Migrate, mapping old to new wait lines (14=22) or state names (page=account)
+    /// Migrate running instances, and specify how the scripts correspond: 14=22 means that the wait on old line 14 is
+    /// now on line 22, and page=account means that the state `page` was renamed to `account`
     #[arg(long, value_delimiter = ',', value_name = "OLD=NEW")]
     pub place: Vec<String>,
-    /// Migrate, and restart the instances that cannot migrate. They keep states of the same name, and send earlier
-    /// messages again
+    /// Migrate running instances, and restart any that cannot be migrated from the top of the new script. A restarted
+    /// instance keeps the state variables whose names are unchanged, and may repeat messages that it already sent
     #[arg(long)]
     pub restart: bool,
 }

@@ -9,10 +9,10 @@ use super::path;
 /// `troupe demo`
 #[derive(Debug, Args)]
 pub struct DemoArguments {
-    /// Send transactions for at most this many seconds [default: 10, or no time limit with --limit]
+    /// Send sample transactions for at most this many seconds [default: 10, or no time limit with --limit]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub seconds: Option<u64>,
-    /// Send only the first N transactions of the data file
+    /// Send only the first N of the demo's built-in sample transactions
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
     /// Send traces to this OTLP endpoint (gRPC)

@@ -76,29 +76,31 @@ After an intended change of behaviour, assert the new outcome in the test instea
 /// `troupe replay`
 #[derive(Debug, Args)]
 pub struct ReplayArguments {
-    /// Instances as `NAME/KEY` (`NAME` means `NAME/default`); several are shown at one point in time
+    /// Instances as `NAME/KEY` (`NAME` means `NAME/default`). With one instance, its steps are listed; with several,
+    /// the output is the state that each had at the time given by --at [default: now]
     #[arg(required_unless_present = "story", value_name = "INSTANCE")]
     pub instances: Vec<String>,
-    /// Show every instance that this message affected, at one point in time
+    /// Id of a message, as printed by `troupe send`. Selects every instance that processed this message or one that it
+    /// caused, and prints the state that each had at the time given by --at [default: now]
     #[arg(long, value_name = "MESSAGE")]
     pub story: Option<String>,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
-    /// Show the state at this step or time
+    /// Show the whole state as of this step number or time, instead of listing the changes of each step
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with_all = ["from", "to"])]
     pub at: Option<String>,
-    /// Start at this step or time
+    /// List only steps from this step number or time on
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub from: Option<String>,
-    /// End at this step or time
+    /// List only steps up to this step number or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub to: Option<String>,
-    /// Show the result of this function of the state instead; `(s, w) => …` can also read `w.states`, `w.step` and
-    /// `w.time`
+    /// Print the value of this JavaScript function instead of the state, such as 's => s.balance'. Its optional second
+    /// parameter has the fields `states`, `step` and `time`
     #[arg(long, value_name = "EXPR")]
     pub show: Option<String>,
-    /// Replay the same inputs on these scripts and report the first difference
+    /// Replay the instance's recorded inputs on these script files, and report where they behave differently
     #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
     pub with: Vec<PathBuf>,
     /// Maximum number of steps to show
@@ -114,7 +116,7 @@ pub struct VerifyArguments {
     /// Verify at most this many instances per named worker, or in total if none is named
     #[arg(long, value_name = "N")]
     pub sample: Option<usize>,
-    /// Also fail if the start of a history has been pruned, or if `--sample` skips instances
+    /// Also fail if anything was left unverified, because old history has been pruned or --sample skipped instances
     #[arg(long)]
     pub complete: bool,
     #[command(flatten)]
@@ -125,22 +127,22 @@ pub struct VerifyArguments {
 /// `troupe record`
 #[derive(Debug, Args)]
 pub struct RecordArguments {
-    /// Instances to record, as `NAME/KEY`; their children are included
+    /// Instances to record, as `NAME/KEY`; the child instances that they spawned are recorded too
     #[arg(required_unless_present = "story")]
     pub instances: Vec<String>,
-    /// Record every instance that this message affected
+    /// Id of a message; record every instance that processed this message or one that it caused
     #[arg(long, value_name = "MESSAGE")]
     pub story: Option<String>,
     /// Write NAME.test.js and NAME.story.json [default: named after the first instance]
     #[arg(long, value_name = "NAME", value_hint = ValueHint::FilePath)]
     pub to: Option<PathBuf>,
-    /// Start at this step or time (see `troupe replay --help`) [default: the start of the history]
+    /// Start recording at this step number or time (see `troupe replay --help`) [default: the start of the history]
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub from: Option<String>,
-    /// End at this step or time
+    /// Stop recording at this step number or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub until: Option<String>,
-    /// Replace every value of this property, such as email or customer.name, with a substitute of the same shape
+    /// Anonymize this property, such as email or customer.name: its recorded values are replaced with similar fake ones
     #[arg(long, value_name = "PATH")]
     pub hide: Vec<String>,
     /// Overwrite existing files
@@ -157,7 +159,7 @@ pub struct DebugArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Start at this step or time (see `troupe replay --help`)
+    /// Open the debugger at this step number or time (see `troupe replay --help`)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub at: Option<String>,
     /// Run these semicolon-separated debugger commands instead of prompting
@@ -171,25 +173,26 @@ pub struct ForkArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Fork at this step or time (see `troupe replay --help`)
+    /// Step number or time in the instance's history at which the simulation starts (see `troupe replay --help`)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub at: String,
-    /// Send this message to the instance at the fork point
+    /// Send this JSON message to the simulated instance when the simulation starts
     #[arg(long, value_name = "JSON")]
     pub message: Vec<String>,
-    /// Make a service return this reply to every request
+    /// In the simulation, answer every call to SERVICE with this JSON reply instead of the recorded one
     #[arg(long, value_name = "SERVICE=JSON")]
     pub answer: Vec<String>,
-    /// How long to run the fork, in virtual time
+    /// Amount of time to simulate, such as `30s` or `1h`
     #[arg(long = "for", value_name = "DURATION", default_value = "1m")]
     pub lasts: String,
-    /// Also replay the external inputs that arrived after the fork point
+    /// Also deliver to the simulation the external inputs, such as client messages, that the real instances received
+    /// after --at. By default they are left out. The real instances are never affected
     #[arg(long)]
     pub live: bool,
-    /// Like --live, but skip the input of this step
+    /// Simulate the later history (as with --live), but leave out the input that the instance received at this step
     #[arg(long, value_name = "STEP")]
     pub without: Vec<u64>,
-    /// Like --live, but replace the message of this step
+    /// Simulate the later history (as with --live), but deliver JSON instead of the message received at step STEP
     #[arg(long, value_name = "STEP=JSON")]
     pub replace: Vec<String>,
 }
@@ -199,13 +202,13 @@ pub struct ForkArguments {
 pub struct QueryArguments {
     /// Name of the worker
     pub name: String,
-    /// Select only instances for which this expression is true
+    /// Select only instances for which this JavaScript expression is true, such as 's.balance < 0' (`s` is the state)
     #[arg(long = "where", value_name = "EXPR")]
     pub matches: Option<String>,
-    /// Print this expression instead of the state
+    /// Print the value of this expression for each instance, instead of its whole state
     #[arg(long, value_name = "EXPR", conflicts_with = "by")]
     pub select: Option<String>,
-    /// Count instances grouped by this expression
+    /// Group the instances by the value of this expression, and print the size of each group
     #[arg(long, value_name = "EXPR", conflicts_with = "top")]
     pub by: Option<String>,
     /// Select the N instances with the highest value of this numeric expression
@@ -214,7 +217,7 @@ pub struct QueryArguments {
     /// Maximum number of rows
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
-    /// Query the states at this timestamp, or this long ago
+    /// Query past states instead of current ones: a timestamp (2026-03-02T14:00:00Z) or a duration ago (1d)
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     #[command(flatten)]

@@ -9,7 +9,7 @@ use super::ClientArguments;
 pub enum QuotaCommand {
     /// Show the limits and usage of a namespace
     Show(ClientArguments),
-    /// Set limits of a namespace; other limits are unchanged
+    /// Set the given limits of a namespace, and leave its other limits unchanged
     Set(QuotaArguments),
     /// Remove all limits of a namespace
     Clear(ClientArguments),
@@ -19,13 +19,13 @@ pub enum QuotaCommand {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("limits").required(true).multiple(true))]
 pub struct QuotaArguments {
-    /// Maximum number of running instances, or `none`
+    /// Maximum number of running instances in the namespace, or `none` for no limit
     #[arg(long, value_name = "N", group = "limits", value_parser = count)]
     pub instances: Option<Limit>,
-    /// Maximum number of turns per second, or `none`
+    /// Maximum number of turns per second, or `none` for no limit; a turn processes one message, reply or timer
     #[arg(long, value_name = "N", group = "limits", value_parser = count)]
     pub turns_per_second: Option<Limit>,
-    /// Maximum stored size, such as `500MB` or `2GiB`, or `none`
+    /// Maximum size of the namespace's instances, history and messages, such as `500MB` or `2GiB`, or `none`
     #[arg(long, value_name = "SIZE", group = "limits", value_parser = size)]
     pub stored_bytes: Option<Limit>,
     #[command(flatten)]

@@ -19,13 +19,13 @@ pub struct SchedulesArguments {
 /// The subcommands of `troupe schedules`.
 #[derive(Debug, Subcommand)]
 pub enum SchedulesCommand {
-    /// Stop starting scheduled runs until `resume`
+    /// Stop a schedule from starting runs until `troupe schedules resume`
     Pause(ScheduleArguments),
     /// Resume a paused schedule
     Resume(ScheduleArguments),
-    /// Start a scheduled run now
+    /// Start one run of a scheduled worker now, without waiting for its next scheduled time
     Trigger(ScheduleArguments),
-    /// Start runs for past scheduled times, skipping times that already have a run
+    /// Start a run for each scheduled time in a past period, except for times that already have a run
     Backfill(BackfillArguments),
 }
 
@@ -44,10 +44,10 @@ pub struct ScheduleArguments {
 pub struct BackfillArguments {
     /// Name of the scheduled worker
     pub name: String,
-    /// Start of the range, such as 2026-03-02T14:00:00Z or 2d (ago)
+    /// Start of the period to backfill: a timestamp (2026-03-02T14:00:00Z) or a duration ago (2d)
     #[arg(long, value_name = "WHEN")]
     pub from: String,
-    /// End of the range [default: now]
+    /// End of the period to backfill: a timestamp or a duration ago [default: now]
     #[arg(long, value_name = "WHEN")]
     pub to: Option<String>,
     #[command(flatten)]

@@ -9,32 +9,34 @@ use clap::{Subcommand, ValueHint};
 pub enum SecretsCommand {
     /// Create a secrets directory and print the token of its first administrator
     New {
-        /// Directory to create; copy it to every node and pass it as --secrets
+        /// Directory to create; copy it to every node and pass it to `troupe node --secrets`
         #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
         /// Name of the administrator
         #[arg(long, value_name = "NAME")]
         admin: String,
     },
-    /// Create and print a token for a new or existing client
+    /// Create and print a token with which a new or existing client authenticates to the HTTP API
     Token {
         /// Secrets directory
         #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
         /// Name of the client
         name: String,
-        /// Permission of a new client, such as 'send shop/Order', 'read shop', 'deploy shop', status or admin
+        /// Permission to grant a new client, such as 'send shop/Order' (send to the worker Order in the namespace
+        /// shop), 'read shop', 'deploy shop', status or admin; repeat for several
         #[arg(long, value_name = "PERMISSION")]
         may: Vec<String>,
     },
-    /// Create and print a bus key (NKey) for a new or existing client
+    /// Create and print a key (NKey) with which a new or existing client authenticates to NATS
     Key {
         /// Secrets directory
         #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
         /// Name of the client
         name: String,
-        /// Permission of a new client, such as 'serve shop/Billing', 'send shop/Invoice' or node
+        /// Permission to grant a new client, such as 'serve shop/Billing' (implement the service Billing in the
+        /// namespace shop), 'send shop/Invoice' or node; repeat for several
         #[arg(long, value_name = "PERMISSION")]
         may: Vec<String>,
     },

@@ -1,7 +1,7 @@
 //! `troupe backup`: downloads and verifies a backup.
 //!
 //! The data is written to `FILE.part`, which is renamed once it is complete and flushed. An interrupted download
-//! resumes after the last complete group, in the same or a later invocation.
+//! resumes after the last Raft group that was received completely, even in a later invocation of the command.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -22,7 +22,7 @@ use crate::client::Client;
 use crate::output;
 use crate::timestamps;
 
-/// How often an interrupted download is resumed. The delay starts at `PAUSE` and doubles each time.
+/// The maximum number of times to resume a download. The delay before resuming starts at `PAUSE` and doubles.
 const RESUMPTIONS: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
         }
     };
     part.finish(&path)?;
-    // If this request is lost, the nodes release the backup after a few minutes.
+    // Tell the nodes that they can free the backup. If this request fails, they free it after a few minutes anyway.
     let arrived = format!("/cluster/backup?cut={}", summary.head.cut);
     let _ = client.delete::<serde_json::Value>(&arrived);
     show(arguments.client.output, &BackupSummary::of(&path, &summary))
@@ -81,7 +81,6 @@ fn target(client: &Client, to: &Path) -> anyhow::Result<PathBuf> {
     Ok(to.join(format!("{}-{time}.backup", view.name)))
 }
 
-/// A partially downloaded backup.
 struct PartialFile {
     path: PathBuf,
     file: File,
@@ -91,7 +90,7 @@ struct PartialFile {
 #[derive(Clone, Copy)]
 struct ResumePoint {
     cut: u64,
-    /// The offset of the end of the last complete group.
+    /// The file offset at which the data of the last completely received Raft group ends.
     bytes: u64,
 }
 
@@ -102,7 +101,7 @@ impl PartialFile {
         let path = PathBuf::from(name);
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false);
-        // A backup contains all messages and states unencrypted.
+        // Only the owner may read the file, because a backup contains all messages and states unencrypted.
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let file = options.open(&path);

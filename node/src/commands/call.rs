@@ -1,5 +1,4 @@
-//! `troupe call`: sends a message and prints the worker's reply or result as JSON, with no other output. Exits with 1
-//! if there is none.
+//! `troupe call`: sends a message and prints only the worker's reply or result, as JSON. Exits with 1 if there is none.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +9,7 @@ use crate::arguments::CallArguments;
 use crate::client::{Client, instance, segment};
 use crate::output;
 
-/// Longer than a node's wait limit for one request.
+/// The timeout of one long-poll request. It exceeds the time that a node holds a request open.
 const ONE_WAIT: Duration = Duration::from_secs(70);
 
 pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {

@@ -140,7 +140,7 @@ fn show(arguments: &DeadLetterArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = format!("/dead-letters?from={number}&limit=1000");
     let mut page: DeadLetterPage = client.get(&path)?;
-    // Earlier shards can fill any number of pages.
+    // The listing is ordered by shard, so the wanted dead letter may follow many pages from lower-numbered shards.
     while let Some(after) = &page.next
         && page
             .dead_letters

@@ -67,7 +67,7 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     Ok(code)
 }
 
-/// Removes services whose subscribers cannot be determined from the list of unserved names.
+/// Removes a service from `response.unserved` if the node could not determine whether the service is connected.
 fn omit_unknown_services(response: &mut DeployResponse) {
     let unknown = response.services.iter();
     let unknown = unknown.filter(|service| service.served.is_none());
@@ -121,7 +121,7 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
     Ok(notes)
 }
 
-/// Warns of workers that are still deployed from an earlier version of the file, as happens after a rename.
+/// Warns of workers that the file no longer defines but that are still deployed, as happens after renaming a worker.
 fn leftover_workers(deployed: &ProgramView, served: &DeployedWorkerPage) -> Option<String> {
     let is_left = |served: &&DeployedWorkerView| {
         served.file == deployed.file && served.program != deployed.hash
@@ -138,7 +138,7 @@ fn leftover_workers(deployed: &ProgramView, served: &DeployedWorkerPage) -> Opti
     ))
 }
 
-/// Warns of workers that replace one from another file, or that have lost an option.
+/// Warns if a deployed worker replaces a same-named worker from another file, or lacks an option that it had before.
 fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<String> {
     let own = |name: &str| deployed.workers.iter().any(|worker| worker.name == name);
     let replaced = response.replaced.iter().filter(|before| own(&before.name));
@@ -192,7 +192,7 @@ fn older(older: &OutdatedInstancesView) -> String {
     )
 }
 
-/// Lists names that have no worker or service, with suggestions for likely typos.
+/// Formats a warning about message recipients that match no worker or service, with suggestions for likely typos.
 pub(super) fn unserved(names: &[String], served: &[&str]) -> String {
     let shown = names
         .iter()

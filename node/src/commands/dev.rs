@@ -55,7 +55,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         let mut watched = ScriptWatcher::new(changed)?;
         let reports = super::live_logs::follow(&node.components.gateway);
         let mut before = deploy(&node, &arguments.files, &mut watched, None).await;
-        // Created once, so that a signal during a deploy is not missed.
+        // Create the signal future outside the loop, so that a signal that arrives during a deploy is not missed.
         let mut signal = std::pin::pin!(super::signal());
         loop {
             tokio::select! {
@@ -77,7 +77,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     })
 }
 
-/// Deploys the files unless they equal `before`. Returns their current contents.
+/// Deploys the files, unless their contents still equal `before`. Returns the contents, for the next comparison.
 async fn deploy(
     node: &Node,
     files: &[PathBuf],
@@ -90,7 +90,7 @@ async fn deploy(
     let (directory, entries) = match ScriptRoot::of(files) {
         Ok(found) => found,
         Err(error) => {
-            // A file is briefly missing while an editor replaces it.
+            // Keep watching, because a file is briefly missing while an editor replaces it.
             watched.watch(files);
             output::error(&error);
             return None;
@@ -166,7 +166,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
     }
 }
 
-/// Warns of deployed workers that the files no longer define. They would shadow services of the same name.
+/// Warns of deployed workers that the files no longer define. They would get messages meant for a same-named service.
 fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
     let is_left = |name: &&str| !deployed.contains(name);
     let left: Vec<&str> = served.iter().copied().filter(is_left).collect();
@@ -177,7 +177,7 @@ fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
     ))
 }
 
-/// Returns the names that scripts send to but that no worker or bus service has.
+/// Returns the recipient names used by the scripts that match neither a deployed worker nor a connected service.
 async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
     let named = node.components.deployment.unserved(namespace, deployed);
     let mut services = node.components.gateway.listening(namespace, named).await;
@@ -202,8 +202,8 @@ async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> V
     }
 }
 
-/// Watches the directories of the scripts and their imports. Watching files would miss editors that replace them, and
-/// imports that do not exist yet.
+/// Watches the directories that contain the scripts and their imports. Watching the files themselves would miss a file
+/// that an editor replaces, and an imported file that does not exist yet.
 struct ScriptWatcher {
     watcher: RecommendedWatcher,
     directories: BTreeSet<PathBuf>,
@@ -214,7 +214,7 @@ impl ScriptWatcher {
         let watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
             let Ok(event) = event else { return };
             if !event.kind.is_access() && event.paths.iter().any(|path| is_script(path)) {
-                // The receiver is dropped when the node stops.
+                // Sending fails only if the node is stopping.
                 let _ = changed.send(());
             }
         })?;

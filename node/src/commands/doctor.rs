@@ -1,5 +1,4 @@
-//! `troupe doctor`: checks this machine and the cluster, and suggests fixes. Its only write is a temporary file for
-//! timing flushes.
+//! `troupe doctor`: checks this machine and the cluster, and suggests fixes. It writes nothing but a temporary file.
 
 mod backlog;
 mod cluster;
@@ -20,11 +19,9 @@ const URL: &str = "TROUPE_URL";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Verdict {
-    /// No problem.
     Good,
     /// Works now, but may cause problems.
     Doubtful,
-    /// Does not work.
     Bad,
 }
 
@@ -33,7 +30,7 @@ struct Check {
     /// The subject of the check.
     what: &'static str,
     verdict: Verdict,
-    /// The observation.
+    /// The finding, as shown to the user.
     found: String,
     /// The suggested fix.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -83,7 +83,7 @@ fn print_wait(view: &InstanceView) {
     }
 }
 
-/// Prints a warning for each side effect that the run left unresolved.
+/// Prints a warning for each side effect that the run left unresolved, such as a saga step that was not undone.
 pub(super) fn unresolved(entries: &[api::UnresolvedView]) {
     for entry in entries {
         output::line(&format!("warning   {}", entry.message));
@@ -124,7 +124,7 @@ pub(super) fn failure(error: &ErrorView) -> String {
         let location = format!("{}:{}:{}", frame.file, frame.line, frame.column);
         text.push_str(&format!("\n          at {} ({location})", frame.function));
     }
-    // A thrown string, or a value without `message`, has already been printed as the message.
+    // Print the thrown value only if it adds to the message: not if it is a string or is itself the message.
     let value = error.value.as_ref().map(api::JsonText::as_str);
     if let Some(value) = value.filter(|value| !value.starts_with('"') && *value != error.message) {
         text.push_str(&format!("\n          value {value}"));

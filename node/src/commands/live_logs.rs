@@ -1,6 +1,6 @@
 //! Streams the console output and failures of workers to the terminal for `troupe dev`.
 //!
-//! It never slows the node down: if printing falls behind, it skips turns and reports how many.
+//! Printing never slows the node down: if it falls behind, it skips the output of some turns and says how many.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,7 +9,6 @@ use crate::arguments::{LogsArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::{output, timestamps};
 
-/// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
 
 pub(super) fn run(arguments: &LogsArguments) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! `troupe outbox`: prints the messages that a root instance sent to its outbox. `--follow` reconnects automatically.
+//! `troupe outbox`: prints an instance's outbox, its output stream for clients. `--follow` reconnects automatically.
 
 use std::time::Duration;
 
@@ -8,7 +8,6 @@ use crate::arguments::{OutboxArguments, Output};
 use crate::client::{Client, instance_path, segment};
 use crate::{output, timestamps};
 
-/// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
 
 pub(super) fn run(arguments: &OutboxArguments) -> anyhow::Result<()> {

@@ -1,5 +1,4 @@
-//! `troupe pause` and `troupe resume`. A paused instance keeps its state; its messages and due timers wait until it is
-//! resumed.
+//! `troupe pause` and `troupe resume`. While an instance is paused, its messages and due timers are held back.
 
 use api::InstanceView;
 
@@ -8,7 +7,6 @@ use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// Pauses the instance.
 pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let view = post(arguments, "pause")?;
     if arguments.client.output == Output::Table {

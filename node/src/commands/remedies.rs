@@ -5,7 +5,7 @@ use crate::output;
 /// The maximum length of a source line, in characters.
 const LINE_CHARS_MAX: usize = 100;
 
-/// Prints each distinct remedy once, with the first line of the old script that needs it.
+/// Prints each distinct suggested fix once, with the first script line that needs it. Items are (location, line, fix).
 pub(super) fn remedies<'a>(waits: impl Iterator<Item = (&'a str, &'a str, &'a str)>) {
     let mut printed: Vec<&str> = Vec::new();
     for (at, text, remedy) in waits {

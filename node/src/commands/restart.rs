@@ -24,7 +24,7 @@ pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
             "note      a restart does not undo saga steps; to undo them, run `troupe cancel` first",
         );
     }
-    // A running instance can also have an error, from a queued message that failed and was skipped.
+    // Check the status, because a running instance can also have an error, left by a queued message that failed.
     match view.error.as_ref().filter(|_| view.status == "failed") {
         Some(error) => Err(anyhow::anyhow!(
             "{}\nhint: the new run failed at startup, but the state is kept; fix the script, deploy it, and \

@@ -188,8 +188,7 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
     Ok((options, messages))
 }
 
-/// Reads the messages of a file. A single array that spans several lines, or is in a `.json` file, is a list of
-/// messages.
+/// Reads messages from a file. If it holds one array, in a `.json` file or over several lines, each item is a message.
 fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
     let shown = || path.display().to_string();
     let text = super::json::read(path)?;
@@ -210,7 +209,7 @@ fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
     Ok(items)
 }
 
-/// Numbers that are dates of this century if read as seconds, but of early 1970 if read as milliseconds.
+/// The `--now` values that were probably meant as seconds: the years 2000 to 2099, but early 1970 as milliseconds.
 const LIKELY_SECONDS: std::ops::Range<u64> = 946_684_800..4_102_444_800;
 
 /// Parses `--now`, a timestamp or a number of milliseconds since 1970.

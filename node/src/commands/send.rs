@@ -88,7 +88,7 @@ pub(super) fn check_outcome(
         return Ok(());
     };
     let failure = super::get::failure(error);
-    // A run that ends through `fail` or cancellation has consumed its message.
+    // If the run ended through `fail` or cancellation, its turn was not rolled back, so there is no dead letter.
     let is_undone =
         ![vm::codes::FAILED_BY_SCRIPT.code, vm::CANCELLED].contains(&error.code.as_str());
     let is_named = outcome.is_some_and(|outcome| outcome.dead_letter.is_some());
@@ -101,7 +101,7 @@ pub(super) fn check_outcome(
     bail!(failure)
 }
 
-/// Returns whether this message's turn failed, as opposed to a later turn for a reply or timer.
+/// Returns whether the run failed while processing this message, rather than later on a reply or timer.
 fn has_failed(client: &Client, message: &str) -> bool {
     let path = format!("/messages/{}", segment(message));
     let found = client.get::<MessageView>(&path).ok();

@@ -40,7 +40,7 @@ pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
     super::send::check_outcome(&client, &accepted, accepted.first.as_deref())
 }
 
-/// Warns that a keyed worker was started with a generated key. Lookup errors are ignored.
+/// Warns if the worker routes messages by key, since they will miss an instance whose key was generated.
 fn note_key(client: &Client, name: &str) {
     let served = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(name)));
     if served.is_ok_and(|served| served.worker.keyed) {

@@ -5,7 +5,7 @@ use api::{Accepted, DeployedWorkerView, MessageView};
 use crate::arguments::{DeliveryArguments, Wait};
 use crate::client::{Client, segment};
 
-/// Warns about `--wait outcome` on a daemon. Lookup errors are ignored, since the request itself will report them.
+/// Warns that `--wait outcome` may never return for a daemon. If the lookup fails, the main request reports the error.
 pub(super) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
     if delivery.wait != Wait::Outcome {
         return;
@@ -19,7 +19,7 @@ pub(super) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
     }
 }
 
-/// Keeps polling if the node responded before there was an outcome.
+/// Polls until the event selected by `--wait` has happened, in case the node's first response came before it.
 pub(super) fn await_outcome(
     client: &Client,
     accepted: &mut Accepted,

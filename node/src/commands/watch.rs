@@ -9,7 +9,6 @@ use crate::arguments::{Output, WatchArguments};
 use crate::client::{Client, segment};
 use crate::{output, timestamps};
 
-/// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
 
 pub(super) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
@@ -84,7 +83,7 @@ fn message_of(error: &JsonText) -> String {
     thrown.map_or_else(|_| error.to_string(), |thrown| thrown.message)
 }
 
-/// Formats the value or error, followed by its sources.
+/// Formats a reactive function's value or error, followed by the inputs from which it was computed.
 pub(super) fn describe(view: &ReactiveView) -> String {
     let describe = match (&view.value, &view.error) {
         (_, Some(error)) => format!("error: {}", message_of(error)),

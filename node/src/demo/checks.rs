@@ -1,4 +1,4 @@
-//! The demo's checks, whose expected values come from the data file. A check with nothing to compare fails.
+//! The demo's checks, whose expected values come from the sample transactions. A check with nothing to compare fails.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -241,7 +241,7 @@ impl<'a> Checks<'a> {
     /// Checks and prints the message tree of the last transfer.
     pub(super) async fn causal_trace(&mut self) -> anyhow::Result<()> {
         let last = self.transactions.last().context("there is a transaction")?;
-        // Repeating the idempotency key returns the original message id without applying anything.
+        // Resend the transfer to learn its message id. The idempotency key prevents it from being applied again.
         let key = format!("{}-paid", last.id);
         let path = "/v1/workers/FundTransfer/messages";
         let reply = self.client.post(path, Some(&key), &last.transfer()).await?;
@@ -260,7 +260,7 @@ impl<'a> Checks<'a> {
             story.messages.len(),
             nodes.into_iter().collect::<Vec<_>>().join(", ")
         );
-        // A transfer involves initiate, execute, credit, confirm, notify and emit messages.
+        // Expect at least five messages: a transfer is initiated, executed, credited, confirmed and notified.
         let passed = accepted.duplicate && story.messages.len() >= 5;
         self.record(passed, &text);
         for line in output::story::tree(&story, &accepted.message)

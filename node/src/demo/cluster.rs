@@ -99,7 +99,7 @@ impl Cluster {
         self.live().map(|node| node.http).collect()
     }
 
-    /// Creates a client of all nodes. `number` selects the node that it tries first.
+    /// Creates a client that can fail over to any node. `number` selects the node that it tries first.
     pub(super) fn client(&self, number: usize) -> Client {
         Client::new(self.addresses(), number)
     }
@@ -137,8 +137,7 @@ impl Cluster {
             return Ok(());
         };
         let start = Instant::now();
-        // A simulated crash does not release file locks at once: the node's threads may still hold its directory
-        // briefly.
+        // Retry, because the crashed node's threads may briefly keep holding the lock on its data directory.
         while let Err(error) = self.try_restart(index).await {
             if start.elapsed() > SETTLE_WITHIN {
                 return Err(error);

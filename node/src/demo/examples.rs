@@ -50,7 +50,7 @@ const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jso
 /// The largest transfer that the example's ledger accepts. Must match `TRANSFER_LIMIT` in `ledger.js`.
 pub(super) const TRANSFER_LIMIT: u64 = 1_000_000;
 
-/// One line of the data file.
+/// One line of `examples/data/transactions.jsonl`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Transaction {

@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 
 use crate::arguments::DemoArguments;
 
-/// The number of concurrent clients.
 const CLIENTS: usize = 32;
 /// The duration of the traffic if neither `--seconds` nor `--limit` is set.
 const TRAFFIC: Duration = Duration::from_secs(10);

@@ -29,7 +29,6 @@ pub(super) fn done(text: &str, took: Duration) {
     line(&format!("  {text}  ({} ms)", took.as_millis()));
 }
 
-/// Prints an indented line.
 pub(super) fn fact(text: &str) {
     line(&format!("  {text}"));
 }

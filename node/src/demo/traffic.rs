@@ -88,11 +88,10 @@ impl Traffic {
         }
     }
 
-    /// Waits until the fraction `share` of the transactions is sent, or of the time limit has passed.
+    /// Waits until the fraction `share` of the transactions has been sent, or `share` of the time limit has passed.
     pub(super) async fn until(&self, share: f64) {
-        // Rounding does not matter here.
         let count = (self.total as f64 * share) as usize;
-        // An error means that all clients have finished.
+        // `wait_for` fails only if all clients have finished, in which case there is nothing to wait for.
         let mut progress = self.progress.clone();
         let sent = progress.wait_for(|done| *done >= count);
         match self.time {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use api::{StoryMessage, StoryView};
 
-/// Formats a story as a tree, marking the message `selected`.
+/// Formats a story (all messages that one message caused) as a tree, marking the message whose id is `selected`.
 pub(crate) fn tree(story: &StoryView, selected: &str) -> Vec<String> {
     let known: BTreeMap<&str, &StoryMessage> = story
         .messages
@@ -25,7 +25,7 @@ pub(crate) fn tree(story: &StoryView, selected: &str) -> Vec<String> {
     }
     let start_ms = story.messages.first().map_or(0, |message| message.at_ms);
     let mut lines = Vec::new();
-    // An explicit stack, because a deep story could overflow the call stack.
+    // Use an explicit stack, because recursion over a long chain of messages could overflow the call stack.
     let mut open: Vec<(&StoryMessage, String, bool, bool)> = roots
         .iter()
         .rev()

@@ -1,4 +1,4 @@
-//! Loads everything that a test file needs, so that the engine never reads a file.
+//! Loads everything that a test file needs in advance, so that the JavaScript engine never reads a file.
 //!
 //! Imported modules have their types erased, and scripts are compiled. The scripts under test are those that the test
 //! file imports, directly or indirectly. If it imports none, they are the scripts in and below its directory.
@@ -114,7 +114,7 @@ impl Bundle {
     pub(super) fn globals(&self) -> BTreeMap<String, Vec<(usize, String)>> {
         let mut globals: BTreeMap<String, Vec<(usize, String)>> = BTreeMap::new();
         for (at, script) in self.scripts.iter().enumerate() {
-            // If files import each other, the first one counts as the entry.
+            // `entry` is a script that imports this one. If two scripts import each other, the earlier is the importer.
             let is_entry = |(other, entry): &(usize, &TestScript)| {
                 entry.has(&script.path) && (*other < at || !script.has(&entry.path))
             };
@@ -153,12 +153,12 @@ struct Loader {
     waiting: VecDeque<(PathBuf, Role)>,
 }
 
-/// How a module was reached.
+/// The kind of file that imported a module.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
-    /// Imported by the test or by a plain module. Its workers are under test.
+    /// The test file, or a module that it imports and that is not a script. The module's workers are under test.
     Named,
-    /// Imported by a script. It may not compile on its own.
+    /// A script. The module is only a part of that script's program, and may not compile on its own.
     Part,
 }
 
@@ -166,7 +166,7 @@ impl Loader {
     fn module(&mut self, path: &Path, role: Role) {
         let name = name_of(path);
         if let Some(known) = self.bundle.modules.get(&name) {
-            // A module first reached as a part may have failed to compile silently.
+            // If a script imported this module first, its compile errors were ignored. Compile it again to report them.
             if role == Role::Named && known.plain.defines_workers && known.script.is_none() {
                 let script = self.script(path);
                 if let Some(known) = self.bundle.modules.get_mut(&name) {
@@ -205,7 +205,7 @@ impl Loader {
                 Role::Part => self.compile(path).ok(),
             };
         } else if role == Role::Named && !is_test(path) && !module.plain.imports.is_empty() {
-            // It may be an entry point that only re-exports workers.
+            // The module defines no workers itself, but may re-export those of other files.
             module.script = self.compile(path).ok();
         }
         let role = match module.script {
@@ -222,7 +222,7 @@ impl Loader {
                     module.links.extend([link]);
                     self.waiting.push_back((target, role));
                 }
-                // For a script, the compiler has already reported this.
+                // If the module is a script, the compiler has already reported the unresolved import.
                 Err(_) if module.plain.defines_workers => {}
                 Err(diagnostic) => self.report(&module.source, &[*diagnostic]),
             }
@@ -230,7 +230,7 @@ impl Loader {
         self.bundle.modules.insert(name, module);
     }
 
-    /// Reports imported names that are not exported. The compiler does this for scripts.
+    /// Reports imports of names that the imported module does not export. For scripts, the compiler does this.
     fn check_names(&mut self) {
         let modules = self.bundle.modules.values();
         let mut refused = Vec::new();

@@ -25,10 +25,9 @@ struct DeclaredTest {
     location: Option<SourceLocation>,
 }
 
-/// The state of an engine after running tests.
+/// Whether the JavaScript engine can still be used after running tests.
 #[derive(PartialEq)]
 enum EngineState {
-    /// No test left the engine in a bad state.
     Done,
     /// A test timed out or ran out of memory and may have left jobs behind. The remaining tests need a new engine.
     Tainted,
@@ -43,7 +42,7 @@ struct Engine<'a> {
     rejections: Rc<Rejections>,
 }
 
-/// Runs a test file. Failures are recorded in `settings` for `--bail`.
+/// Runs a test file. A failure is also recorded in `settings`, so that `--bail` stops the other files.
 pub(super) fn run(bundle: Bundle, settings: &Settings) -> FileOutcome {
     let bundle = Rc::new(bundle);
     let started = Instant::now();
@@ -89,7 +88,7 @@ impl Engine<'_> {
         let context = Context::full(&runtime)?;
         context.with(|ctx| {
             let done = self.tests(&ctx, outcome);
-            // Persistent values must not outlive the runtime.
+            // Clear the stored rejections, because QuickJS values must not outlive their runtime.
             self.rejections.take(&ctx);
             done
         })
@@ -279,7 +278,7 @@ impl Engine<'_> {
         state
     }
 
-    /// Gives a failure without a location the location of its test.
+    /// If a test failed without a source location, points the failure at the line that declares the test.
     fn location(&self, result: &mut TestOutcome, location: Option<&SourceLocation>) {
         if let (Some(failure), Some(location)) = (&mut result.failure, location)
             && failure.place.is_none()

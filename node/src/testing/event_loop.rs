@@ -16,7 +16,7 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// Restarts the timer.
+    /// Sets the deadline to `time` from now.
     pub(super) fn start(&self, time: Duration) {
         self.at.set(Instant::now().checked_add(time));
         self.passed.set(false);
@@ -54,7 +54,7 @@ pub(super) struct Rejections {
 }
 
 impl Rejections {
-    /// Returns the callback through which the engine reports rejections, and handlers that are attached later.
+    /// Returns the engine's callback for when a promise is rejected, and for when that rejection is handled later.
     pub(super) fn tracker(self: &Rc<Self>) -> RejectionTracker {
         let rejections = self.clone();
         Box::new(move |ctx, promise, reason, is_handled| {

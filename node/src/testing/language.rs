@@ -3,7 +3,7 @@
 /// The import specifiers of the built-in API.
 pub(super) const LANGUAGE: [&str; 2] = ["troupe", "troupe/testing"];
 
-/// The names of the script API that a script can refer to before its factories run.
+/// The script API functions that a script may refer to at its top level, outside the function that it passes to `act`.
 pub(super) const COMMANDS: [&str; 35] = [
     "act",
     "attempt",

@@ -1,7 +1,7 @@
-//! The engine's module loader. It serves the modules of a bundle and the built-in modules in `js`.
+//! The JavaScript engine's module loader. It serves a test file's imports and the built-in modules in `js/`.
 //!
-//! Importing a script yields a class for each worker, a source factory for each reactive function, and its other
-//! exports.
+//! A test that imports a script gets a class for each worker, a function for each reactive function, and the script's
+//! other exports unchanged.
 
 use std::rc::Rc;
 
@@ -31,7 +31,7 @@ const BUILT_IN: [(&str, &str); 11] = [
 /// The prefix of built-in module names.
 pub(super) const BUILT_IN_PREFIX: &str = "troupe:";
 
-/// The path suffix that loads a script's source as a plain module, for its exports other than workers.
+/// A suffix for a script's path that loads its source as an ordinary module, to get the exports that are not workers.
 const TEXT: &str = "#text";
 
 /// The module that `import … from "troupe"` resolves to.
@@ -114,7 +114,7 @@ impl Modules {
         let mut text =
             "import { reactiveFunction, workerClass } from \"troupe:worker\";\n".to_owned();
         let exports = &self.bundle.modules[name].plain.exports;
-        // The compiler normalizes accents in file names, so try the other spellings too.
+        // A default export is named after its file. The compiler normalizes accents, so try each Unicode form.
         let stem = program.source().stem();
         let spellings = vm::data::spellings(stem);
         let mut names = [stem]
@@ -175,9 +175,10 @@ fn language() -> String {
         .collect()
 }
 
-/// Generates placeholder globals for service names, which act as addresses, and for the script API.
+/// Generates code that defines placeholder globals for service names (usable as addresses) and for the script
+/// API.
 ///
-/// A script's top level may run in the test engine and refer to the script API, but its factories never run there.
+/// The test engine may evaluate a script's top level, which refers to these names, but it never runs the workers.
 pub(super) fn placeholders(bundle: &Bundle) -> String {
     let programs = || bundle.scripts.iter().map(|each| each.script.program());
     let mut text = "const standIn = name => new Proxy(function () {}, {

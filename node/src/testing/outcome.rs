@@ -22,10 +22,10 @@ pub struct FileOutcome {
     /// The time that the file took.
     #[serde(serialize_with = "milliseconds", rename = "duration_ms")]
     pub duration: Duration,
-    /// The files that were read to run it.
+    /// The files that this test file depends on, which `--watch` monitors.
     #[serde(skip)]
     pub read: BTreeSet<PathBuf>,
-    /// Whether its scripts were found by searching its directory.
+    /// Whether the scripts under test were found by searching the test file's directory, because it imports none.
     #[serde(skip)]
     pub discovered_scripts: bool,
 }
@@ -111,7 +111,7 @@ impl FileOutcome {
 }
 
 impl TestOutcome {
-    /// Returns the test's name, prefixed with those of its blocks.
+    /// Returns the test's name, prefixed with the names of the enclosing `describe` blocks.
     #[must_use]
     pub fn full_name(&self) -> String {
         self.name.join(" > ")

@@ -14,7 +14,7 @@ use super::survival::{self, describe_error};
 use super::values::{error_of, value_of};
 use super::workers::{Shared, data, define};
 
-/// A replay in progress, and the request that the test must answer next.
+/// A replay in progress, and the pending service call, if any, that the test must answer before the replay continues.
 struct Replay {
     playing: Playback,
     request: Option<ExternalCall>,
@@ -95,7 +95,7 @@ fn programs(
         let mut found: Vec<usize> = exported.map(|(at, _)| *at).collect();
         let is_child = found.is_empty();
         if is_child {
-            // A child worker that is not exported.
+            // No script exports this worker, so it must be a child that a script defines privately.
             let all = 0..bundle.scripts.len();
             found.extend(all.filter(|at| script(*at).worker(worker).is_some()));
         }

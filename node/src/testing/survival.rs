@@ -1,6 +1,6 @@
-//! Implements `toSurvive`, which checks that recorded instances could migrate to a script under test.
+//! Implements the `toSurvive` matcher, which checks that the instances in a recording could migrate to a new script.
 //!
-//! Behaviour that merely differs from the recording is printed, and does not fail the test.
+//! If an instance can migrate but then behaves differently from the recording, that is printed but is not a failure.
 
 use std::rc::Rc;
 
@@ -72,7 +72,6 @@ fn migration_options(
     })
 }
 
-/// Formats a recording error with its code.
 pub(super) fn describe_error(error: &RecordingError) -> String {
     format!("{}: {error}", error.code())
 }

@@ -30,7 +30,7 @@ pub fn watch(
         if let Ok(event) = event.map_err(|error| output::error(&error.into()))
             && !event.kind.is_access()
         {
-            // The receiver is dropped on exit.
+            // Sending fails only if the command is exiting.
             let _ = sender.send(event.paths);
         }
     })?;
@@ -48,7 +48,7 @@ pub fn watch(
         output::line("\nwaiting for changes; press Ctrl-C to exit");
         affected = loop {
             let changed = gather(&changes)?;
-            // Drop deleted tests. Finding none is not an error, since a later change may add one.
+            // Forget the results of deleted test files. Finding no tests is not an error, since the user may add one.
             let tests = find(paths).unwrap_or_default();
             known.retain(|outcome| tests.iter().any(|test| *test == Path::new(&outcome.file)));
             let next = affected_by(&changed, &known, tests);

@@ -25,11 +25,11 @@ pub(super) struct Shared {
 struct WorkerUnderTest {
     script: usize,
     worker: TestWorker,
-    /// The number of failures that the test has read or that have been reported.
+    /// The number of this worker's failures that the test has already read, or that have already failed a test.
     seen: usize,
     /// The number of log lines that have been printed.
     printed: usize,
-    /// Whether the warning about messages with other keys has been printed.
+    /// Whether the test has been warned that it sent this instance a message whose key selects another instance.
     mixes_keys: bool,
 }
 
@@ -254,8 +254,7 @@ fn install_inputs<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>
     define(ctx, native, "nextDue", next_due)
 }
 
-/// Defines the functions for reactive sources. If `kind` is set, `text` is an error message; otherwise it is a JSON
-/// value.
+/// Defines the functions through which a test lists the inputs of reactive functions, and sets them or makes them fail.
 fn install_sources<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>) -> Result<()> {
     let own = shared.clone();
     let set = move |ctx: Ctx<'js>,
@@ -451,7 +450,7 @@ fn emitted(all: &[Emitted]) -> String {
             Intent::Answer(_) => "reply",
             _ => "send",
         };
-        // Steps that may go to a service carry an idempotency key.
+        // Include the idempotency key of each message that may be addressed to a service.
         let hex = |key: vm::StepKey| transport::hex(&key.0);
         let step = match emitted.intent {
             Intent::Step(key) | Intent::Repeat(key) => format!(",\"key\":\"{}\"", hex(key)),

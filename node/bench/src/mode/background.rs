@@ -1,5 +1,4 @@
-//! Measures the latency of adds before and during background work: backups, 8 MiB values, or queries over all
-//! instances.
+//! Measures the latency of counter increments before and during backups, 8 MiB messages, or queries over all instances.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,9 +20,8 @@ use crate::stats::ClientStats;
 use crate::traffic::{Client, Reply};
 use crate::work::adds::Adds;
 
-/// The default rate. It is far below capacity, so that latencies do not include queueing.
+/// The default requests per second. The rate is far below capacity, so that latencies do not include queueing.
 const RATE: u64 = 1_000;
-/// The default number of clients.
 const CLIENTS: u32 = 64;
 /// The number of clients that send large values.
 const LARGE_CLIENTS: usize = 2;
@@ -32,11 +30,10 @@ const LARGE_BYTES: usize = (8 << 20) - (1 << 10);
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(600);
 const BLOB: Script = ("blob.js", include_str!("../workers/blob.js"));
 
-/// Progress counters of the background work.
 #[derive(Default)]
 struct BackgroundProgress {
     done: AtomicU64,
-    /// Bytes transferred, or instances scanned for a query.
+    /// The number of bytes transferred or, in the query benchmark, the number of instances scanned.
     bytes: AtomicU64,
 }
 
@@ -65,7 +62,7 @@ pub(crate) async fn beside(
     };
     let alone = measure(servers, &job, &load, arguments.rounds).await?;
     let (beside, start) = (Arc::new(BackgroundProgress::default()), Instant::now());
-    // Dropping the set aborts the background work.
+    // Dropping this `JoinSet` aborts the background work.
     let mut others = others(servers, work, &beside);
     let together = tokio::select! {
         measured = measure(servers, &job, &load, arguments.rounds) => measured?,

@@ -1,7 +1,7 @@
-//! Measures the maximum latency of adds at a constant rate, after each injected fault and after each recovery.
+//! Measures the maximum latency of counter increments after each injected fault and after each recovery.
 //!
-//! Clients retry on the next node with the same idempotency key. At the end, every counter must equal its acknowledged
-//! adds.
+//! Clients send at a constant rate, and retry on the next node with the same idempotency key. At the end, each counter
+//! must equal the number of increments that were acknowledged for it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,15 +25,15 @@ use crate::stats::ClientStats;
 use crate::work::Workload;
 use crate::work::adds::Adds;
 
-/// The default rate. It is low because this benchmark measures latency, not throughput.
+/// The default requests per second. The rate is low because this benchmark measures latency, not throughput.
 const RATE: u64 = 500;
-/// The default number of clients. It is high enough that one is free even while shards have no leader.
+/// The default number of clients, enough to keep up the request rate while many are blocked on a leaderless shard.
 const CLIENTS: u32 = 512;
 /// The time after which a client retries on the next node.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The shorter timeout for faults that a client can detect only by timing out.
+/// Replaces `ATTEMPT_TIMEOUT` for faults such as a paused node, which a client can detect only by timing out.
 const ATTEMPT_TIMEOUT_WITH_HANGS: Duration = Duration::from_millis(250);
-/// How long to wait for a node to lead a shard before its fault. With few shards, it may never lead one.
+/// How long to wait for a node to become a shard leader before injecting a fault. With few shards, it may never be one.
 const SPREAD_WITHIN: Duration = Duration::from_secs(5);
 
 /// One fault and the recovery from it.
@@ -47,7 +47,7 @@ struct Outage {
     end: Instant,
 }
 
-/// Injects `--kills` faults. A single node is restarted immediately.
+/// Runs the failover benchmark, injecting `--kills` faults. In a one-node cluster, each fault is ended immediately.
 pub(crate) async fn failover(
     servers: &mut Servers,
     arguments: &BenchArguments,

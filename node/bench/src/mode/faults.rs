@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::arguments::{BenchArguments, Fault};
 use crate::servers::Servers;
 
-/// The duration of a bus outage, about that of upgrading the NATS server.
+/// How long the NATS server stays down in a bus fault, which is about as long as an upgrade of the server takes.
 const BUS_OUTAGE: Duration = Duration::from_secs(1);
 /// The timeout for leadership transfers.
 const LEADS_WITHIN: Duration = Duration::from_secs(20);
@@ -66,7 +66,6 @@ fn injections(arguments: &BenchArguments) -> (&'static [Injection], &'static str
     }
 }
 
-/// Returns the label of the selected faults.
 pub(super) fn label(arguments: &BenchArguments) -> &'static str {
     injections(arguments).1
 }
@@ -136,7 +135,7 @@ impl Injection {
     }
 }
 
-/// Drains or undrains a node, and waits until it leads no shards or some shards, respectively.
+/// Drains a node (`away`) and waits until it leads no shards, or undrains it and waits until it leads one again.
 async fn drain(servers: &Servers, index: usize, away: bool) -> anyhow::Result<()> {
     let verb = if away { "drain" } else { "undrain" };
     let path = format!("/v1/cluster/nodes/{}/{verb}", Servers::name(index));
@@ -159,7 +158,7 @@ async fn drain(servers: &Servers, index: usize, away: bool) -> anyhow::Result<()
     Ok(())
 }
 
-/// Waits until the number of shards that a node leads satisfies `wanted`, or until the timeout. Returns that number.
+/// Waits until the number of shards led by node `index` satisfies `wanted`, or `timeout` passes. Returns the number.
 pub(super) async fn until_leads(
     servers: &Servers,
     index: usize,

@@ -1,6 +1,6 @@
 //! Measures the latency of a well-behaved worker alone, during another worker's migration, and next to runaway workers.
 //!
-//! Each runaway lasts one round and is then stopped with `kill --all`, which is also timed.
+//! A runaway worker sends messages or spawns children forever. After one round it is killed, and the kill is timed.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,9 +23,8 @@ use crate::work::Workload;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
 
-/// The default rate. It is low enough that adds do not queue behind each other.
+/// The default requests per second, low enough that requests do not queue behind each other.
 const RATE: u64 = 1_000;
-/// The default number of clients.
 const CLIENTS: u32 = 64;
 /// The number of counters, which is enough to cover every shard.
 const COUNTERS: u64 = 1_000;
@@ -33,7 +32,7 @@ const RUNAWAY: Script = ("runaway.js", include_str!("../workers/runaway.js"));
 /// The timeout for discarding the queued work of a killed worker.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Measures the same adds in each situation. Fails if a runaway does not run or cannot be stopped.
+/// Runs the isolation benchmark. Fails if a runaway worker stops by itself or cannot be killed.
 pub(crate) async fn isolation(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -69,7 +68,7 @@ pub(crate) async fn isolation(
     let label = format!("migration of {} workers", arguments.workers);
     figures.push(figure(label, "s", moved.took.as_secs_f64())?);
 
-    // Enough starts to put a loop in most shards and children in all of them.
+    // `Loop` needs many instances to reach most shards. One `Tree` suffices, since its children spread to all shards.
     let runaways = [
         ("Loop", "self-send loops", 2 * servers.settings.shards),
         ("Tree", "multiplying children", 1),
@@ -92,7 +91,7 @@ pub(crate) async fn isolation(
     Ok((rows, figures))
 }
 
-/// Measures one round next to a runaway, and the time to stop the runaway.
+/// Measures one round of counter increments while a runaway worker runs, then the time to kill that worker.
 async fn beside_runaway(
     servers: &Servers,
     adds: &Arc<Job<Adds>>,
@@ -121,7 +120,7 @@ async fn beside_runaway(
     Ok((row, start.elapsed()))
 }
 
-/// Waits until the presence of a backlog for the worker equals `expected`.
+/// Waits until the worker `name` has a backlog or, if `expected` is false, until it has none.
 async fn await_backlog(client: &mut Client, name: &str, expected: bool) -> anyhow::Result<()> {
     let start = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! Measures throughput and latency of adds, fan-in, workflows, timers, the mixed workload and the ring.
+//! Runs the throughput and latency benchmarks: `adds`, `fan-in`, `workflow`, `timers`, `mixed` and `ring`.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ pub(crate) async fn timers(
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let rate = arguments.rate.unwrap_or(TIMERS);
     let job = prepare(servers, Timers::new()).await?;
-    // Use twice as many clients as there are pending timers.
+    // Each pending timer blocks one client, so start twice as many clients as there will be pending timers.
     let waiting = rate * u64::try_from(DELAY.as_millis()).unwrap_or(u64::MAX) / 1000;
     let clients = u32::try_from(waiting * 2).unwrap_or(u32::MAX).max(64);
     let load = Load {

@@ -1,4 +1,4 @@
-//! Measures the duration of a migration, and the latency of adds before and during it.
+//! Measures how long it takes to migrate instances to a new script, and their latency before and during the migration.
 
 use std::time::{Duration, Instant};
 
@@ -15,11 +15,10 @@ use crate::servers::Servers;
 use crate::work::Workload;
 use crate::work::savers::{NEXT, Savers};
 
-/// The default rate.
+/// The default requests per second.
 const RATE: u64 = 1_000;
-/// The default number of clients.
 const CLIENTS: u32 = 64;
-/// The number of adds after the migration, which only the new program counts.
+/// The number of increments to send after the migration, to verify that the new script handles them.
 const AFTER: u64 = 1_000;
 pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(1800);
 

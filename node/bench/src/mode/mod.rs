@@ -1,4 +1,4 @@
-//! The benchmarks. Each starts a cluster or uses a running one, and returns rows and figures.
+//! The benchmarks. Each starts a cluster or uses a running one, and returns its results for the report.
 
 pub(super) mod background;
 pub(super) mod failover;

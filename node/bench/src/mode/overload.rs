@@ -1,7 +1,7 @@
-//! Measures capacity with a closed loop, then sends twice that rate with an open loop.
+//! Measures the cluster's maximum throughput, then sends requests at twice that rate without waiting for responses.
 //!
-//! Under overload, throughput should stay at capacity, latency should stay bounded, and the excess should be rejected
-//! with `Retry-EngineState`.
+//! Under overload, throughput should stay at the maximum, latency should stay bounded, and the excess requests should
+//! be rejected with a `Retry-After` header.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use crate::rounds::{check, measure, prepare, round};
 use crate::servers::Servers;
 use crate::work::adds::Adds;
 
-/// The default number of closed-loop clients.
+/// The default number of clients for measuring the maximum throughput.
 const WAITING: u32 = 256;
 /// The overload as a multiple of capacity.
 const TIMES: f64 = 2.0;
-/// The maximum number of requests in flight. It exceeds what a cluster should queue.
+/// The maximum number of requests in flight. It is more than a cluster should queue, so that some are rejected.
 const IN_FLIGHT_MAX: u32 = 8_192;
 /// The number of open files needed in addition to connections.
 const FILES: u64 = 1_000;
@@ -86,7 +86,7 @@ pub(crate) async fn overload(
     Ok((vec![capacity, over], figures))
 }
 
-/// Raises the open file limit, which the nodes inherit, to cover the connections of an overload.
+/// Raises the open file limit, which the nodes inherit, so that all connections of the overload benchmark fit.
 pub(crate) fn raise_file_limit() -> anyhow::Result<()> {
     let wanted = u64::from(IN_FLIGHT_MAX) + FILES;
     let limit = getrlimit(Resource::Nofile);

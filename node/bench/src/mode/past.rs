@@ -36,7 +36,7 @@ pub(crate) async fn past(
     let until = Instant::now() + Duration::from_secs(arguments.seconds);
     let mut queries = 0;
     while Instant::now() < until {
-        // The first step is the start, and each later step adds one.
+        // Step 1 starts the run and each later step increments the counter, so its value after `step` is `step - 1`.
         let step = 1 + queries * STRIDE % steps;
         let path = format!("/v1/workers/Counter/instances/past0/states?at={step}");
         let reply = client.call(Method::GET, &path, None, Bytes::new()).await?;

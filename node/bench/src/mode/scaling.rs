@@ -20,11 +20,11 @@ const CLIENTS: u32 = 64;
 const UP_TO: u64 = 100_000;
 /// The default upper limit for shards.
 const SHARDS_UP_TO: u64 = 64;
-/// The number of instances from which their resource usage is measurable against the node's baseline.
+/// The smallest instance count at which the instances' memory and disk usage stand out from those of an empty node.
 const MANY: u64 = 10_000;
 /// The idle time before measuring memory and files. It is longer than the nodes need to write their state.
 const SETTLE_TIME: Duration = Duration::from_secs(8);
-/// The maximum number of adds per measurement of `messages`, which is small relative to a long history.
+/// The maximum number of increments per round of `messages`, kept small so that measuring barely lengthens the history.
 const ADDS: u64 = 5_000;
 
 /// Returns the powers of `base` below `up_to`, followed by `up_to`.
@@ -35,8 +35,8 @@ fn powers(base: u64, up_to: u64) -> Vec<u64> {
     powers
 }
 
-/// Measures first and subsequent adds for 1, 10, 100, … instances. For large counts, it also measures memory, disk
-/// usage and restart time. Instances of earlier counts remain.
+/// Measures the first and later increments of 1, 10, 100, … counter instances. From `MANY` instances on, also measures
+/// memory, disk usage and restart time. The instances of earlier measurements are not removed.
 pub(crate) async fn workers(
     servers: &mut Servers,
     arguments: &BenchArguments,
@@ -112,7 +112,7 @@ fn files(servers: &Servers, name: &str) -> anyhow::Result<u64> {
         .sum()
 }
 
-/// Measures adds to one instance that has already received 1, 10, 100, … messages.
+/// Measures increments of one counter instance that has already received 1, 10, 100, … messages.
 pub(crate) async fn messages(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -122,7 +122,7 @@ pub(crate) async fn messages(
     for count in powers(10, up_to) {
         let mut rounds = Vec::new();
         for number in 1..=arguments.rounds {
-            // A new instance for each round, so that its history has the exact length.
+            // Use a new instance for each round, so that its history starts with exactly `count` messages.
             let family = format!("after{count}-{number}-");
             let adds = Adds::new(&format!("add to a worker after {count}"), &family, 1);
             let job = Job::new(adds);
@@ -141,7 +141,7 @@ pub(crate) async fn messages(
     Ok(rows)
 }
 
-/// Measures adds and hops with 1, 4, 16, … shards, each on a new cluster.
+/// Runs the `adds` and `ring` workloads with 1, 4, 16, … shards, each time on a new cluster.
 pub(crate) async fn shards(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Row>> {
     let mut rows = Vec::new();
     for count in powers(4, arguments.up_to.unwrap_or(SHARDS_UP_TO)) {

@@ -13,17 +13,17 @@ use crate::stats::ClientStats;
 use crate::work::Workload;
 use crate::work::adds::Adds;
 
-/// The delay before measuring idle nodes. It excludes the state tables that nodes write 5 s after startup.
+/// The delay before measuring idle nodes, so that the state files that they write 5 s after startup are not counted.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 /// The minimum duration of the idle measurement.
 const IDLE_SAMPLE_TIME: Duration = Duration::from_secs(5);
 /// The number of clients that create instances.
 const CLIENTS: u32 = 64;
 
-/// The number of adds before each kill except the first.
+/// The maximum number of increments to send before each kill after the first, to give the restart some log to replay.
 const TAIL: u64 = 10_000;
 
-/// Measures the time from process start to the first durable add.
+/// Measures the time from starting the node processes until the first counter increment is committed.
 pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Figure>> {
     let settings = Settings::new(arguments, nodes);
     let mut took = Vec::new();
@@ -40,14 +40,14 @@ pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Res
     Ok(vec![Figure::of(label, nodes, "ms", &took)?])
 }
 
-/// Measures the time from killing a node until it is ready, and until an add through it is durable.
+/// Measures the time from killing a node until it is ready again, and until it has acknowledged a counter increment.
 pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Figure>> {
     let mut servers = Servers::start(&Settings::new(arguments, nodes)).await?;
     let job = Job::new(Adds::new("durable add", "restart", arguments.workers));
     servers.deploy(&job.work.scripts()).await?;
     let (mut serves, mut added) = (Vec::new(), Vec::new());
     for number in 1..=arguments.rounds {
-        // Create all instances first. Later rounds add fewer, so that each restart has some log to replay.
+        // The first round creates all instances. Later rounds only write enough for the restart to have log to replay.
         let adds = if number == 1 {
             arguments.workers
         } else {
@@ -132,7 +132,6 @@ pub(crate) async fn idle(
     ])
 }
 
-/// Converts a duration to milliseconds.
 pub(crate) fn ms(took: Duration) -> f64 {
     took.as_secs_f64() * 1000.0
 }

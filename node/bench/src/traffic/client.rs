@@ -94,7 +94,7 @@ impl Client {
                 )
                 .await;
             if let Err(ConnectionError::Deadline(_)) = attempt {
-                // Otherwise every attempt could time out on a slow cluster.
+                // Double the timeout, or else every attempt could time out on a slow cluster.
                 deadline *= 2;
             }
             let why = match attempt {
@@ -172,7 +172,7 @@ impl Client {
     ) -> Result<Response, ConnectionError> {
         let connection = match &mut self.connection {
             Some(connection) => connection,
-            // Connecting can block too: a hung node's listen backlog fills up.
+            // Connecting needs a timeout too, because it blocks once a hung node's listen backlog is full.
             empty => {
                 let opening = Connection::open(self.nodes[self.current]);
                 let opened = tokio::time::timeout(deadline, opening).await;

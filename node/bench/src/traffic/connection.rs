@@ -35,7 +35,7 @@ pub(crate) enum ConnectionError {
 #[derive(Clone, Debug)]
 pub(crate) struct Response {
     pub status: StatusCode,
-    /// The `Retry-EngineState` header, in seconds.
+    /// The `Retry-After` header, in seconds.
     pub retry_after_s: Option<u64>,
     pub body: Bytes,
 }
@@ -51,7 +51,7 @@ async fn start_http<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
 ) -> Result<SendRequest<Full<Bytes>>, ConnectionError> {
     let (sender, connection) = handshake(TokioIo::new(stream)).await?;
     tokio::spawn(async move {
-        // The pending request reports the error.
+        // Ignore connection errors here, because the pending request fails with them too.
         let _ = connection.await;
     });
     Ok(sender)

@@ -1,5 +1,4 @@
-//! Holds the token and TLS configuration for secured nodes. They are global, because one run uses one secrets
-//! directory.
+//! Holds the token and TLS configuration for `--secrets`. They are global, because all nodes use the same secrets.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -40,7 +39,7 @@ pub(crate) fn secure(directory: &Path) -> anyhow::Result<()> {
         false => None,
     };
     let bearer = HeaderValue::from_str(&format!("Bearer {}", token.trim()))?;
-    // This function is called only once.
+    // `set` cannot fail, because this function is called only once.
     let _ = SECURED.set(Secured { bearer, tls });
     Ok(())
 }

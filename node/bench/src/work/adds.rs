@@ -1,4 +1,4 @@
-//! The workload of durable adds: each HTTP request increments one of many counters and returns once it is committed.
+//! The `adds` workload. An add is an HTTP request that increments a counter and returns once it is committed.
 
 use bytes::Bytes;
 
@@ -6,7 +6,7 @@ use super::tally::Tally;
 use super::{Operation, Script, Workload};
 use crate::servers::{COUNTER, Servers};
 
-/// Adds to counters whose keys share a prefix.
+/// A workload that increments counter instances whose keys share a prefix.
 pub(crate) struct Adds {
     name: String,
     family: String,
@@ -27,7 +27,7 @@ impl Adds {
         format!("/v1/workers/Counter/instances/{}{counter}", self.family)
     }
 
-    /// Returns a read of the counter that add `number` targets.
+    /// Returns a request that reads the counter incremented by operation `number`.
     pub(crate) fn read(&self, number: u64) -> Operation {
         Operation::get(self.path(self.tally.counter_for(number)))
     }

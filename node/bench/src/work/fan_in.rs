@@ -1,4 +1,4 @@
-//! The fan-in workload: many senders forward messages to one instance. An operation is a message that arrives there.
+//! The fan-in workload: many instances forward messages to one receiver. Each message that arrives is one operation.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use super::{Operation, Script, Workload};
 use crate::servers::Servers;
 
 const GATHERER: &str = "/v1/workers/FanGatherer/instances/default";
-/// How long messages may take to arrive after the last one is acknowledged.
+/// How long forwarded messages may take to reach the receiver after the last client request was acknowledged.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 

@@ -1,4 +1,4 @@
-//! The mixed workload: 70% adds, 20% counter reads and 10% workflows.
+//! The mixed workload: 70% counter increments, 20% counter reads and 10% workflows.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -18,14 +18,14 @@ enum Kind {
 pub(crate) struct Mixed {
     adds: Adds,
     workflows: Workflows,
-    /// The number of an acknowledged add, whose counter is therefore readable, or `NONE`.
+    /// The operation number of an acknowledged increment, or `NONE`. Reads use its counter, which is known to exist.
     added: AtomicU64,
 }
 
 const NONE: u64 = u64::MAX;
 
 impl Mixed {
-    /// Creates a workload with `workers` counters and as many step instances.
+    /// Creates a workload with `workers` counters, and the same number of instances that perform workflow steps.
     pub(crate) fn new(workers: u64) -> Mixed {
         Mixed {
             adds: Adds::new("", "mixed", workers),

@@ -60,7 +60,7 @@ pub(super) trait Workload: Send + Sync + 'static {
     /// Records an operation that may or may not have been applied.
     fn unknown(&self, number: u64);
 
-    /// Returns the intended part of an operation's duration, which does not count as latency.
+    /// Returns the time that an operation is meant to take, such as a timer's delay. It is subtracted from the latency.
     fn intended_delay(&self) -> Duration {
         Duration::ZERO
     }

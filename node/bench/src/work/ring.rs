@@ -16,9 +16,8 @@ use crate::progress;
 use crate::report::{Row, median};
 use crate::servers::Servers;
 
-/// The hops per token in the trial round, which sizes the measured rounds.
+/// The hops per token in a trial round, whose speed determines how many hops the measured rounds make.
 const TRIAL_HOPS: u64 = 200;
-/// The timeout of a round.
 const DEADLINE: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The number of concurrent requests when starting or reading instances.
@@ -28,7 +27,7 @@ pub(crate) struct Ring<'a> {
     servers: &'a Servers,
     workers: u64,
     tokens: u32,
-    /// The tokens that have finished, over all rounds.
+    /// The number of tokens that have made all their hops, over all rounds.
     arrived: u64,
     /// The hops made, over all rounds.
     hops: u64,

@@ -1,7 +1,7 @@
-//! The migration workload: adds to instances that migrate while they run.
+//! The migration workload: increments counter instances while they are migrated to a new script.
 //!
-//! At the end, each instance's total must match its acknowledged adds, and the new program must have counted the adds
-//! after the migration.
+//! At the end, each counter must match the increments that were acknowledged for it, and the new script must have
+//! processed every increment that was sent after the migration.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -29,7 +29,7 @@ struct InstanceStates {
     workers: u64,
     /// The number of instances still on the old program.
     stayed: u64,
-    /// The number of adds that the new program counted.
+    /// The number of increments that the new script processed.
     counted: u64,
 }
 
@@ -42,7 +42,7 @@ impl Savers {
         }
     }
 
-    /// Marks the migration as complete. No add may be in flight.
+    /// Marks the migration as complete. Must not be called while a request is in flight.
     pub(crate) fn moved(&self) {
         self.is_moved.store(true, Ordering::Relaxed);
     }
@@ -157,7 +157,7 @@ mod tests {
     use super::*;
     use api::JsonText;
 
-    /// Returns two instances after three adds, the last of them after the migration.
+    /// Returns a workload of two counters that has made three increments, the last one after the migration.
     fn savers() -> Savers {
         let savers = Savers::new(2);
         let done = |number| savers.done(number, &Bytes::new()).unwrap();

@@ -10,10 +10,10 @@ use crate::servers::Servers;
 use crate::traffic::Client;
 
 const READERS: usize = 16;
-/// The maximum number of counters to verify. Above it, they are sampled evenly.
+/// The maximum number of counters to verify. If there are more, an evenly spaced sample is verified.
 const READ_MAX: usize = 100_000;
 
-/// The acknowledged and uncertain adds of each counter.
+/// The number of increments of each counter that were acknowledged, and the number whose outcome is unknown.
 pub(crate) struct Tally {
     acknowledged: Vec<AtomicU64>,
     uncertain: Vec<AtomicU64>,
@@ -28,23 +28,22 @@ impl Tally {
         }
     }
 
-    /// Returns the number of counters.
     pub(crate) fn len(&self) -> usize {
         self.acknowledged.len()
     }
 
     /// Returns the counter that an operation targets. Operations visit all counters in a scattered order.
     pub(crate) fn counter_for(&self, operation: u64) -> u64 {
-        // Multiplying by a prime is a permutation, unless the number of counters is a multiple of it.
+        // Multiplying by a prime visits every counter, unless the number of counters is a multiple of that prime.
         operation.wrapping_mul(7919) % self.acknowledged.len() as u64
     }
 
-    /// Records an acknowledged add.
+    /// Records an acknowledged increment.
     pub(crate) fn add(&self, counter: u64) {
         self.acknowledged[counter as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Records an add that may have been applied.
+    /// Records an increment whose request failed, but which may have been applied.
     pub(crate) fn may_add(&self, counter: u64) {
         self.uncertain[counter as usize].fetch_add(1, Ordering::Relaxed);
     }
@@ -66,7 +65,7 @@ impl Tally {
         Ok(())
     }
 
-    /// Reads and verifies the counters that were added to. `path` returns a counter's URL path.
+    /// Reads and verifies the counters that were incremented. `path` returns a counter's URL path.
     pub(crate) async fn check(
         &self,
         servers: &Servers,
@@ -117,7 +116,7 @@ impl Tally {
         Ok(())
     }
 
-    /// Returns the counters that have acknowledged adds.
+    /// Returns the counters that have at least one acknowledged increment.
     fn used(&self) -> Vec<u64> {
         let all = 0..self.acknowledged.len() as u64;
         all.filter(|counter| self.verify(*counter, 0).is_err())

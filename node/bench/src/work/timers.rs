@@ -1,7 +1,7 @@
 //! The timer workload: each operation starts a run that waits half a second, and awaits its outcome.
 //!
-//! The client's latency beyond that delay includes the round trip. The run's result is the timer's lateness in shard
-//! time.
+//! The client measures how much longer than that the request takes, including the network round trip. The run itself
+//! returns how late its timer fired according to the shard's clock.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -14,7 +14,6 @@ use super::workflow::result;
 use super::{Operation, Script, Workload};
 use crate::servers::Servers;
 
-/// The delay of each timer.
 pub(crate) const DELAY: Duration = Duration::from_millis(500);
 
 pub(crate) struct Timers {
@@ -28,7 +27,7 @@ impl Timers {
         }
     }
 
-    /// Returns the p99 and maximum lateness in shard time, in milliseconds.
+    /// Returns the 99th percentile and the maximum of how late timers fired by the shard's clock, in milliseconds.
     pub(crate) fn late_ms(&self) -> (u64, u64) {
         let late = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
         (late.value_at_quantile(0.99), late.max())

@@ -1,4 +1,4 @@
-//! The workflow workload: five durable steps, each a call to another instance. The result must be the sum of the steps.
+//! The workflow workload: each run makes five calls to other instances, which add up the numbers 1 to 5.
 
 use api::Accepted;
 use bytes::Bytes;
@@ -26,7 +26,7 @@ pub(crate) struct Workflows {
 }
 
 impl Workflows {
-    /// Creates a workload with `workers` step instances whose keys start with `family`.
+    /// Creates a workload in which `workers` instances, with the key prefix `family`, perform the workflows' steps.
     pub(crate) fn new(family: &'static str, steps: StepPlacement, workers: u64) -> Workflows {
         Workflows {
             family,
@@ -43,7 +43,7 @@ impl Workflows {
         })
     }
 
-    /// Returns a key that puts the workflow in its step instance's shard, if they are colocated.
+    /// With `Colocated` steps, returns a key that puts the workflow in the same shard as the instance that it calls.
     fn key(&self, number: u64) -> Option<String> {
         let index = self.done.counter_for(number);
         (self.steps == StepPlacement::Colocated)

@@ -1,7 +1,7 @@
-//! `troupe check --against`: reports, for each wait in an earlier script, whether instances could migrate to the new
-//! one.
+//! `troupe check --against`: reports whether instances of an earlier script could migrate to the new one.
 //!
-//! It needs no cluster. `deploy --dry-run` reports on actual instances.
+//! It checks every line at which an instance could be waiting, and so needs no cluster. In contrast, `deploy --dry-run`
+//! checks the instances that are actually running.
 
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,7 @@ use crate::sources::ScriptRoot;
 pub(super) struct WaitOutcome {
     worker: String,
     at: String,
-    /// The source text of that line.
+    /// The source text of the line at which the instances wait.
     text: String,
     to: Result<String, Obstacle>,
 }

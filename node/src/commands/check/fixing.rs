@@ -16,7 +16,7 @@ use crate::arguments::{CheckArguments, Output};
 use crate::output;
 use crate::sources::ScriptRoot;
 
-/// An upper bound that no real script reaches, since each pass applies at least one fix.
+/// The maximum number of fix-and-recompile passes. No real script reaches it, since each pass applies at least one fix.
 const PASSES_MAX: usize = 1000;
 
 const SYNTAX: &str = "E0101";
@@ -94,7 +94,7 @@ pub(super) fn run(
     Ok((found, programs))
 }
 
-/// Computes one pass of fixes. A file that several scripts import is fixed for the first of them only.
+/// Applies one pass of fixes in memory. A file that several scripts import gets only the fixes from the first script.
 fn fixes(found: &DiagnosticReport) -> Vec<FixedFile> {
     let mut pass: Vec<FixedFile> = Vec::new();
     for (sources, diagnostics) in found.groups() {

@@ -87,7 +87,7 @@ fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<
             Err(rejected) => found.add(&rejected.sources, rejected.diagnostics),
         }
     }
-    // A file without workers is a module. It is an error only if no file defines a worker.
+    // A file without workers is assumed to be an imported module, so it is an error only if no file defines a worker.
     if programs.is_empty() {
         for rejected in modules {
             found.add(&rejected.sources, rejected.diagnostics);

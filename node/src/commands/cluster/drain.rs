@@ -1,6 +1,6 @@
 //! `troupe cluster drain` and `undrain`.
 //!
-//! The cluster performs the moves and the command only shows their progress, so it can be interrupted safely.
+//! The cluster itself moves the leaders and replicas. The command only shows progress, so it is safe to interrupt.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Starts draining a node and, unless `--no-wait` is set, waits until it is empty.
+/// Starts draining a node and, unless `--no-wait` is set, waits until the node has no leaders or replicas left.
 pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.node.client);
     let path = format!("/cluster/nodes/{}/drain", segment(&arguments.node.node));
@@ -56,7 +56,7 @@ pub(super) fn undrain(arguments: &NodeNameArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Creates a progress bar for `length` moves.
+/// Creates a progress bar for moving `length` leaders or replicas.
 pub(super) fn progress(length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{bar:30} {pos}/{len} moved; remaining: {msg}")
         .expect("the template is valid");
@@ -74,7 +74,6 @@ fn is_drained(view: &ClusterView, node: &NodeView) -> bool {
     (node.leads == 0 && node.replicas == 0) || others(view, node) == 0
 }
 
-/// Counts the other live nodes.
 fn others(view: &ClusterView, node: &NodeView) -> usize {
     let others = view.nodes.iter();
     let live = others.filter(|other| other.id != node.id && other.state == "live");

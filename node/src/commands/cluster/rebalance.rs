@@ -1,6 +1,6 @@
 //! `troupe cluster rebalance`: requests a rebalance and shows its progress.
 //!
-//! The cluster performs the moves from its log, so the command can be interrupted safely.
+//! The cluster stores the plan in its log and carries it out by itself, so the command is safe to interrupt.
 
 use std::time::Duration;
 

@@ -88,7 +88,7 @@ fn shards(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the shards with a replica on the `--from` node that have stopped or lost their quorum.
+/// Returns the shards that have stopped or lost their quorum, and that have a replica on the `--from` node.
 fn lost(view: &ClusterView, arguments: &RecoverArguments) -> Vec<u32> {
     let from = names::find(view, &arguments.from).map_or(0, |node| node.id);
     let is_reachable = |id: &&u64| {
@@ -131,7 +131,7 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
     );
 }
 
-/// Describes the last known progress of a replica that recovery abandons.
+/// Describes how many log entries another node's replica last reported, and how many of them recovery would lose.
 fn describe_replica(view: &ClusterView, other: &ReplicaView) -> String {
     let name = names::of(view, other.node);
     match (other.applied, other.lost) {

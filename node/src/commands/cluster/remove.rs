@@ -1,5 +1,4 @@
-//! `troupe cluster remove`: removes a node from the cluster. The cluster rejects this if the node is running or still
-//! has replicas.
+//! `troupe cluster remove`: removes a node from the cluster. Fails if the node is running or still has replicas.
 
 use api::ClusterView;
 

@@ -1,4 +1,4 @@
-//! `troupe cluster status`: prints nodes, shard leaders, replicas and moves in progress.
+//! `troupe cluster status`: prints the nodes, each shard's leader and replicas, and replicas that are being moved.
 
 use api::{ClusterView, LaggingReplicaView, NodeView, ShardView};
 
@@ -96,7 +96,7 @@ fn problems(view: &ClusterView) {
     }
 }
 
-/// Describes a shard's current move, or else its lagging replicas and requested placement.
+/// Describes the replica move in progress for a shard or, if there is none, its lagging replicas and requested nodes.
 fn moves(view: &ClusterView, shard: &ShardView) -> String {
     let Some(moving) = &shard.moving else {
         let behind = shard.behind.iter().map(|one| describe_lag(view, one));
@@ -115,7 +115,6 @@ fn moves(view: &ClusterView, shard: &ShardView) -> String {
     format!("{moving}{percent}{received} ({reason})")
 }
 
-/// Describes how far a replica lags.
 fn describe_lag(view: &ClusterView, one: &LaggingReplicaView) -> String {
     let name = names::of(view, one.node);
     match one.snapshot_bytes {

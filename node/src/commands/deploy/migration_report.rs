@@ -44,7 +44,7 @@ fn changes(waits: &[WaitView]) {
     }
 }
 
-/// Returns failure if some instances cannot migrate, so that CI can check before a deploy.
+/// Returns a failure exit code if some instances could not migrate, so that CI can run `--dry-run` before deploying.
 pub(in crate::commands) fn exit_code(workers: &[MigratedView], restart: bool) -> ExitCode {
     let mut waits = workers.iter().flat_map(|worker| &worker.waits);
     match !restart && waits.any(|wait| wait.to.is_none()) {
@@ -95,7 +95,7 @@ fn planned_outcome(wait: &WaitView, restart: bool) -> String {
 }
 
 fn failure_reason(wait: &WaitView) -> String {
-    // An instance may have started on the old program during the migration.
+    // The node gives no reason for an instance that started on the old program while the migration was running.
     let why = wait
         .why
         .as_deref()

@@ -12,7 +12,7 @@ use transport::{ClusterName, Subjects, SubscribeOptions};
 
 use crate::commands::node::buses;
 
-/// How long to listen for other nodes. This covers several of their announcements.
+/// How long to listen for other nodes on the bus. A running node announces itself several times in this period.
 const LISTEN: Duration = Duration::from_millis(1500);
 
 /// Connects to the configured bus. Fails if nodes of the same cluster are running on it.

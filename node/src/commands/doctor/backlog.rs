@@ -7,9 +7,9 @@ use super::{Check, cluster};
 const CHECK: &str = "backlog";
 /// The number of queued jobs or mailbox messages that counts as a backlog.
 const MANY: u64 = 1_000;
-/// The queue age that counts as a backlog.
+/// How long work must have been queued to count as a backlog.
 const OLD_MS: u64 = 5_000;
-/// The length of a message chain that counts as a loop.
+/// The length from which a chain of messages, each caused by the previous one, is reported as a loop.
 const LOOP_HOPS: u32 = 1_000;
 /// The maximum number of workers to report.
 const NAMED_MAX: usize = 5;

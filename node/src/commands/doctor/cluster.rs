@@ -193,7 +193,7 @@ fn working_replicas(view: &ClusterView, shard: &ShardView) -> usize {
     shard.replicas.iter().filter(works).count()
 }
 
-/// Returns the problem, if any, that prevents the contacted node from serving. It affects all other checks.
+/// Returns a failed check if the contacted node cannot serve requests: it was removed, lost the bus, or is not ready.
 fn obstacle(view: &ClusterView) -> Option<Check> {
     const CHECK: &str = "node";
     let waits = view.waits.as_deref();
@@ -212,7 +212,7 @@ fn obstacle(view: &ClusterView) -> Option<Check> {
     waits.map(|waits| Check::bad(CHECK, format!("not ready: {waits}"), hint))
 }
 
-/// Returns `hint`, unless the bus is down: healthy nodes also appear silent then.
+/// Returns `hint` for unreachable nodes. If the bus is down, advises checking later, as healthy nodes look dead too.
 fn silence_hint<'a>(view: &ClusterView, hint: &'a str) -> &'a str {
     match view.off_bus {
         true => "check again when the bus is reachable",
@@ -336,7 +336,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns a two-node cluster with one silent node, overriding the fields in `more`.
+    /// Returns a two-node cluster in which one node is unreachable. The fields in `more` override the defaults.
     fn cluster_view(more: &serde_json::Value) -> ClusterView {
         let node = |id: u64, state: &str| json!({ "id": id, "name": format!("node-{id}"), "http": "", "state": state, "leads": 0, "replicas": 0 });
         let mut view = json!({

@@ -14,9 +14,9 @@ use transport_nats::NatsBus;
 
 use super::Check;
 
-/// The number of flushes whose median is reported.
+/// The number of disk flushes to time; the median is reported.
 const FLUSHES: usize = 15;
-/// The flush time above which every request becomes slow.
+/// The disk flush time above which the check warns, because every commit waits for a flush.
 const FLUSH_SLOW: Duration = Duration::from_millis(10);
 /// The number of open files that a node may need for connections, log segments and tables.
 const OPEN_FILES: u64 = 4_096;

@@ -9,7 +9,7 @@ use server::secrets::{CERTIFICATE, find};
 use super::Check;
 
 const DAY: i64 = 24 * 60 * 60;
-/// Automatic renewal normally happens earlier than this many days before expiry.
+/// The days before expiry at which to warn about a certificate. Automatic renewal normally happens earlier.
 const RENEWED_DAYS: i64 = 14;
 const CERTIFICATES: &str = "certificate";
 const RENEW: &str =

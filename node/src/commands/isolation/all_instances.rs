@@ -1,5 +1,4 @@
-//! Implements `--all` for `troupe pause`, `resume`, `cancel` and `kill`, which covers a worker's instances and queued
-//! work.
+//! Implements `--all` for `pause`, `resume`, `cancel` and `kill`: acts on all instances and queued work of a worker.
 
 use anyhow::bail;
 use api::{Problem, WorkerActionView};
@@ -56,7 +55,7 @@ pub(in crate::commands) fn suggest(
 
 const DISCARDED: &str = "discarded; messages from other senders become dead letters";
 
-/// Sends the request. `describe` returns the outcome for the instances and for the queued work.
+/// Sends the request and prints the result. `describe` words what happened to the instances and to the queued work.
 fn post(
     arguments: &InstanceArguments,
     route: &str,
@@ -70,7 +69,7 @@ fn post(
         );
     }
     let path = format!("/workers/{}/{route}", segment(name));
-    // Visiting millions of instances takes as long as migrating them.
+    // Use the long migration timeout, because the node may have to visit millions of instances.
     let view: WorkerActionView = Client::for_migration(&arguments.client).post(&path, &(), None)?;
     if arguments.client.output == Output::Json {
         return output::json(&view);

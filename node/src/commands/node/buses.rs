@@ -1,6 +1,6 @@
-//! Connects a node to the others, through the bus and, if configured, directly.
+//! Connects a node to the other nodes through the bus and, if configured, through direct connections.
 //!
-//! Unless `open` is set, a remote bus requires credentials and non-local direct connections require TLS.
+//! Unless `--open` is set, a remote bus requires credentials, and direct connections between machines require TLS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! `troupe node`: runs a cluster node until it receives a signal, then transfers its leadership and exits.
+//! `troupe node`: runs a cluster node until it receives a signal, then hands its shards to other leaders and exits.
 
 pub(super) mod buses;
 
@@ -44,7 +44,7 @@ pub(super) fn run(arguments: &NodeArguments) -> anyhow::Result<()> {
     })
 }
 
-/// Replaces this process with a new run of the same command, so that no supervisor is needed.
+/// Restarts the node by replacing this process with the same command, so that no process supervisor is needed.
 #[cfg(unix)]
 fn restart() -> std::io::Result<()> {
     use std::os::unix::process::CommandExt;
@@ -52,7 +52,7 @@ fn restart() -> std::io::Result<()> {
     Err(command.args(std::env::args_os().skip(1)).exec())
 }
 
-/// On other systems the node exits, and its supervisor starts it again.
+/// Does nothing: without `exec`, the node exits and relies on a process supervisor to restart it.
 #[cfg(not(unix))]
 fn restart() -> std::io::Result<()> {
     Ok(())

@@ -1,5 +1,4 @@
-//! Commands that replay history: `replay`, `verify`, `debug`, `fork`, `query` and `record`. A node does the
-//! computation.
+//! Commands that replay history: `replay`, `verify`, `debug`, `fork`, `query` and `record`. Replay runs on the node.
 
 mod changes;
 pub(super) mod debug;

@@ -151,7 +151,6 @@ impl QueryResults {
     }
 }
 
-/// Returns the `N` of `--top`.
 fn top_count(arguments: &QueryArguments) -> Option<usize> {
     arguments.top.first()?.parse().ok()
 }

@@ -68,7 +68,7 @@ fn fetch(arguments: &RecordArguments) -> anyhow::Result<JsonText> {
         until: when(&arguments.until)?,
         hide: arguments.hide.clone(),
     };
-    // The per-instance route needs read permission for that worker only.
+    // For a single instance, use the instance's own route, which requires read permission for only that worker.
     let path = match (&arguments.instances[..], &arguments.story) {
         ([only], None) => {
             request.instances.clear();

@@ -1,4 +1,4 @@
-//! `troupe verify`: replays the history of instances and reports differences from the record.
+//! `troupe verify`: replays the history of instances, and reports where the replay differs from the recorded outcome.
 
 use std::process::ExitCode;
 

@@ -16,7 +16,7 @@ pub(super) enum Credential {
 }
 
 impl Credential {
-    /// Returns the name of its TOML field.
+    /// Returns the name of this credential's field in `access.toml`.
     const fn field(self) -> &'static str {
         match self {
             Credential::Token => "token",
@@ -27,7 +27,7 @@ impl Credential {
 
 /// Returns `text` with a credential added to the client `name`, creating the client if necessary.
 ///
-/// `may` is required for a new client and rejected for an existing one.
+/// `may` lists the permissions of a new client, and must be empty for an existing one.
 pub(super) fn with_credential(
     text: &str,
     name: &str,

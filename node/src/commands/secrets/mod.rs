@@ -87,7 +87,7 @@ fn add_token(directory: &Path, name: &str, may: &[String]) -> anyhow::Result<()>
     Ok(())
 }
 
-/// Creates a bus key and returns its seed.
+/// Creates a NATS key pair, adds its public key to the client `name`, and returns the private seed.
 fn add_key(directory: &Path, name: &str, may: &[String]) -> anyhow::Result<String> {
     let key = KeyPair::new_user();
     let seed = key.seed().context("cannot generate a key")?;

@@ -41,7 +41,6 @@ fn interact(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
     let prompt = |session: &Session| {
         if is_terminal {
             eprint!("{}> ", session.position());
-            // A prompt that cannot be flushed is not an error.
             drop(std::io::stderr().flush());
         }
     };

@@ -18,13 +18,13 @@ pub(super) enum DebugCommand {
     Changed(String),
     /// Moves to the step, in any instance, that sent the current input.
     Why,
-    /// Moves to the step that received the Nth message of the current step.
+    /// Moves to the step, in any instance, that received the Nth message sent by the current step.
     Then(usize),
     /// Prints the value of an expression.
     Print(String),
-    /// Enters the turn.
+    /// Enters the current step, so that `Next` and `Back` move through the script commands that it ran.
     In,
-    /// Leaves the turn.
+    /// Leaves the current step's script commands, so that `Next` and `Back` move by whole steps again.
     Out,
     /// Prints the current position again.
     Here,

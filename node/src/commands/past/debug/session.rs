@@ -15,7 +15,7 @@ const RECENT_STEPS: u64 = 1000;
 pub(super) struct Session {
     client: Client,
     stop: StepView,
-    /// The index of the current script command, if the debugger has entered the turn.
+    /// The index of the current script command within the step, if the user has entered the step with `in`.
     command_index: Option<usize>,
 }
 
@@ -52,7 +52,6 @@ impl Session {
         })
     }
 
-    /// Returns the current step.
     pub(super) fn stop(&self) -> &StepView {
         &self.stop
     }

@@ -1,4 +1,4 @@
-//! Prints the states of several instances at one point in time.
+//! `troupe replay` with several instances or `--story`: prints the state that each instance had at the `--at` time.
 
 use anyhow::ensure;
 use api::{JsonText, MomentRequest, MomentView};

@@ -49,7 +49,7 @@ pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()
     Ok(())
 }
 
-/// Reads pages up to the limit.
+/// Fetches up to `--limit` past steps of an instance. If `with` is set, they are replayed on those scripts.
 fn read(
     arguments: &ReplayArguments,
     instance: &str,
