@@ -35,9 +35,9 @@ pub struct Sandbox<O> {
     pub(crate) services: O,
     pub(crate) settings: Settings,
     pub(crate) entropy: [u8; 16],
-    /// Index of the last applied entry.
+    /// Index of the last log entry applied to the shard.
     pub(crate) index: u64,
-    /// Number of parcels injected so far.
+    /// Number of messages and spawn requests injected so far. Also the sequence number of the latest one.
     pub(crate) injected: u64,
     /// Virtual milliseconds since the start.
     pub(crate) clock_ms: u64,
@@ -46,7 +46,7 @@ pub struct Sandbox<O> {
     installed: BTreeSet<ProgramId>,
     /// Requests not yet passed to the external services.
     pub(crate) pending_requests: VecDeque<Dispatch>,
-    /// Requests without a response: the attempt number and its deadline in milliseconds of shard time.
+    /// Service requests without a response, each with its attempt number and its timeout in shard time (ms).
     pub(crate) open_requests: BTreeMap<MessageId, (u32, u64)>,
     /// Whether the shard has queued work that can run immediately.
     pub(crate) has_queued_work: bool,
@@ -101,11 +101,8 @@ impl<O: ExternalServices> Sandbox<O> {
         Ok(sandbox)
     }
 
-    /// Installs a program and routes the given worker names to it, which starts the daemons among them. Follow-up work
-    /// runs with the next input or when time advances.
-    ///
-    /// # Errors
-    /// Fails if the program does not export one of the names.
+    /// Installs a program and routes the given worker names to it. Any of these workers that is a daemon starts.
+    /// Follow-up work runs with the next input or when time advances.
     pub fn deploy(&mut self, program: &Program, names: &[&str]) -> Result<(), SandboxError> {
         let id = ProgramId(program.hash().0);
         if self.installed.insert(id) {

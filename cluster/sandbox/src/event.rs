@@ -37,7 +37,7 @@ pub enum Event {
         parent: Address,
         /// The child.
         child: Address,
-        /// Its configuration.
+        /// The child's configuration.
         config: Data,
         /// The parent's call that waits for the child's result, if any.
         call: Option<CallId>,
@@ -57,7 +57,7 @@ pub enum Event {
         /// The error.
         cause: ScriptError,
     },
-    /// A worker failed. It restarts later if its options specify that.
+    /// A worker failed. It restarts later if its `restart` option allows it.
     Failed {
         /// Time of the event.
         at_ms: u64,
@@ -92,7 +92,7 @@ pub enum Event {
 #[derive(Default)]
 pub(crate) struct Log {
     events: Vec<Event>,
-    /// Indexes in `events` of messages to bare names that have not been routed to an instance yet.
+    /// For each message sent to a worker name and not yet routed to an instance, the index of its `Sent` event.
     bare: BTreeMap<MessageId, usize>,
     /// The last failure of each instance, including the thrown value, which the shard does not store.
     pub(crate) failures: BTreeMap<Address, ScriptError>,
@@ -195,7 +195,7 @@ fn recipient_name(to: Option<&Address>) -> String {
     named.map_or_else(|| "outbox".to_owned(), Address::to_string)
 }
 
-/// Decodes a body. Invalid bodies have been rejected earlier.
+/// Decodes a message body. Falls back to `undefined`, since invalid bodies are rejected before this point.
 pub(crate) fn data(body: &Body) -> Data {
     body.data().unwrap_or_default()
 }

@@ -11,7 +11,7 @@ use transport::{GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, Shard
 use crate::driver::SHARD;
 use crate::{ExternalServices, Sandbox, SandboxError};
 
-/// A fictitious shard through whose channel injected messages arrive.
+/// The id of an imaginary second shard, which poses as the sender of injected messages.
 const EXTERNAL_SHARD: ShardId = ShardId(1);
 
 /// Time to wait for a service's response before retrying, as in a cluster.
@@ -66,8 +66,8 @@ impl<O: ExternalServices> Sandbox<O> {
             }
             Action::Turn(_) => self.turns += 1,
             Action::RunEnded(ended) => self.log.end(ended),
-            // The sandbox has no other shard and no consumer of outputs or spans, and current semantics send requests
-            // with `Ask`.
+            // The sandbox ignores these actions: it has no other shard and nothing that consumes outputs or trace
+            // spans. Service requests arrive as `Dispatch`, which is handled above.
             Action::Send(_)
             | Action::Handshake(_)
             | Action::Perform(_)
@@ -159,7 +159,7 @@ impl<O: ExternalServices> Sandbox<O> {
         Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None)
     }
 
-    /// Delivers the parcel that carries the most recent stamp.
+    /// Delivers a parcel (a message between shards). Its stamp must come from the latest call of `next_stamp`.
     pub(crate) fn deliver(&mut self, parcel: &Parcel) -> Result<(), SandboxError> {
         let deliver = Deliver {
             source: EXTERNAL_SHARD,

@@ -21,13 +21,13 @@ pub struct RunOptions {
     pub worker: Option<String>,
     /// The key of the instance; defaults to `default`.
     pub key: Option<String>,
-    /// Its config.
+    /// The config of the instance.
     pub config: Data,
     /// The virtual clock's start, in milliseconds since 1970.
     pub now_ms: u64,
     /// The random seed.
     pub seed: u64,
-    /// The end of the run, in virtual milliseconds from its start.
+    /// When to stop, in virtual milliseconds from the start. Defaults to one hour after the last message.
     pub until_ms: Option<u64>,
     /// Resource limits for turns.
     pub limits: Limits,
@@ -176,7 +176,7 @@ pub(crate) fn start<O: ExternalServices>(
         sandbox.start(program, root, config.clone())?;
         let end = sandbox.summary_of(program, root)?;
         let has_ended = end.is_some_and(|end| end.status != Status::Waiting);
-        // Deploying the name would start the daemon again, without the config.
+        // The daemon has already ended. Deploying its name now would start it again, without the config.
         if starts_automatically && has_ended {
             return Ok(());
         }
@@ -197,7 +197,7 @@ pub(crate) fn named_worker(program: &Program, requested: Option<&str>) -> Result
         let quoted: Vec<String> = exported.iter().map(|name| format!("`{name}`")).collect();
         quoted.join(", ")
     };
-    // Prefer workers to the reactive functions that they read.
+    // If no worker is requested, ignore reactive functions unless the module exports nothing else.
     let is_reactive = |name: &&str| {
         let worker = program.worker(name);
         worker.is_some_and(|worker| worker.options.reactive)

@@ -10,8 +10,8 @@ pub trait ExternalServices {
     /// Returns the service's immediate response. `None` leaves the request open for [`crate::Sandbox::report`].
     fn request(&mut self, request: &Dispatch) -> Option<RequestEvent>;
 
-    /// Called when the shard hands a request to its leader for sending. [`ExternalServices::request`] follows unless
-    /// the request is withdrawn first.
+    /// Called when the shard queues a request for sending. [`ExternalServices::request`] follows unless the request is
+    /// withdrawn first.
     fn dispatched(&mut self, _request: &Dispatch) {}
 
     /// Called when a request is no longer awaited.

@@ -14,9 +14,9 @@ use crate::{ExternalServices, Sandbox, SandboxError};
 /// The status and outcome of an instance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceSummary {
-    /// Whether it is running, or how it ended.
+    /// Whether the instance is running, or how it ended.
     pub status: Status,
-    /// The argument of `complete`, or `undefined`.
+    /// The value that the script passed to `complete`, or `undefined`.
     pub result: Data,
     /// The error, if it failed.
     pub error: Option<ScriptError>,

@@ -1,4 +1,4 @@
-//! Compares the result of a fork with the actual history.
+//! Compares the result of a fork (a what-if simulation from a past point in time) with the actual history.
 //!
 //! Messages are compared per sender, because the order between senders is not recorded.
 
@@ -7,19 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::results::{Emitted, FinalState, PlaybackResult};
 use crate::Status;
 
-/// The messages of two runs, split at each sender's first difference.
+/// The messages sent in the actual history and in a fork, split at each sender's first differing message.
 #[derive(Debug)]
 pub struct Comparison<'a> {
-    /// The number of messages that are equal in both.
+    /// The number of messages before the first differences, summed over all senders.
     pub same: usize,
-    /// The remaining actual messages.
+    /// The messages of the actual history, from each sender's first difference on.
     pub then: Vec<&'a Emitted>,
-    /// The remaining messages of the fork.
+    /// The messages of the fork, from each sender's first difference on.
     pub now: Vec<&'a Emitted>,
 }
 
 impl<'a> Comparison<'a> {
-    /// Compares the messages.
+    /// Compares the messages of the actual history (`then`) with those of the fork (`now`).
     #[must_use]
     pub fn new(then: &'a PlaybackResult, now: &'a PlaybackResult) -> Comparison<'a> {
         let now_by_sender = by_sender(now);
@@ -82,7 +82,7 @@ fn by_sender(result: &PlaybackResult) -> BTreeMap<&str, Vec<&Emitted>> {
     senders
 }
 
-/// History has the name that a message was sent to, while the sandbox has the instance that received it.
+/// Returns whether two messages are equal. A recipient `NAME` in history matches any `NAME/KEY` in the fork.
 fn is_same(then: &Emitted, now: &Emitted) -> bool {
     let is_routed = !then.to.contains('/') && now.to.split('/').next() == Some(&then.to);
     (then.to == now.to || is_routed) && (then.kind, &then.message) == (now.kind, &now.message)

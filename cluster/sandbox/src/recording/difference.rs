@@ -35,7 +35,7 @@ impl Recording {
         for step in &self.steps {
             let result = replay.step(step)?;
             let state_differs = result.state_hash != step.left;
-            // If this step did not change the state, it cannot explain its own differing output.
+            // Blame this step only if one of its commands changed the state, as opposed to inheriting the difference.
             if state_differs && !result.changed_at.is_empty() {
                 let position = location(step, &result.changed_at);
                 since.entry(&step.of).or_insert(position);
@@ -108,7 +108,6 @@ fn sent_difference(step: &Step, now: &[Sent]) -> Option<Difference> {
     None
 }
 
-/// Describes a message or timer.
 fn describe(sent: &Sent) -> String {
     let description = match sent.kind.as_str() {
         TIMER => return format!("timer of {}", sent.to),

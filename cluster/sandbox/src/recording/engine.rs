@@ -22,27 +22,26 @@ use vm::{CallId, Counts, Limits, Worker};
 
 use super::{Input as RecordedInput, Step};
 
-/// The snapshot of an unrecorded instance.
+/// The placeholder snapshot of an instance that is not in the recording.
 const UNRECORDED: &[u8] = b"not recorded";
 
-/// An id or a seed.
 type Bytes16 = [u8; 16];
 
 /// The recorded run ids, seeds and timer times.
 #[derive(Default)]
 pub(super) struct Runs {
     pub(super) instances: BTreeSet<String>,
-    /// Their runs, in order.
+    /// The recorded runs of each instance that have yet to start in the simulation, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
     /// Seed and input id of each turn, by run and number of preceding turns.
     pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16)>,
     /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
-    /// Recorded source updates, as run, subscription number and version.
+    /// The updates that recorded runs received from their subscriptions, as (run, subscription number, version).
     pub(super) source_updates: BTreeSet<(Bytes16, u64, u64)>,
 }
 
-/// The maximum delay at which a recorded firing still counts as the same timer.
+/// A recorded timer that fired within this time after a simulated timer is due counts as the same timer.
 const LATE_MS_MAX: u64 = 1000;
 
 #[derive(Clone, Default)]
@@ -55,7 +54,8 @@ pub(super) struct RunStart {
 }
 
 impl Runs {
-    /// Stores a step's seed and timer firing or source update. `turns` is the number of preceding turns of the run.
+    /// Stores a step's random seed and, if its input is a timer or subscription update, that input. `turns` is the
+    /// number of earlier turns of the run.
     pub(super) fn add_step(&mut self, step: &Step, turns: u64) {
         let run = step.run.0;
         let seed_and_id = (step.seed.0, step.id.0);
@@ -69,7 +69,7 @@ impl Runs {
         }
     }
 
-    /// Returns `false` for a source update that the sandbox generated only because the source is not simulated.
+    /// Returns `false` for a subscription update that is neither recorded nor sent by a simulated instance.
     fn is_genuine(&self, run: Bytes16, input: &Input<'_>) -> bool {
         let Input::SourceUpdate {
             watch,
@@ -157,7 +157,7 @@ impl Program for Recorded {
         self.script.is_fatal(worker, thrown, limits, semantics)
     }
 
-    /// Scheduled starts are already in the recording.
+    /// Disables schedules, because the runs that they started are already in the recording.
     fn schedule(&self, _: &str) -> Option<&Schedule> {
         None
     }
@@ -213,9 +213,9 @@ struct RecordedRun {
     inner: Option<Box<dyn Run>>,
     run: [u8; 16],
     turns: u64,
-    /// The states that its first turn starts with.
+    /// For a restarted run: the `withState` values carried over from the previous run.
     carried_over: Option<Vec<KeptState>>,
-    /// For a run in progress: the timers and subscriptions to restore, which is all that its first turn does.
+    /// For a run resumed midway: the effects that restore its timers and subscriptions. They replace its first turn.
     pending_effects: Option<Vec<Effect>>,
     runs: Arc<Runs>,
 }
@@ -249,7 +249,7 @@ impl Run for RecordedRun {
                 outbox,
                 states,
             },
-            // The shard knows the run by a different id.
+            // The sandbox's shard assigned its own id to this run, but the script expects the recorded run id.
             (
                 Input::SourceUpdate {
                     watch,

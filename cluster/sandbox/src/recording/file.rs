@@ -8,7 +8,8 @@ use super::{Recording, RecordingError};
 
 /// The format that this version writes.
 const FORMAT: u64 = 1;
-/// Scripts have a separate checksum, so that versions that predate them can still replay the rest.
+/// The field with the scripts' checksum. It is separate so that older versions, which ignore scripts, can read the
+/// file.
 const SCRIPTS_CHECKSUM: &str = "scripts_checksum";
 
 /// Serializes a recording.
@@ -36,7 +37,7 @@ pub fn write(recording: &Recording) -> String {
     )
 }
 
-/// Returns the parts that every version replays and that the main checksum covers.
+/// Returns the part of a recording that the main checksum covers: the instances and steps, without the scripts.
 fn core_parts(document: &Value) -> Value {
     json!({ "instances": document["instances"], "steps": document["steps"] })
 }
@@ -97,7 +98,7 @@ fn hash(value: &Value, hasher: &mut blake3::Hasher) {
     match value {
         Value::Null => part(0, &[]),
         Value::Bool(truth) => part(1, &[u8::from(*truth)]),
-        // Hash as a script number, so that 1 and 1.0 are equal.
+        // Hash every number as an `f64`, so that 1 and 1.0 have the same checksum.
         Value::Number(number) => {
             let number = number.as_f64().unwrap_or_default() + 0.0;
             part(2, &number.to_bits().to_le_bytes());

@@ -1,7 +1,7 @@
-//! Runs instances from a past point in time with changed messages or replies, and compares the result with history.
+//! Forks: what-if simulations that rerun instances from a past time (the fork point) with changed messages or replies.
 //!
-//! Messages that were in flight arrive at their recorded times, and equal calls to services get the recorded replies.
-//! The result lists the instances and programs that the caller still has to supply.
+//! Messages that were in flight arrive at their recorded times. A service call that equals a recorded call gets the
+//! recorded reply. The result lists any instances and programs that the fork needed but the caller did not load.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -27,24 +27,24 @@ use crate::{Event, Status};
 pub struct ForkedInstance {
     /// `NAME/KEY`.
     pub instance: String,
-    /// Its program.
+    /// The program that the instance runs.
     pub program: Arc<Program>,
-    /// Its run between two turns; `None` if it started later.
+    /// The VM state of the instance at the fork point; `None` if the instance started later.
     pub worker: Option<Worker>,
-    /// Its pending timers and their due times.
+    /// The pending timers at the fork point, as (timer number, due time in milliseconds since 1970).
     pub timers: Vec<(u64, u64)>,
-    /// Its open subscriptions.
+    /// The subscriptions that were open at the fork point.
     pub sources: Vec<Subscription>,
-    /// Its recorded inputs after the fork point.
+    /// The inputs that the instance actually received after the fork point.
     pub later: Vec<LaterInput>,
 }
 
-/// A subscription of a run.
+/// A run's subscription to a source, such as the state of another instance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Subscription {
-    /// Its number within the run.
+    /// The subscription's number within the run.
     pub watch: u64,
-    /// The source.
+    /// The address of the source.
     pub to: vm::Address,
     /// The part of the source that is read.
     pub request: Data,
@@ -64,13 +64,13 @@ impl From<(u64, (Target, Body))> for Subscription {
 /// A recorded input after the fork point.
 #[derive(Clone)]
 pub struct LaterInput {
-    /// The step.
+    /// The history step that processed the input.
     pub step: Step,
-    /// Whether it was sent before the fork point.
+    /// Whether the input was already in flight at the fork point.
     pub was_sent: bool,
-    /// Its replacement in the fork.
+    /// How the fork changes the input.
     pub replacement: Replacement,
-    /// Whether it is an idle timeout. A recording does not distinguish that from a kill.
+    /// Whether the input is an idle timeout. `step` cannot show this: it stores idle timeouts and kills as `End`.
     pub is_idle_end: bool,
 }
 
@@ -115,17 +115,17 @@ pub struct ForkSetup {
     pub loaded: Vec<ForkedInstance>,
     /// Instances known not to have existed at the fork point.
     pub fresh: BTreeSet<String>,
-    /// Instances that only a later request started. Their messages count as external inputs.
+    /// Instances that a request started after the fork point. They are not simulated; their messages count as external.
     pub external: BTreeSet<String>,
     /// The program of each worker name.
     pub names: BTreeMap<String, Arc<Program>>,
-    /// Messages to inject at the fork point.
+    /// Messages to inject at the fork point, as (recipient, body).
     pub injected: Vec<(String, Data)>,
-    /// Replies that override all calls to a service, by service name.
+    /// Fixed replies by service name. Every call to such a service gets this reply instead of the recorded one.
     pub reply_overrides: BTreeMap<String, Data>,
-    /// Whether later external inputs are delivered too.
+    /// Whether to also deliver the recorded inputs that clients and unsimulated instances sent after the fork point.
     pub is_live: bool,
-    /// Whether it stops at the last recorded step, so that its end can be compared with history.
+    /// Whether the fork stops at the last recorded step, so that its final state can be compared with history.
     pub stops_with_history: bool,
     /// Set by the caller to abort the fork.
     pub is_aborted: Arc<AtomicBool>,
@@ -142,7 +142,7 @@ pub struct ForkResult {
     pub instances: BTreeSet<Address>,
     /// Names that received a message but have no known program.
     pub names: BTreeSet<String>,
-    /// Calls without a reply.
+    /// Calls made in the fork that have neither a recorded reply nor an override.
     pub unanswered_calls: Vec<ExternalCall>,
     /// Reasons why the result may be incomplete or wrong, and requested changes that had no effect.
     pub warnings: Vec<String>,
@@ -186,7 +186,7 @@ impl ForkSetup {
             let end = simulation
                 .sandbox
                 .summary_of(&loaded.program, &address(&loaded.instance)?)?;
-            // The instance ended before the fork point and ran on neither side.
+            // The instance ended before the fork point and did not run in the fork, so omit it from both results.
             if !has_history && end.is_none() {
                 for side in [&mut forked.then, &mut forked.now] {
                     side.instances.retain(|one| one.instance != loaded.instance);
@@ -276,7 +276,7 @@ impl ForkSetup {
                 status,
                 result,
                 error: None,
-                // A shard keeps no state of a cancelled run.
+                // Match the fork, in which the shard discards the state of a cancelled run.
                 states: found
                     .filter(|_| status != Status::Cancelled)
                     .map(|(worker, program)| states(worker, program))
@@ -365,8 +365,8 @@ impl ForkSetup {
         })
     }
 
-    /// Returns the recording with replies replaced or dropped. The messages that their turns sent remain, because they
-    /// have recorded replies.
+    /// Returns a copy of the recording in which the fork's replacements are applied to the inputs. Each step keeps its
+    /// outgoing calls, so that the recorded replies to those calls can still be found.
     fn with_changes(&self, recording: &Recording) -> Recording {
         let mut changed = recording.clone();
         let later = self.loaded.iter().flat_map(|loaded| &loaded.later);
@@ -380,8 +380,8 @@ impl ForkSetup {
         changed
     }
 
-    /// Returns the inputs to inject for an instance: messages in flight, replies to its open calls and, if `is_live`,
-    /// all other external inputs.
+    /// Returns the recorded inputs to inject for an instance: messages in flight at the fork point, replies to calls
+    /// made before it and, if `is_live` is set, all later inputs from outside the simulation.
     fn inputs<'a>(
         &'a self,
         loaded: &'a ForkedInstance,
@@ -391,7 +391,7 @@ impl ForkSetup {
         let call_counter = loaded.worker.as_ref();
         let call_counter =
             call_counter.map(|worker| (worker.identity().run, worker.counts().calls));
-        // The number of a call that can time out or be refused carries flags, so it cannot be compared with the count.
+        // Some call numbers include flag bits and so exceed the call counter. Check the awaited calls first.
         let was_called_before = move |call: CallId| {
             awaited.contains(&call)
                 || call_counter.is_some_and(|(run, calls)| call.run == run && call.number < calls)
@@ -422,7 +422,7 @@ impl ForkSetup {
                 Input::Message { .. } | Input::Told { .. } => {
                     later.was_sent || is_external && self.is_live
                 }
-                // The sandbox runs its own idle timer.
+                // Skip recorded idle timeouts, because the sandbox runs its own idle timer.
                 Input::End | Input::Cancel => self.is_live && !later.is_idle_end,
                 Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
             }
@@ -480,8 +480,8 @@ impl ForkSetup {
     }
 }
 
-/// Removes the sender from the permit that a run under a `limit` waits for. The sandbox's shard knows the run by a
-/// different id and would return the permit to its limiter.
+/// If `step` grants a concurrency permit (`limit` option) to the waiting run, clears its sender. Otherwise the
+/// sandbox's shard, which has a different id for the run, would return the permit to the limiter as unwanted.
 fn without_limiter(loaded: &ForkedInstance, mut step: Step) -> Step {
     let worker = loaded.worker.as_ref();
     if let Some(worker) = worker.filter(|worker| worker.waits_for_slot(&loaded.program))

@@ -32,8 +32,8 @@ impl ExternalServices for Encoder {
     }
 }
 
-/// Returns a live fork after `step` of this history: 1 start, 2 message and call, 3 progress, 4 reply, 5 and 6
-/// messages.
+/// Sets up a fork after `step`, with later inputs enabled. The steps of the history are: 1 start, 2 a message that
+/// triggers a call, 3 a progress report, 4 the reply, 5 and 6 more messages.
 fn fork_after(step: usize) -> ForkSetup {
     let compiled = compiler::compile(&Source::new("job.js", JOB), &BuildLimits::default());
     let program = Arc::new(compiled.unwrap().program);

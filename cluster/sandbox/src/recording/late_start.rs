@@ -1,16 +1,16 @@
-//! Starts a recording in the middle of a run, from the state that the run had then.
+//! Lets a recording begin in the middle of a run, by replacing the earlier steps with one synthetic restart step.
 //!
-//! This works only if a restart with that state reproduces the run exactly.
+//! This works only if restarting the worker with its current state reproduces the run exactly.
 
 use vm::{Counts, Limits, Program, TurnContext, Worker};
 
 use super::replay::states;
 use super::{Input, RecordedValue, RecordingError, Step};
 
-/// Returns a restart step that reproduces `worker` as it waits after `step`.
+/// Returns a restart step whose replay leaves a new run in the same state as `worker` is in after `step`.
 ///
 /// # Errors
-/// Fails if the worker waits somewhere else than a newly started run would.
+/// Fails if a restarted run would wait at a different point in the script than `worker` does.
 pub fn late_start(worker: &Worker, program: &Program, step: &Step) -> Result<Step, RecordingError> {
     let restarted = restart(worker, program, step, Counts::default());
     let counts = restarted.and_then(|restarted| worker.counts().without(restarted.counts()));

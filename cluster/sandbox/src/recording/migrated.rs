@@ -1,7 +1,6 @@
-//! A recorded instance that was migrated to a new program at one of its waits, and its remaining inputs.
+//! Prepares the simulation of a recorded instance after its migration to a new program at a wait, such as a `waitFor`.
 //!
-//! Children that it spawned after that wait run again in the new program. All other senders repeat their recorded
-//! messages.
+//! Children spawned after that wait also run the new program. All other senders repeat their recorded messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,20 +17,21 @@ pub(super) struct MigratedWorker {
     /// Index, among the instance's steps, of the step that preceded the migration.
     pub(super) after: usize,
     pub(super) worker: Worker,
-    /// Due times of its pending timers.
+    /// Due times of the worker's pending timers, by timer number.
     timers: BTreeMap<u64, u64>,
     sources: Vec<Subscription>,
     numbers: Renumbering,
 }
 
-/// Maps recorded call and subscription numbers to current ones. Migration resubscribes, which shifts all later numbers.
+/// Maps recorded call and subscription numbers to those of the migrated worker. Calls and subscriptions share one
+/// counter, and migration reopens each subscription under a new number, which shifts all later numbers.
 struct Renumbering {
     run: [u8; 16],
-    /// Numbers allocated before the migration.
+    /// How many numbers the worker had allocated before the migration.
     before: u64,
-    /// Numbers allocated by the migration.
+    /// How many numbers the migration allocated.
     added: u64,
-    /// New numbers of the subscriptions that were open.
+    /// The new number of each subscription that was open during the migration, by old number.
     resubscribed: BTreeMap<u64, u64>,
 }
 
@@ -67,7 +67,7 @@ impl Renumbering {
 }
 
 impl MigratedWorker {
-    /// `timers` are the worker's timers before the migration.
+    /// Wraps the result of migrating `worker`. `timers` are the worker's pending timers before the migration.
     pub(super) fn new(
         after: usize,
         worker: &Worker,
@@ -103,8 +103,8 @@ impl MigratedWorker {
         step
     }
 
-    /// Builds a fork at this wait, and a recording of the later inputs of the instance and of the children it spawned
-    /// afterwards. `steps` are all steps of the instance.
+    /// Sets up a simulation that starts right after the migration. Also returns a recording of the later steps of the
+    /// instance and of the children that it spawned afterwards. `steps` are all steps of the instance.
     pub(super) fn fork(
         &self,
         whole: &Recording,
@@ -120,7 +120,7 @@ impl MigratedWorker {
         let later = whole.steps.iter();
         let later = later.skip_while(|step| !std::ptr::eq(*step, last_step));
         for step in later.skip(1) {
-            // A child's first step comes after the step that spawned it.
+            // `parts` already has the step that spawned this child, because that step precedes the child's start.
             if step.input.is_start() && is_child(step, &parts) {
                 parts.push((step.of.as_str(), Vec::new()));
             }
@@ -165,7 +165,7 @@ impl MigratedWorker {
     }
 }
 
-/// Returns whether one of the steps in `parts` spawned this run.
+/// Returns whether a step in `parts` spawned the instance whose run starts with `first_step`.
 fn is_child(first_step: &Step, parts: &[(&str, Vec<Step>)]) -> bool {
     let spawned = |step: &Step| {
         let mut sent = step.sent.iter();

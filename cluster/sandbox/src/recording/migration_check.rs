@@ -1,7 +1,7 @@
 //! Checks whether recorded instances could migrate to a new program.
 //!
-//! Each worker is migrated at each of its waits, as a deploy would do it, and then receives its remaining inputs.
-//! Errors that also occur in the recording are ignored.
+//! At each point where a recorded worker waited for input, a copy is migrated as in a deploy and then receives the
+//! remaining recorded inputs. Errors that also occur in the recording are ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use super::replies::ExternalCall;
 use super::{Difference, Input, Outcome, Recording, RecordingError, Step};
 use crate::Event;
 
-/// Limit on the inputs simulated after waits from which the new program diverges. Above it, only a sample of those
-/// waits is simulated.
+/// Approximate limit on the inputs simulated per instance. Each wait after which the new program behaves differently
+/// needs a simulation of all later inputs; above this limit, only a sample of these waits is simulated.
 const INPUTS_MAX: usize = 20_000;
 
 /// Migration options, as for a deploy.
 #[derive(Clone, Debug, Default)]
 pub struct MigrationOptions {
-    /// The suspicious changes that the author accepts.
+    /// The kinds of risky script changes that the user has explicitly allowed.
     pub accepted: AcceptedRisks,
     /// Explicit mappings from old waits and states to new ones.
     pub pairs: Vec<ManualPair>,
@@ -44,7 +44,7 @@ pub struct MigrationReport {
     pub differences: Vec<Difference>,
 }
 
-/// A wait at which an instance cannot migrate.
+/// A point at which a recorded instance waited for input and from which it cannot migrate to the new program.
 #[derive(Debug)]
 pub struct BlockedWait {
     /// `NAME/KEY`.
@@ -53,9 +53,9 @@ pub struct BlockedWait {
     pub step: u64,
     /// The location as `FILE:LINE` in the recorded script.
     pub at: String,
-    /// The text of that line.
+    /// The source text of the line in `at`.
     pub text: String,
-    /// The reason.
+    /// Why the instance cannot migrate.
     pub reason: Blocker,
     /// A suggested fix.
     pub remedy: Option<String>,
@@ -154,7 +154,7 @@ struct MigrationCheck<'a> {
 
 /// The result of giving a migrated worker its next input.
 enum Next {
-    /// Equal to migrating at the next wait, so that check covers the rest.
+    /// The worker reaches the state that migrating at the next wait would produce, so no simulation is needed.
     Same,
     /// The behaviour or state differs.
     Other,
@@ -200,7 +200,7 @@ impl MigrationCheck<'_> {
         let mut migrated = Vec::new();
         for (after, step) in steps.iter().enumerate() {
             let done = replay.step(step)?;
-            // After a failure the worker is back at its previous wait, or restarts.
+            // Skip turns that ended the run or failed. After a failure, the worker restarts or resumes its last wait.
             if done.outcome != Outcome::Waiting {
                 continue;
             }
@@ -236,7 +236,7 @@ impl MigrationCheck<'_> {
         };
         let at = waits_at(old, worker);
         let mut known = self.report.blocked_waits.iter();
-        // A problem with a state recurs at every wait in its block, so report it once.
+        // An incompatible state blocks every wait inside its `withState` block, so report it only once.
         let is_reported = |blocked: &BlockedWait| blocked.at == at || reason != Blocker::NoMatch;
         if !known.any(|blocked| blocked.reason == reason && is_reported(blocked)) {
             self.report.blocked_waits.push(BlockedWait {
@@ -251,7 +251,7 @@ impl MigrationCheck<'_> {
         None
     }
 
-    /// Gives a migrated worker its next input. `then` is the worker migrated at the following wait.
+    /// Runs the next recorded input on `one`, and compares the result with `then`, the copy migrated one wait later.
     fn next(
         &mut self,
         one: &MigratedWorker,
@@ -279,7 +279,7 @@ impl MigrationCheck<'_> {
         self.report.differences.extend(difference);
         let then = then.filter(|then| then.after == one.after + 1);
         let now = replay.worker(&step.of).map(|(worker, _)| worker);
-        // A child runs the new program from its start and may behave differently.
+        // A spawned child runs the new program and may behave differently, so a spawn requires a full simulation.
         let spawns = step.sent.iter().any(|sent| sent.kind == "spawn");
         let is_same = is_as_recorded && !spawns && then.map(|then| &then.worker) == now;
         Ok(if is_same { Next::Same } else { Next::Other })

@@ -106,7 +106,6 @@ fn check(recording: &Recording, script: &str) -> MigrationReport {
         .unwrap()
 }
 
-/// Returns `ORDER` with `from` replaced by `to`.
 fn changed(from: &str, to: &str) -> String {
     assert!(ORDER.contains(from), "{from}");
     ORDER.replace(from, to)
@@ -185,7 +184,7 @@ fn changed_messages_and_delays_are_differences_not_failures() {
 #[test]
 fn a_later_error_is_reported_with_the_migration_step() {
     let recording = recorded(ORDER, &MESSAGES);
-    // The state produced by the old script works; the state produced by the new one does not.
+    // The new script stores `sum` as a string, so `toFixed` throws only if the migration precedes the order.
     let report = check(&recording, &changed("sum: m.sum }", "sum: `${m.sum}` }"));
     let [failure] = report.failures.as_slice() else {
         panic!("{:?}", report.failures)

@@ -77,7 +77,7 @@ pub enum RecordingError {
          again with `troupe record {instance} --force --to NAME`"
     )]
     NoScripts {
-        /// One of its instances.
+        /// An instance in the recording, used in the suggested command.
         instance: String,
     },
     /// The migration options name a wait or state that does not exist.
@@ -131,7 +131,7 @@ pub struct RecordedInstance {
     pub instance: String,
     /// `waiting`, `completed`, `failed` or `killed`.
     pub status: String,
-    /// The values of its open `withState` blocks, outermost first.
+    /// The values of the instance's open `withState` blocks, outermost first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub state: Vec<State>,
 }
@@ -139,21 +139,21 @@ pub struct RecordedInstance {
 /// The value of a `withState` block.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct State {
-    /// The name given with `as`.
+    /// The name from the block's `as` option, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Its value.
+    /// The value of the state.
     pub value: RecordedValue,
 }
 
-/// One input of an instance, and its result.
+/// One input of an instance, and the result of the turn that processed it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Step {
-    /// `NAME/KEY`.
+    /// The instance, as `NAME/KEY`.
     pub of: String,
-    /// Its number in the history of the instance.
+    /// The step's number in the history of the instance.
     pub step: u64,
-    /// Milliseconds since 1970.
+    /// The time of the turn, in milliseconds since 1970.
     pub time: u64,
     /// The input.
     pub input: Input,
@@ -165,7 +165,7 @@ pub struct Step {
     /// Hash of the state after the turn.
     #[serde(default)]
     pub left: String,
-    /// The run.
+    /// The id of the run that the step belongs to.
     pub run: RunId,
     /// The random seed of the turn.
     pub seed: RunId,
@@ -181,10 +181,10 @@ pub enum Input {
     Start {
         /// The worker's name.
         worker: String,
-        /// Its configuration.
+        /// The instance's configuration.
         #[serde(default, skip_serializing_if = "RecordedValue::is_nothing")]
         config: RecordedValue,
-        /// The address that its outbox forwards to.
+        /// The address that receives the messages sent to the instance's `outbox`, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outbox: Option<String>,
     },
@@ -192,15 +192,15 @@ pub enum Input {
     Restart {
         /// The worker's name.
         worker: String,
-        /// Its configuration.
+        /// The instance's configuration.
         #[serde(default, skip_serializing_if = "RecordedValue::is_nothing")]
         config: RecordedValue,
-        /// The address that its outbox forwards to.
+        /// The address that receives the messages sent to the instance's `outbox`, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outbox: Option<String>,
-        /// The states carried over.
+        /// The `withState` values carried over from the previous run.
         states: Vec<State>,
-        /// The initial values of its counters.
+        /// The initial values of the run's counters, such as the number of turns and calls.
         #[serde(default)]
         counts: Counts,
     },
@@ -211,7 +211,7 @@ pub enum Input {
         from: Option<String>,
         /// The message body.
         message: RecordedValue,
-        /// The call that waits for a reply.
+        /// The id of the sender's call, if the sender waits for a reply.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         call: Option<Call>,
     },
@@ -222,7 +222,7 @@ pub enum Input {
         from: Option<String>,
         /// The reply body.
         message: RecordedValue,
-        /// The call.
+        /// The id of the call being answered.
         call: Call,
     },
     /// A service's progress report on a call.
@@ -232,24 +232,24 @@ pub enum Input {
         from: Option<String>,
         /// The report body.
         message: RecordedValue,
-        /// The call.
+        /// The id of the call in progress.
         call: Call,
     },
-    /// An update from a subscribed source.
+    /// A new value from a source that the run subscribes to, such as the state of another instance.
     Told {
         /// The source.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
         /// The update.
         message: RecordedValue,
-        /// The subscription.
+        /// The id of the subscription.
         watch: Call,
-        /// The step of the source.
+        /// The version of the value: the number of the source's step that produced it.
         version: u64,
     },
     /// A timer fired.
     Timer {
-        /// Its number.
+        /// The timer's number within the run.
         timer: u64,
     },
     /// The run was killed or reached its idle timeout.
@@ -286,7 +286,7 @@ impl Input {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The run waits, whether or not it accepted the input.
+    /// The run waits for its next input. It may have processed this input or deferred it.
     Waiting,
     /// The run completed.
     Completed(RecordedValue),
@@ -314,7 +314,7 @@ pub struct Sent {
     /// For a call: the id that its reply carries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call: Option<Call>,
-    /// The file and line of the command.
+    /// The location, as `FILE:LINE`, of the script command that produced this entry.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub line: String,
 }

@@ -69,7 +69,7 @@ impl Playback {
         }
     }
 
-    /// Returns the result.
+    /// Returns the final states and sent messages. They are complete once [`Playback::advance`] has returned `None`.
     #[must_use]
     pub fn played(&self) -> &PlaybackResult {
         &self.played

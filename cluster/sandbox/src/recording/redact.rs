@@ -13,7 +13,7 @@ use super::{Input, Outcome, RecordedValue, Recording, RecordingError};
 
 /// Minimum length at which a redacted string is also replaced inside words.
 const SUBSTRING_MIN_LEN: usize = 6;
-/// Attempts to find an unused replacement.
+/// Maximum number of attempts to generate a replacement that is not already in use.
 const TRIES: u64 = 20;
 
 /// Redacts the values at the given paths. `email` matches that property anywhere, and `customer.email` matches it
@@ -107,7 +107,6 @@ impl Replacements {
     }
 }
 
-/// Applies the replacements.
 struct Redactor<'a> {
     found: &'a Replacements,
     hidden: Vec<&'a str>,
@@ -159,7 +158,7 @@ impl<'a> Redactor<'a> {
         }
     }
 
-    /// Replaces the redacted strings within `text`. Short ones match only whole words.
+    /// Replaces the redacted strings within `text`. Strings shorter than `SUBSTRING_MIN_LEN` match only whole words.
     fn text(&self, text: &str) -> String {
         let is_letter = |letter: Option<char>| letter.is_some_and(char::is_alphanumeric);
         let (mut out, mut done, mut from) = (String::new(), 0, 0);
@@ -184,13 +183,13 @@ fn parts(pattern: &str) -> Vec<&str> {
     pattern.split('.').collect()
 }
 
-/// Returns whether `at` is at or below `path`.
+/// Returns whether the property path `at` contains `path` as consecutive segments.
 fn is_below(at: &[&str], path: &[&str]) -> bool {
     (path.len()..=at.len()).any(|end| at[..end].ends_with(path))
 }
 
-/// Returns an unused string of the same shape: letters replace letters and digits replace digits. Only the shape
-/// depends on `text`.
+/// Returns an unused random string of the same shape as `text`: letters replace letters and digits replace digits. The
+/// result reveals only the shape of `text`, not its content.
 fn replacement_for(text: &str, known: &BTreeMap<String, String>) -> String {
     let first = known.len() as u64 * TRIES;
     let tries = (first..first + TRIES).map(|number| shaped(text, number));
@@ -226,7 +225,6 @@ fn shaped(text: &str, number: u64) -> String {
     letters.collect()
 }
 
-/// Visits every value of a recording.
 fn visit_values(recording: &mut Recording, visit: &mut dyn FnMut(&mut RecordedValue)) {
     for step in &mut recording.steps {
         match &mut step.input {
@@ -253,7 +251,7 @@ fn visit_values(recording: &mut Recording, visit: &mut dyn FnMut(&mut RecordedVa
     states.for_each(|state| visit(&mut state.value));
 }
 
-/// Maps every address and error message.
+/// Applies `other` to every address and error message in the recording.
 fn map_names(recording: &mut Recording, other: &dyn Fn(&str) -> String) {
     let change = |text: &mut String| *text = other(text);
     for step in &mut recording.steps {

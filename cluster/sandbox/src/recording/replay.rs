@@ -48,7 +48,7 @@ struct ReplayedInstance {
     program: Arc<Program>,
     worker: Worker,
     status: Status,
-    /// Due times of its pending timers.
+    /// Due times of the instance's pending timers, by timer number.
     timers: BTreeMap<u64, u64>,
 }
 
@@ -164,7 +164,7 @@ impl<'a> Replay<'a> {
         actor.map(|actor| actor.timers.clone()).unwrap_or_default()
     }
 
-    /// Returns an instance's worker between two turns, and its program.
+    /// Returns the current VM state of an instance and the program that it runs.
     #[must_use]
     pub fn worker(&self, instance: &str) -> Option<(&Worker, &Program)> {
         let actor = self.actors.get(instance)?;
@@ -251,7 +251,7 @@ pub(super) fn track_timers(timers: &mut BTreeMap<u64, u64>, effects: &[Effect]) 
     }
 }
 
-/// Returns the open states of a run in their recorded form.
+/// Returns the values of a run's open `withState` blocks in their recorded form.
 pub(super) fn states(worker: &Worker, program: &Program) -> Vec<State> {
     let states = worker.kept_states(program).into_iter();
     let states = states.map(|state| State {
@@ -261,7 +261,7 @@ pub(super) fn states(worker: &Worker, program: &Program) -> Vec<State> {
     states.collect()
 }
 
-/// The [`Sent`] kind of a timer. Its `to` field holds the delay.
+/// The value of [`Sent::kind`] for a timer. [`Sent::to`] then holds the timer's duration.
 pub(super) const TIMER: &str = "timer";
 
 /// Returns the messages and timers of a turn, each with the line of its command.

@@ -1,6 +1,6 @@
 //! Recorded replies of services and unrecorded instances, matched to the calls of changed scripts.
 //!
-//! Equal calls receive the recorded replies in order, each reply once.
+//! A call gets the reply of the first recorded call with the same target and body. Each reply is used once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ pub struct ExternalCall {
 struct RecordedCall {
     to: String,
     message: Data,
-    /// Its progress reports and its reply, if any, in order.
+    /// The progress reports and the reply, if any, that the call received, in order.
     responses: Vec<Response>,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Response {
 }
 
 impl ExternalCall {
-    /// Returns the intent of its reply or progress report.
+    /// Returns the intent for a response to this call: a reply if `is_final`, otherwise a progress report.
     pub(super) fn intent(&self, is_final: bool) -> Intent {
         match is_final {
             true => Intent::Answer(self.call),
@@ -103,7 +103,7 @@ impl RecordedReplies {
             .retain(|recorded| !overrides.contains_key(name_of(&recorded.to)));
     }
 
-    /// Removes and returns the responses to the first equal recorded call, if any.
+    /// Removes the first recorded call with the same target and body, if any, and returns its responses.
     pub(super) fn take(&mut self, external_call: &ExternalCall) -> Option<Vec<Response>> {
         let to = external_call.to.to_string();
         let is_equal = |recorded: &RecordedCall| {
@@ -133,7 +133,7 @@ impl ExternalServices for CallCollector {
         let (Some(call), Some(from)) = (request.call, request.from.clone()) else {
             return Some(RequestEvent::Answer(None));
         };
-        // Ignore retries: a slow recorded reply answers the first attempt.
+        // Collect only the first attempt. Its recorded reply is already scheduled when the shard retries the call.
         let external_call = ExternalCall {
             from,
             to: request.service.clone(),

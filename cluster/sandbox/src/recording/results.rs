@@ -10,7 +10,7 @@ use crate::{Event, Status};
 pub struct PlaybackResult {
     /// The final states of the recorded instances.
     pub instances: Vec<FinalState>,
-    /// The messages that they sent, in order.
+    /// The messages that the recorded instances sent, in order.
     pub emitted: Vec<Emitted>,
 }
 
@@ -19,9 +19,9 @@ pub struct PlaybackResult {
 pub struct FinalState {
     /// `NAME/KEY`.
     pub instance: String,
-    /// Whether it is running, or how it ended.
+    /// Whether the instance is running, or how it ended.
     pub status: Status,
-    /// The argument of `complete`.
+    /// The value that the script passed to `complete`, or `undefined`.
     pub result: Data,
     /// The error, if it failed.
     pub error: Option<ScriptError>,
@@ -44,7 +44,7 @@ pub struct Emitted {
     pub message: Data,
 }
 
-/// Returns the open states of a run with their names.
+/// Returns the names and values of a run's open `withState` blocks.
 pub(super) fn states(worker: &Worker, program: &Program) -> Vec<(Option<String>, Data)> {
     let states = worker.kept_states(program).into_iter();
     states.map(|state| (state.name, state.value)).collect()

@@ -13,9 +13,9 @@ use super::{Recording, RecordingError};
 /// A script and its imports.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Script {
-    /// The runs that used it.
+    /// The runs that executed this script.
     pub runs: Vec<RunId>,
-    /// Its files, starting with the entry file.
+    /// The script's source files, starting with the entry file.
     pub files: Vec<Source>,
 }
 

@@ -20,7 +20,7 @@ use super::results::{FinalState, states};
 use super::{Input, RecordedValue, Recording, RecordingError, State, Step};
 use crate::{Event, InjectedMessage, Sandbox, SandboxError, Settings};
 
-/// Limits on the rounds and events of one simulation.
+/// Limits on the main loop iterations and the events of one simulation.
 const ROUNDS_MAX: u64 = 20_000;
 const EVENTS_MAX: usize = 200_000;
 /// Limit on the turns at one virtual time.
@@ -41,7 +41,7 @@ pub struct Simulation {
     pub(super) replies: RecordedReplies,
     pub(super) due: Vec<ScheduledReply>,
     pub(super) open: Vec<ExternalCall>,
-    /// Repeated calls that had no reply in the recording.
+    /// Calls that match a recorded call which never got a reply.
     pub(super) unanswered: Vec<ExternalCall>,
     pub(super) events: Vec<Event>,
     /// Iterations of the main loop so far.
@@ -112,8 +112,8 @@ impl Simulation {
         })
     }
 
-    /// Runs until a worker makes a call that was not recorded, and returns that call. Returns `None` at the end: the
-    /// last recorded step or the last reply.
+    /// Runs until a worker makes a call that was not recorded, and returns that call. Returns `None` once all recorded
+    /// inputs and scheduled replies have been delivered.
     ///
     /// # Errors
     /// Fails if the simulation exceeds its limits or is aborted.
@@ -136,7 +136,7 @@ impl Simulation {
             let next = input.into_iter().chain(reply).min();
             let until = next.unwrap_or(self.ends_ms);
             let timer = self.sandbox.next_due_ms();
-            // Recorded timers fired slightly after they were due, so a timer precedes an input with the same time.
+            // On a tie, fire the timer before the input: a recorded timer was due slightly before its recorded time.
             if let Some(due_ms) = timer.filter(|due_ms| *due_ms <= until) {
                 self.sandbox.advance(due_ms)?;
                 continue;

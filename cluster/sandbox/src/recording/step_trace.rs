@@ -12,7 +12,7 @@ use super::{Input, RecordingError, Sent, Step};
 pub struct StepTrace {
     /// The line at which the run waited before the turn; `None` for its first turn.
     pub started_at: Option<SourceLine>,
-    /// The values of its open `withState` blocks before the turn, outermost first.
+    /// The values of the run's open `withState` blocks before the turn, outermost first.
     pub before: Vec<Data>,
     /// The executed commands, at most 1,000, each with the states after it.
     pub commands: Vec<(SourceLine, Vec<Data>)>,

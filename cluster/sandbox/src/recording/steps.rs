@@ -1,4 +1,4 @@
-//! Converts history records into the steps of a recording. `replay` later adds their results.
+//! Converts history records into the steps of a recording. The `replay` module later adds the result of each step.
 //!
 //! The steps of each instance keep their order, and causes precede their effects.
 
@@ -9,10 +9,10 @@ use vm::Counts;
 use super::{Call, Input, Outcome, RecordedValue, RecordingError, State, Step};
 use crate::event::data;
 
-/// Converts a history record to a step. Returns `None` if no script ran and no run ended.
+/// Converts a history record to a step. Returns `None` for a record of a service attempt or a migration.
 ///
 /// # Errors
-/// Fails if the run started with more state than history retains.
+/// Fails if the record is a restart whose carried-over state was too large to be stored in history.
 pub fn step_of(
     of: &Address,
     number: u64,

@@ -31,7 +31,7 @@ pub struct OpenCall<'a> {
     pub call: CallId,
     /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// Whether the service has yet to see this attempt.
+    /// Whether this attempt has not yet been passed to a mock service.
     pub is_due: bool,
 }
 
@@ -158,7 +158,7 @@ impl TestWorker {
         found.map(|(_, answer)| answer)
     }
 
-    /// Passes the next due call to its mock service. Returns `false` if there is none.
+    /// Passes the oldest new call attempt that has a mock service to that service. Returns `false` if there is none.
     pub(super) fn serve_next(&mut self) -> Result<bool, TestError> {
         let mut served = std::mem::take(&mut self.served);
         let open = self.open_calls();
@@ -184,7 +184,7 @@ impl TestWorker {
         Ok(true)
     }
 
-    /// Marks the latest attempt of a call as seen by its service.
+    /// Marks the latest attempt of a call as handled, so that it is not passed to a mock service again.
     pub(super) fn mark_seen(&mut self, call: CallId) {
         let services = self.services_mut();
         let mut open = services.into_iter().flat_map(|services| &mut services.open);

@@ -16,7 +16,7 @@ pub(super) fn value_of(data: &Data) -> Value {
         Data::Text(text) => Value::String(text.to_string()),
         Data::Array(array) => Value::Array(array.items().iter().map(value_of).collect()),
         Data::Object(object) => Value::Object(properties_of(object.properties())),
-        // The other types are rare and contain no numbers that the conversion through text would alter.
+        // Convert the remaining types through JSON text. They are rare, and the round trip does not alter them.
         _ => serde_json::from_str(&data.to_json()).unwrap_or_default(),
     }
 }

@@ -110,7 +110,7 @@ pub enum TestError {
         /// A description of the open calls.
         open: String,
     },
-    /// The test set a source that has no reader.
+    /// The test set the value of a source (see [`TestSource`]) that no worker or reactive function is reading.
     #[error("`{source_text}` has no reader; {read}")]
     NotRead {
         /// The source, in script syntax.
@@ -165,7 +165,7 @@ pub struct TestWorker {
     /// Mock services by name.
     served: BTreeMap<String, Service>,
     calls_made: u64,
-    /// Whether the key came from the first message.
+    /// Whether the instance key was computed from the first message, rather than chosen by the test.
     keyed_by_message: bool,
 }
 
@@ -251,8 +251,8 @@ impl TestWorker {
         }
     }
 
-    /// Cancels the worker or a child, like `troupe cancel`: it undoes its open sagas and ends. If an undo waits, the
-    /// test must advance time or reply before the run ends.
+    /// Cancels the worker or a child, like `troupe cancel`: it compensates its open sagas and ends. If a compensation
+    /// waits for a timer or a reply, the run ends only after the test has advanced time or replied.
     pub fn cancel(&mut self, child: Option<&Address>) -> Result<(), TestError> {
         let target = self.resolve_target(child)?;
         if let (Some(running), Some(target)) = (&mut self.running, target) {
@@ -303,7 +303,7 @@ impl TestWorker {
         self.settle()
     }
 
-    /// Starts the worker unless it has started. Its key may come from `first`.
+    /// Starts the worker if it has not started yet. If the worker needs a key, computes it from the message `first`.
     fn start(&mut self, first: Option<&Data>) -> Result<(), TestError> {
         let Some(mut options) = self.start_options.take() else {
             return Ok(());

@@ -9,10 +9,10 @@ use crate::Settings;
 pub struct TestOptions {
     /// The worker; optional if the module exports only one.
     pub worker: Option<String>,
-    /// Its key. Defaults to the key of the first message if the worker has a `key` function, and to `default`
+    /// The instance key. Defaults to the key of the first message if the worker has a `key` function, and to `default`
     /// otherwise.
     pub key: Option<String>,
-    /// Its config.
+    /// The config of the instance.
     pub config: Data,
     /// The virtual clock's start, in milliseconds since 1970. Defaults to 2000-01-01T00:00Z.
     pub now_ms: u64,

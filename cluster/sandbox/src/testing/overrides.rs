@@ -1,4 +1,4 @@
-//! Source values that a test has set, shared with its stand-ins for the duration of the test.
+//! Stores the values that a test has set with `set_source`. The stub instances in `stand_in` read and publish them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,14 +7,14 @@ use transport::Address;
 use vm::reactive::{Part, undefined_update};
 use vm::{CallId, Data};
 
-/// Clones share their content.
+/// A handle to the values that a test has set. Clones share the same values.
 #[derive(Clone, Default)]
 pub(super) struct SourceOverrides(Arc<Mutex<Content>>);
 
 #[derive(Default)]
 struct Content {
     value: BTreeMap<Address, BTreeMap<Part, Data>>,
-    /// Callers of workers that do not run in the test.
+    /// The caller of each open call to a stub instance, so that the stub can forward the test's reply.
     callers: BTreeMap<CallId, Address>,
 }
 
@@ -23,7 +23,7 @@ impl SourceOverrides {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sets the value of a part of a source. Returns `false` if the value is unchanged.
+    /// Sets one part of a source: a named state or a function's result. Returns `false` if the value is unchanged.
     pub(super) fn set(&self, source: &Address, part: Part, value: Data) -> bool {
         let mut content = self.lock();
         let parts = content.value.entry(source.clone()).or_default();

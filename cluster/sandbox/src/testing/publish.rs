@@ -1,7 +1,7 @@
-//! Publishes a value that a test has set to the readers of the source.
+//! Delivers a value that a test has set with `set_source` to the current and future readers of that source.
 //!
-//! States and results are published by stand-ins in the shard, and effects as service replies. Later readers receive
-//! the value too.
+//! A stub instance (see `stand_in`) publishes the value of a state or of a reactive function. The value of an
+//! `effect(…)` is delivered as the service's reply.
 
 use std::collections::BTreeSet;
 
@@ -19,11 +19,8 @@ use crate::{DEFAULT_KEY, InjectedMessage, SandboxError};
 
 /// The reason why a source cannot be set.
 pub(super) enum SetSourceError {
-    /// The source has no reader.
     NotRead,
-    /// The source cannot be overridden.
     NotSet(&'static str),
-    /// The sandbox failed.
     Run(TestError),
 }
 
@@ -46,12 +43,12 @@ impl From<AddressError> for SetSourceError {
 }
 
 impl Running {
-    /// Returns the instance parts that have readers.
+    /// Returns the named states and reactive function results that have readers, each with its instance.
     fn parts(&self) -> Vec<(Address, Part)> {
         read(query::sources(self.sandbox.state()))
     }
 
-    /// Returns the effects of the subscribed reactive functions: caller, call, service and request.
+    /// Returns the `effect(…)` calls of the reactive functions being read, as (caller, call, service, request).
     fn effects(&self) -> Vec<(Address, CallId, vm::Address, Data)> {
         let results = self
             .parts()
@@ -156,7 +153,7 @@ impl Running {
         Ok(())
     }
 
-    /// Returns the subscription numbers of a reactive function, which it releases when it is overridden.
+    /// Returns the numbers of a reactive function's subscriptions, which must be closed when the test sets its result.
     fn read_by(&self, function: &Address) -> Data {
         let computed = Some(function).filter(|function| !self.overrides.has(function));
         let worker = computed.and_then(|function| self.worker(function));
@@ -165,7 +162,7 @@ impl Running {
         Data::array(numbers.collect()).unwrap_or_default()
     }
 
-    /// Withdraws the open calls of an overridden function.
+    /// Withdraws the open calls of a reactive function whose result the test has set.
     fn withdraw_calls(&mut self, from: &Address) -> Result<(), TestError> {
         let open = self.sandbox.services().open.iter();
         let own = open.filter(|open| open.request.from.as_ref() == Some(from));
@@ -183,7 +180,7 @@ impl Running {
         Ok(())
     }
 
-    /// Sets the reply to a request for all current and future functions that make it.
+    /// Sets the reply that all current and future reactive functions get for this request to `service`.
     fn set_effect(
         &mut self,
         service: &str,

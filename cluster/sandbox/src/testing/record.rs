@@ -128,7 +128,7 @@ impl Record {
                 intent,
                 cause,
             } => {
-                // A reply to a sender that the test impersonates counts as delivered.
+                // Ignore undeliverable replies: they go to a sender that the test made up and that has no instance.
                 let sent = from.filter(|_| !matches!(intent, Intent::Answer(_)));
                 let sent = sent.is_some_and(|from| self.is_under_test(root, &from));
                 if sent || self.is_under_test(root, &to) {
@@ -156,7 +156,7 @@ impl Record {
             {
                 self.log.push(Logged { worker, line });
             }
-            // Late replies appear only in history.
+            // Ignore late replies, and the failures and log lines of instances that are not under test.
             Event::Late { .. } | Event::Failed { .. } | Event::Console { .. } => {}
         }
     }

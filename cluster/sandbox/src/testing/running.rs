@@ -82,7 +82,7 @@ impl Running {
         }
     }
 
-    /// Returns the run of an instance between two turns.
+    /// Returns the current VM state of an instance.
     pub(super) fn worker(&self, instance: &Address) -> Option<Worker> {
         let view = self.view(instance)?;
         read(query::run(&self.program, &view))
@@ -113,7 +113,7 @@ impl Running {
         Ok(true)
     }
 
-    /// Starts a stand-in that publishes the values that the test has set for a missing instance.
+    /// Starts a stub at the address of an instance that is not running, to publish the values that the test set for it.
     pub(super) fn start_stand_in(&mut self, instance: &Address) -> Result<(), TestError> {
         let program = self.sandbox.install(stand_in::PROGRAM.into())?;
         self.sandbox.start_in(program, instance, Data::Undefined)?;
@@ -121,7 +121,7 @@ impl Running {
     }
 }
 
-/// Unwraps a query of the sandbox's own state.
+/// Unwraps the result of a query on the sandbox's in-memory state.
 pub(super) fn read<T>(found: Result<T, QueryError>) -> T {
     found.expect("the sandbox can read its own state")
 }

@@ -23,7 +23,7 @@ pub struct MockError {
 /// A mock service's report that it is still working.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WorkReport {
-    /// Milliseconds until the request is retried.
+    /// Milliseconds to wait for a further report or the reply before the request is retried.
     pub for_ms: u64,
     /// The progress value, if any.
     pub progress: Option<Data>,

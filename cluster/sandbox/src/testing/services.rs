@@ -15,18 +15,18 @@ use crate::event::data;
 pub(super) struct Services {
     /// Open calls, oldest first.
     pub(super) open: VecDeque<PendingCall>,
-    /// Names of the reactive functions. Their calls are effects, which the test can set.
+    /// Names of the reactive functions. Their service calls come from `effect(…)`, whose value the test can set.
     pub(super) functions: BTreeSet<String>,
-    /// Service, request and reply of each effect that was set.
+    /// The `effect(…)` values that the test has set, as (service, request, reply).
     pub(super) effects: Vec<(String, Data, Data)>,
 }
 
 /// A call that awaits a response.
 pub(super) struct PendingCall {
     pub(super) call: CallId,
-    /// Its latest attempt.
+    /// The latest attempt of the call.
     pub(super) request: Dispatch,
-    /// Whether the service has yet to see that attempt.
+    /// Whether `request` has not yet been passed to a mock service.
     pub(super) is_due: bool,
 }
 

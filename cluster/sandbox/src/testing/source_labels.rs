@@ -1,4 +1,4 @@
-//! Formats sources in script syntax for messages, with addresses as strings.
+//! Formats reactive sources in script syntax, such as `stateOf("Account/ann", "balance")`, for display in tests.
 
 use transport::Address;
 use vm::reactive::{Part, Source, instance_key};
@@ -20,7 +20,7 @@ pub(super) fn of_source(source: &Source) -> String {
     }
 }
 
-/// Formats a subscribed part of an instance.
+/// Formats a named state of the instance `of`, or its result if the instance is a reactive function.
 pub(super) fn of_part(program: &Program, of: &Address, part: &Part) -> String {
     match part {
         Part::State(name) => {

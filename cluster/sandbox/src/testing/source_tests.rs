@@ -41,13 +41,13 @@ fn total() -> TestSource {
 fn a_test_sets_states_and_effects() {
     let mut desk = start(DESK, "Desk");
     desk.set_source(&balance("a"), 1).unwrap();
-    // The second function makes the same request and gets the same reply.
+    // `Worth("b")` will make the same request as `Worth("a")`, and so gets the same rate.
     desk.set_source(&rate(), json!({ "rate": 2 })).unwrap();
     assert_eq!(desk.emitted_messages(), [] as [Value; 0]);
     desk.set_source(&balance("b"), 6).unwrap();
     assert_eq!(desk.emitted_messages(), [json!(14)]);
     assert!(desk.open_calls().is_empty());
-    // An effect can be set again: the request identifies one source.
+    // The value of an effect can be changed after it has been read.
     desk.set_source(&rate(), json!({ "rate": 1 })).unwrap();
     desk.set_source(&rate(), json!({ "rate": 3 })).unwrap();
     assert_eq!(desk.emitted_messages(), [json!(14), json!(21)]);

@@ -1,4 +1,4 @@
-//! Lets a test set the sources of reactive functions and of `waitForValue` that do not run in the test.
+//! Lets a test mock sources: the values that reactive functions and `waitForValue` read from outside the test.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -41,25 +41,25 @@ pub enum TestSource {
     },
     /// The clock. It cannot be set; use [`TestWorker::advance`].
     Clock {
-        /// Its period in milliseconds.
+        /// The clock's tick period in milliseconds.
         ms: u64,
     },
 }
 
 impl TestSource {
-    /// `stateOf(address, name)`
+    /// Returns the source that a script writes as `stateOf(address, name)`.
     pub fn state(of: impl Into<String>, name: impl Into<String>) -> TestSource {
         let (of, name) = (of.into(), name.into());
         TestSource::State { of, name }
     }
 
-    /// `Name(…arguments)`
+    /// Returns the source that a script writes as `Name(…arguments)`: the result of a reactive function.
     pub fn result(of: impl Into<String>, arguments: impl Into<Vec<Value>>) -> TestSource {
         let (of, arguments) = (of.into(), arguments.into());
         TestSource::Result { of, arguments }
     }
 
-    /// `effect(Service, request)`
+    /// Returns the source that a script writes as `effect(Service, request)`.
     pub fn effect(of: impl Into<String>, request: impl Into<Value>) -> TestSource {
         let (of, request) = (of.into(), request.into());
         TestSource::Effect { of, request }

@@ -1,8 +1,7 @@
-//! Stand-ins for the sources that a test sets: states of workers that do not run in it, and results of reactive
-//! functions.
+//! Stand-ins: stub instances that publish the values a test sets for other workers' states or for reactive functions.
 //!
-//! The shard treats stand-ins as ordinary instances, so versions, equal values and late readers behave as in a cluster.
-//! An overridden function stays overridden when it restarts.
+//! The shard treats stand-ins as ordinary instances, so subscriptions to them behave as in a cluster. A reactive
+//! function whose result was set remains a stand-in when it restarts.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use vm::{CallId, Data, Intent, Limits};
 use super::overrides::SourceOverrides;
 use crate::event::data;
 
-/// The program of stand-ins. A stand-in's snapshot is these bytes followed by its address.
+/// The bytes that identify the program of stub instances. A stub's snapshot is these bytes followed by its address.
 pub(super) const PROGRAM: &[u8] = b"stand-in of a test:";
 
 /// A reserved subscription number that notifies an instance that the test has overridden it.
@@ -34,7 +33,7 @@ pub(super) struct TestEngine {
 }
 
 impl Engine for TestEngine {
-    /// A test installs only two programs: its own, which is already decoded, and that of the stand-ins.
+    /// Returns the stub program if `bytes` is `PROGRAM`. Any other bytes are the already decoded program under test.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
         let script = (bytes != PROGRAM).then(|| script::decoded(Arc::clone(&self.program)));
         let overrides = self.overrides.clone();
@@ -123,7 +122,7 @@ impl Program for Tested {
     }
 }
 
-/// A run that a stand-in can replace.
+/// A run that executes its script until the test overrides its value, and then acts as a stub.
 struct TestedRun {
     kind: Kind,
     overrides: SourceOverrides,
@@ -135,7 +134,7 @@ enum Kind {
 }
 
 impl TestedRun {
-    /// Turns the run into a stand-in. A reactive function releases the subscriptions whose numbers are in `reads`.
+    /// Turns the run into a stub, and closes the subscriptions whose numbers are listed in `reads`.
     fn become_stand_in(&mut self, address: &Address, reads: &Data) -> TurnResult {
         let mut ran = TurnResult::waiting();
         if let Kind::Script(_) = self.kind {
@@ -150,8 +149,8 @@ impl TestedRun {
         ran
     }
 
-    /// Handles a message for a worker that does not run in the test: forwards calls to the test and replies to the
-    /// caller.
+    /// Handles an input of a stub instance: forwards a call to the test's mock services, and forwards the mock's reply
+    /// to the original caller.
     fn forward(&self, address: &Address, input: Input<'_>) -> TurnResult {
         let mut ran = TurnResult::waiting();
         let (to, body, intent) = match input {

@@ -1,4 +1,4 @@
-//! Tests script-specified step keys, by which services recognize a repeated request.
+//! Tests the `key` option of `send` and `call`: an idempotency key by which a service recognizes a repeated request.
 
 use vm::{Intent, StepKey};
 

@@ -15,7 +15,7 @@ impl TestWorker {
         bodies.map(Emitted::json).collect()
     }
 
-    /// Returns those messages with sender, recipient and time.
+    /// Like [`TestWorker::emitted_messages`], but includes the sender, recipient and time of each message.
     pub fn emitted(&self) -> &[Emitted] {
         &self.record.emitted
     }
@@ -72,12 +72,12 @@ impl TestWorker {
         }
     }
 
-    /// Returns the worker's status. During the backoff after a failure, it is waiting.
+    /// Returns the worker's status. A failed worker that will restart after a backoff counts as `Waiting`.
     pub fn status(&self) -> Status {
         self.summary().status
     }
 
-    /// Returns the argument of `complete`.
+    /// Returns the value that the script passed to `complete`, if any.
     pub fn result(&self) -> Option<Value> {
         let result = self.summary().result;
         (!matches!(result, Data::Undefined)).then(|| json::value_of(&result))

@@ -1,4 +1,4 @@
-//! Parses Markdown pages of language cases.
+//! Parses the Markdown pages in `tests/lang`, which contain the test cases of the script language.
 //!
 //! A case starts with a heading; a heading without a script is only a section. A fenced block starts with three
 //! backticks at the start of a line. Everything else is prose.
@@ -16,22 +16,19 @@ pub(crate) struct Block {
 }
 
 pub(crate) struct Document {
-    /// All fenced blocks in order.
     pub(crate) blocks: Vec<Block>,
-    /// All cases in order.
     pub(crate) cases: Vec<Case>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Case {
-    /// Its heading.
     pub(crate) title: String,
     pub(crate) script: Option<Block>,
     /// Additional files by path.
     pub(crate) files: BTreeMap<String, String>,
-    /// The rules of `docs/language.md` that it covers, from its line `Rules: L1.2, L3.4`.
+    /// The rules of `docs/language.md` that the case covers, from a line such as `Rules: L1.2, L3.4`.
     pub(crate) rules: Vec<String>,
-    /// The lines of the message file.
+    /// The content of the case's `messages` block: the input messages, one per line.
     pub(crate) messages: String,
     run: String,
     /// Expectation blocks with their indexes among the page's blocks.

@@ -11,7 +11,7 @@ use vm::{BuildLimits, Diagnostic, Limits, Program, Sources};
 
 use crate::cases::{Case, Document};
 
-/// More than any script needs.
+/// Maximum number of rounds of applying fixes. A script that needs more is assumed never to converge.
 const PASSES_MAX: usize = 40;
 
 type Texts = BTreeMap<String, String>;
@@ -41,7 +41,7 @@ fn fixed(entry: &str, files: &Texts) -> Texts {
     panic!("the fixes of {entry} do not converge:\n{}", files[entry]);
 }
 
-/// Returns the output of a run, or `None` if it cannot run or ends with a stack trace, whose positions fixes change.
+/// Runs a case and returns its output. Returns `None` if it cannot run or prints a stack trace, since fixes move lines.
 fn output(case: &Case, program: &Program) -> Option<String> {
     let mut options = RunOptions::default();
     for (flag, value) in case.flags() {

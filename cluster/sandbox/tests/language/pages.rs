@@ -77,7 +77,7 @@ fn every_language_case_passes() {
     );
 }
 
-/// The blocks of `docs/scripts.md` that start with `export` form a module. The other blocks replace its `…`.
+/// Compiles the examples in `docs/scripts.md`: the `export` blocks, with all other blocks inserted at the `…`.
 #[test]
 fn the_examples_of_the_commands_compile() {
     let page = std::fs::read_to_string(directory().join("../../docs/scripts.md")).unwrap();

@@ -37,7 +37,7 @@ fn defined(manual: &str) -> Vec<String> {
     rules
 }
 
-/// Parses the table of tests.
+/// Parses the table in `docs/language-tests.md` that maps rules to Rust tests.
 fn tests(manual: &str) -> Vec<RuleTest> {
     let rows = manual.lines().filter(|line| line.starts_with("| L"));
     rows.map(|row| {

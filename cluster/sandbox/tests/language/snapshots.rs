@@ -277,7 +277,7 @@ fn a_worker_does_not_grow_with_its_age() {
         assert_eq!(done.outcome, Outcome::Waiting);
         sizes.push(worker.encode(&program).len());
     }
-    // Only the step and timer numbers get longer over time.
+    // The encoded worker may grow only by the extra bytes of its larger step and timer numbers.
     let (young, old) = (sizes[9], sizes[999]);
     assert!(old <= young + 32, "{young} bytes, and {old} later");
 }
