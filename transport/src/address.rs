@@ -1,7 +1,7 @@
 //! Addresses of workers, instances and services within a namespace.
 //!
-//! Every `Address` is valid and within its limits, including after decoding. The home shard of a bare name decides
-//! whether it is a worker or a service.
+//! Every `Address` is valid and within its limits, including after decoding. An address without a key (a bare name) can
+//! mean a worker or a service; the shard that the name hashes to decides which.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -19,7 +19,7 @@ pub const DEFAULT_NAMESPACE: &str = "default";
 /// Names that would collide with internal subjects.
 const RESERVED_NAMESPACES: [&str; 3] = ["hello", "node", "shard"];
 
-/// An invalid address, namespace or cluster name. Its text can be stored in history, so it is replicated state.
+/// An invalid address, namespace or cluster name. The messages can be stored in history, so they must not change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// A required part is empty.
@@ -68,7 +68,7 @@ impl AddressError {
 }
 
 /// A namespace, which separates names, quotas and permissions within a cluster.
-// `None` is the default namespace. Nearly all addresses are in it, and all threads would contend on a shared `Arc`.
+// `None` is the default namespace. Nearly all addresses are in it, so a shared `Arc` would be contended by all threads.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Namespace(Option<Arc<str>>);
 
@@ -142,7 +142,7 @@ impl Address {
         })
     }
 
-    /// Creates the address of a bare name.
+    /// Creates an address that has only a worker or service name, and no instance key.
     pub fn bare(namespace: Namespace, name: impl AsRef<str>) -> Result<Self, AddressError> {
         Self::new(namespace, name, None::<&str>)
     }
@@ -292,7 +292,7 @@ impl fmt::Debug for Namespace {
 
 impl Serialize for Namespace {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
-        // Nearly every stored address is in the default namespace, which this encodes in one byte.
+        // Binary formats store the default namespace as an empty string, because nearly every address is in it.
         match (&self.0, out.is_human_readable()) {
             (None, false) => out.serialize_str(""),
             _ => out.serialize_str(self.as_str()),

@@ -1,8 +1,8 @@
-//! The `Bus` port: publish, request and subscribe.
+//! The `Bus` trait: publish, request and subscribe.
 //!
-//! One publisher's messages reach a subscription in order, a request ends within its deadline, and drops are counted;
-//! `conformance` checks this. Delivery is at most once. Channels between shards add numbering, acknowledgements and
-//! resends.
+//! One publisher's messages reach a subscription in order, a request ends within its deadline, and dropped messages are
+//! counted; the `conformance` suite checks this. Delivery is at most once. The `cluster` crate adds sequence numbers,
+//! acknowledgements and resends for messages between shards.
 
 use std::time::Duration;
 

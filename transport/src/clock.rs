@@ -1,8 +1,8 @@
 //! A hybrid logical clock, which never goes backwards and orders causes before their effects.
 //!
-//! `tick` and `merge` return a time later than their clock arguments. Callers supply the wall clock and reject peers
-//! that are too far ahead. Source: Kulkarni et al., "Logical Physical Clocks", 2014, with both parts packed into one
-//! number.
+//! `tick` and `merge` return a time later than every `HybridTime` passed to them. Callers supply the wall clock and
+//! must reject times from peers that are too far ahead. Source: Kulkarni et al., "Logical Physical Clocks", 2014; here,
+//! the physical and logical parts are packed into one number.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct HybridTime(u64);
 
-/// Bits of the counter.
 const COUNTER_BITS: u32 = 16;
 
 /// The largest number of milliseconds that fits: the year 10889.

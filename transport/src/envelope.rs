@@ -11,13 +11,13 @@ use crate::stamp::Stamp;
 /// A message in transit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// Its id, cause and time.
+    /// The message's id, the id of the message that caused it, and its send time.
     pub stamp: Stamp,
     /// The sender, or `None` if it came from a client.
     pub from: Option<Address>,
     /// The target: an instance, or a bare name.
     pub to: Address,
-    /// Hash of the program that the sender pinned for a run that this message starts.
+    /// If this message starts a run: the hash of the program that the sender requires the run to use, if any.
     pub program: Option<[u8; 32]>,
     /// The message body.
     pub body: Bytes,

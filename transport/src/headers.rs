@@ -1,7 +1,7 @@
-//! Headers of bus messages, and the encoding of a stamp as headers for external programs.
+//! Headers of bus messages, and the encoding of a [`Stamp`] (id, cause, time, trace) as headers for external programs.
 //!
-//! Headers are size-limited and cannot contain characters that would break a protocol line. A stamp round-trips except
-//! for the span under which its trace continues.
+//! Headers are size-limited and cannot contain characters that would break the NATS protocol. Encoding and decoding a
+//! stamp preserves everything but its span id; see [`Headers::of_stamp`].
 
 use std::borrow::Cow;
 
@@ -13,11 +13,11 @@ use crate::trace::{HopKind, TraceContext, TraceError};
 
 /// The message's own id.
 pub const MESSAGE_ID: &str = "Troupe-Message-Id";
-/// The id of its cause; absent on the first message of a story.
+/// The id of the message that caused this one; absent if there is none.
 pub const CAUSATION_ID: &str = "Troupe-Causation-Id";
-/// The id of the first message of its story.
+/// The id of the first message in the chain of causes that led to this one.
 pub const CORRELATION_ID: &str = "Troupe-Correlation-Id";
-/// Its hybrid logical clock time, `MILLISECONDS.COUNTER`.
+/// The message's send time on the hybrid logical clock, as `MILLISECONDS.COUNTER`.
 pub const TIMESTAMP: &str = "Troupe-Timestamp";
 /// W3C trace context.
 pub const TRACEPARENT: &str = "traceparent";
@@ -45,7 +45,7 @@ pub enum HeaderError {
         /// The header's name.
         name: String,
     },
-    /// A header of the stamp is missing.
+    /// A header that [`Headers::stamp`] requires is missing.
     #[error("missing header {name}")]
     Missing {
         /// The header's name.
@@ -154,8 +154,8 @@ impl Headers {
         "NATS/1.0\r\n\r\n".len() + lines
     }
 
-    /// Encodes a stamp as headers for external programs. `traceparent` names the message's `turn` span, the only one
-    /// that is certain to exist, so that their spans become its children.
+    /// Encodes a stamp as headers for external programs. `traceparent` refers to the message's `turn` span, the only
+    /// span that is certain to exist, so that the external program's spans have a parent.
     #[must_use]
     pub fn of_stamp(stamp: &Stamp) -> Self {
         let trace = stamp.trace.child(stamp.id, HopKind::Turn);

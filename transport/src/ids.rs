@@ -1,7 +1,7 @@
 //! Ids of clusters, nodes, shards, incarnations, runs and messages.
 //!
-//! Each id has exactly one string form, which parses back. JSON uses it for all ids but the decimal ones, which are
-//! numbers.
+//! Each id has exactly one string form, which parses back to the same id. In JSON, shard ids and incarnations are
+//! numbers, and all other ids are strings.
 
 use std::fmt;
 use std::str::FromStr;
@@ -117,28 +117,28 @@ macro_rules! number_id {
 }
 
 hex_id!(
-    /// A cluster. Generated when it is initialized; a restored cluster gets a new one.
+    /// The id of a cluster. Generated when the cluster is initialized; a restored cluster gets a new one.
     ClusterId, 16, "a cluster id"
 );
 hex_id!(
-    /// One run of an instance, from its start to its end.
+    /// The id of a run: one execution of an instance, from its start to its end.
     RunId, 16, "a run id"
 );
 hex_id!(
-    /// A message. The first six bytes are its story's tag, so a prefix scan finds the whole story; see
-    /// `docs/decisions/0001-message-ids.md`.
+    /// The id of a message. All messages of a story (a first message and everything it causes) share the first six
+    /// bytes, so a prefix scan finds them; see `docs/decisions/0001-message-ids.md`.
     MessageId, 16, "a message id"
 );
 number_id!(
-    /// A shard; 0 is the first. The system group has no shard id.
+    /// The number of a shard, starting at 0. The system raft group is not a shard and has no such id.
     ShardId, "a shard id"
 );
 number_id!(
-    /// The incarnation of a shard or node. Incremented by a restore, split, forced recovery or restart.
+    /// The generation number of a shard or node. Incremented by a restore, split, forced recovery or restart.
     Incarnation, "an incarnation"
 );
 
-/// A node. Generated once and stored in its data directory. Formatted as 16 hexadecimal digits.
+/// The id of a node. Generated once and stored in its data directory. Formatted as 16 hexadecimal digits.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 

@@ -1,8 +1,8 @@
-//! Message types shared by all nodes (ids, causal stamps, envelopes, codec and subjects), and the `Bus` port that
-//! adapters implement.
+//! Message types shared by all nodes (ids, causal stamps, envelopes, codec and subjects), and the `Bus` trait that the
+//! transports implement.
 //!
 //! This crate is pure: it uses no clock, randomness, threads or files. Every decoder is bounded and never panics.
-//! Reliable delivery is implemented by the channels in `cluster`.
+//! Reliable delivery between shards is implemented in the `cluster` crate.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

@@ -20,7 +20,7 @@ pub const SUBJECT_BYTES_MAX: usize = 3_072;
 /// Longest value of `tracestate`, in bytes. W3C recommends propagating at least 512.
 pub const TRACE_STATE_BYTES_MAX: usize = 512;
 
-/// Maximum number of headers per bus message. A stamp uses up to six.
+/// Maximum number of headers per bus message. The message's ids, time and trace context use up to six.
 pub const HEADERS_MAX: usize = 32;
 
 /// Longest value of one header, in bytes.

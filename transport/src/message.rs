@@ -12,14 +12,14 @@ pub struct BusMessage {
     pub subject: Subject,
     /// The subject for replies, if the sender expects any.
     pub reply: Option<Subject>,
-    /// Its headers.
+    /// The message headers.
     pub headers: Headers,
-    /// Its body.
+    /// The message body.
     pub payload: Bytes,
 }
 
 impl BusMessage {
-    /// Creates the notice sent to `reply` if a message with that reply subject has no subscriber.
+    /// Creates the notice that a bus sends to a request's `reply` subject if the request found no subscriber.
     #[must_use]
     pub fn no_responders(reply: Subject) -> Self {
         let mut headers = Headers::new();

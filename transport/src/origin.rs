@@ -1,16 +1,16 @@
-//! Derives message and run ids deterministically from their origin.
+//! Derives message and run ids deterministically from their origin, so that all replicas and resends agree on them.
 //!
-//! The same origin gives the same id on every replica and on every resend. Different origins give different ids, up to
-//! collisions in 80 bits of hash, or of time and hash. All messages of a story share its tag. Ids increase with the
-//! stories of a gateway or shard, and roughly with time within a story. Callers must never reuse an origin. See
-//! `docs/decisions/0001-message-ids.md` for the layout.
+//! Callers must never reuse an origin. Different origins give different ids, barring a collision in the last 80 bits.
+//! All messages of a story (a first message and everything it causes) share an id prefix, the story's tag. The ids from
+//! one gateway or shard sort by story, and roughly by time within a story. See `docs/decisions/0001-message-ids.md` for
+//! the layout.
 
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::clock::HybridTime;
 use crate::ids::{ClusterId, Incarnation, MessageId, NodeId, RunId, ShardId};
 
-/// Length of the id prefix that all messages of a story share.
+/// Length of the story tag: the id prefix shared by a first message and all messages that it causes.
 pub const STORY_TAG_BYTES: usize = 6;
 
 /// The first byte of each hashed layout identifies the kind of origin. Never reuse a value.
@@ -21,14 +21,14 @@ const KIND_FIRST: u8 = 4;
 const KIND_GATEWAY_INCARNATION: u8 = 5;
 const KIND_SHARD_INCARNATION: u8 = 6;
 
-/// Tag bytes that identify the incarnation of the gateway or shard that started the story. The remaining bytes count
-/// its stories.
+/// Number of leading bytes of a story tag that identify the incarnation of the gateway or shard that started the story.
+/// The remaining bytes of the tag are the story's sequence number there.
 const INCARNATION_BYTES: usize = 2;
 
-/// Bytes after the tag that hold the low bits of a derived message's time, to order messages within a story.
+/// Number of id bytes after the story tag that hold the low bits of the send time, to order messages within a story.
 const TIME_BYTES: usize = 5;
 
-/// The origin of a message that entered through a node's gateway and starts a story.
+/// The origin of a message that a client sent through a gateway. Such a message starts a new story (causal chain).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GatewayOrigin {
     /// The cluster.
@@ -46,7 +46,7 @@ pub struct GatewayOrigin {
 pub struct RunOrigin {
     /// The cluster of the run.
     pub cluster: ClusterId,
-    /// The shard that owns it.
+    /// The shard that owns the run.
     pub shard: ShardId,
     /// The shard's incarnation.
     pub incarnation: Incarnation,
@@ -68,11 +68,11 @@ pub struct Origin {
     pub incarnation: Incarnation,
     /// The number of the sender's run, as in [`RunOrigin`].
     pub run_number: u64,
-    /// As in [`RunOrigin`].
+    /// Distinguishes runs with the same `run_number`; 0 if the number is unique.
     pub run_ordinal: u32,
-    /// The sender's step, from 0.
+    /// The number of the history step in which the sender sent the message, from 0.
     pub step: u64,
-    /// The number of the message within that step.
+    /// The position of the message among those sent in `step`.
     pub ordinal: u32,
 }
 
@@ -107,7 +107,7 @@ impl Origin {
 }
 
 impl MessageId {
-    /// Returns the id of the first message of a story that enters through a gateway.
+    /// Returns the id of a message that enters through a gateway and starts a new story (causal chain).
     #[must_use]
     pub fn root(origin: &GatewayOrigin) -> Self {
         let mut incarnation = Layout::<29>::new(KIND_GATEWAY_INCARNATION);
@@ -122,7 +122,7 @@ impl MessageId {
         Self::first(incarnation.hash(), origin.sequence, layout.hash())
     }
 
-    /// Returns the id of the first message of a story that a shard starts itself, outside any run.
+    /// Returns the id of a message that a shard sends on its own, outside any run. It starts a new story.
     #[must_use]
     pub fn own(origin: &Origin) -> Self {
         let mut incarnation = Layout::<25>::new(KIND_SHARD_INCARNATION);
@@ -138,7 +138,7 @@ impl MessageId {
         Self(id)
     }
 
-    /// Returns the id of a message that a run sends at `time`, in the story of `root`.
+    /// Returns the id of a message that a run sends at `time`. `root` is the first message in its chain of causes.
     #[must_use]
     pub fn derived(root: MessageId, origin: &Origin, time: HybridTime) -> Self {
         let mut id = origin.hash();
@@ -148,8 +148,8 @@ impl MessageId {
         Self(id)
     }
 
-    /// Returns the id of the initial message of a run, in the story of its start. It depends only on the start's id, so
-    /// that a gateway can wait for it.
+    /// Returns the id of the initial message of the run that the request `start` starts. The id depends only on
+    /// `start`, so a gateway can compute it in advance and wait for that message.
     #[must_use]
     pub fn first_of(start: MessageId) -> Self {
         let mut layout = Layout::<17>::new(KIND_FIRST);
@@ -159,7 +159,7 @@ impl MessageId {
         Self(id)
     }
 
-    /// Returns the id prefix that all messages of this story share.
+    /// Returns the id prefix that this message shares with all others that stem from the same first message.
     #[must_use]
     pub fn story_tag(&self) -> [u8; STORY_TAG_BYTES] {
         let mut tag = [0; STORY_TAG_BYTES];

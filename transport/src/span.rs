@@ -1,7 +1,6 @@
-//! Finished spans of message hops, and the port that receives them.
+//! Tracing spans for the stages (hops) that a message passes through, and the trait that receives finished spans.
 //!
-//! Span ids are derived from message ids, so a hop has the same span on every node. The sink handles batching and
-//! export.
+//! Span ids are derived from message ids, so every node computes the same id for a hop. The sink batches and exports.
 
 use crate::stamp::Stamp;
 use crate::trace::{HopKind, TraceContext};
@@ -15,12 +14,12 @@ pub enum Attribute {
     Integer(i64),
 }
 
-/// A completed hop of one message.
+/// A finished tracing span for one stage (hop) of a message, such as its commit or the turn that processed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Span {
     /// The kind of hop, which determines the span's name.
     pub hop: HopKind,
-    /// Its trace and its own span id.
+    /// The trace id and this span's own id.
     pub context: TraceContext,
     /// The parent span, or `None` for the root of a trace.
     pub parent: Option<[u8; 8]>,

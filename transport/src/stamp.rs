@@ -8,18 +8,18 @@ use crate::clock::HybridTime;
 use crate::ids::MessageId;
 use crate::trace::{HopKind, TraceContext};
 
-/// Identifies a message, its cause and its story.
+/// A message's id, send time and trace context, with the ids of the messages that caused it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stamp {
     /// The message's own id.
     pub id: MessageId,
-    /// The message whose turn sent this one, or `None` for the first of a story.
+    /// The message during whose processing this one was sent, or `None` if this message starts a chain of causes.
     pub cause: Option<MessageId>,
-    /// The first message of the story, which may be this one.
+    /// The first message in the chain of causes (the story), which may be this one.
     pub root: MessageId,
-    /// When it was sent.
+    /// The time at which the message was sent.
     pub time: HybridTime,
-    /// The trace and span under which the receiver continues.
+    /// The trace, and the span that becomes the parent of the receiver's spans.
     pub trace: TraceContext,
 }
 
@@ -30,7 +30,7 @@ impl Stamp {
         self.trace.trace_id != TraceContext::trace_of(self.root)
     }
 
-    /// Creates the stamp of a story's first message. `trace` is the caller's trace context, if any.
+    /// Creates the stamp of a message that no other message caused. `trace` is the caller's trace context, if any.
     #[must_use]
     pub fn root(id: MessageId, time: HybridTime, trace: Option<&TraceContext>) -> Self {
         let trace = match trace {

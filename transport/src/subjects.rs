@@ -1,4 +1,4 @@
-//! Builds and parses all subjects of a cluster.
+//! Builds and parses all bus subjects of a cluster. In the forms below, `C` is the cluster's name and `NS` a namespace.
 //!
 //! Every subject parses back to its target, and no two targets share a subject.
 
@@ -83,7 +83,7 @@ pub enum Family {
     Service,
     /// Messages for workers.
     Worker,
-    /// Outputs of root instances.
+    /// Messages that top-level instances (those without a parent) send to their outbox.
     Outbox,
 }
 
@@ -111,14 +111,14 @@ pub enum Route {
         /// The kind of request.
         kind: String,
     },
-    /// Raft between nodes.
+    /// Raft messages for one node.
     Raft {
         /// The receiving node.
         node: NodeId,
         /// The kind of traffic.
         channel: RaftChannel,
     },
-    /// The leader of a shard.
+    /// Requests for the leader of a shard.
     Shard(ShardId),
     /// Responses to a shard's request to a service.
     Answer {
@@ -131,7 +131,7 @@ pub enum Route {
     Service(Address),
     /// Messages for a worker or an instance.
     Worker(Address),
-    /// Outputs of a root instance.
+    /// Messages that a top-level instance sends to its outbox.
     Outbox(Address),
     /// Stream messages delivered to a worker.
     Stream(Address),
@@ -140,7 +140,7 @@ pub enum Route {
 /// Builds and parses the subjects of one cluster.
 #[derive(Debug, Clone)]
 pub struct Subjects {
-    /// `troupe.C.`
+    /// The prefix of all subjects: `troupe.CLUSTER.`.
     prefix: String,
 }
 
@@ -177,7 +177,7 @@ impl Subjects {
         self.pattern(&format!("node.{node}.>"))
     }
 
-    /// `troupe.C.node.N.raft.CHANNEL`: raft to one node.
+    /// `troupe.C.node.N.raft.CHANNEL`: raft messages of one kind for node `N`.
     #[must_use]
     pub fn raft(&self, node: NodeId, channel: RaftChannel) -> Subject {
         self.build(&format!("node.{node}.raft.{}", channel.token()))
@@ -217,7 +217,7 @@ impl Subjects {
         self.addressed("worker", address)
     }
 
-    /// `troupe.C.NS.outbox.NAME` or `….NAME.KEY`: outputs of a root instance.
+    /// `troupe.C.NS.outbox.NAME` or `….NAME.KEY`: messages that a top-level instance sends to its outbox.
     #[must_use]
     pub fn outbox(&self, address: &Address) -> Subject {
         self.addressed("outbox", address)
@@ -235,7 +235,7 @@ impl Subjects {
         self.pattern("*.worker.>")
     }
 
-    /// `troupe.C.NS.outbox.>`: all outputs of a namespace.
+    /// `troupe.C.NS.outbox.>`: the outbox messages of all top-level instances in a namespace.
     #[must_use]
     pub fn all_outboxes(&self, namespace: &Namespace) -> Pattern {
         self.pattern(&format!("{}.outbox.>", token::encode(namespace.as_str())))
@@ -260,7 +260,7 @@ impl Subjects {
         self.pattern("answer.>")
     }
 
-    /// Returns the patterns of a family, optionally restricted to one namespace and to one name with its keys.
+    /// Returns the patterns that match all service, worker or outbox subjects, optionally of one namespace or name.
     #[must_use]
     pub fn family(
         &self,

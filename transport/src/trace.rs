@@ -43,12 +43,12 @@ pub enum TraceError {
 #[derive(Clone, PartialEq, Eq)]
 pub struct TraceState(Arc<str>);
 
-/// Trace, current span, flags, and the opaque state.
+/// A W3C trace context: the contents of the `traceparent` and `tracestate` headers.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TraceContext {
-    /// The trace; not all zero.
+    /// The trace id; never all zeros.
     pub trace_id: [u8; 16],
-    /// The parent of the receiver's spans; not all zero.
+    /// The id of the span that becomes the parent of the receiver's spans; never all zeros.
     pub span_id: [u8; 8],
     /// W3C flags; bit 0: sampled.
     pub flags: u8,
@@ -56,13 +56,13 @@ pub struct TraceContext {
     pub state: Option<TraceState>,
 }
 
-/// The hop of a message that a span represents. The numbers are hashed into span ids, so only append.
+/// The stage (hop) of a message that a span represents. The numbers are hashed into span ids and must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum HopKind {
     /// The message entered a gateway.
     Gateway = 1,
-    /// From log append to commit.
+    /// The message was replicated: from its append to the raft log until its commit.
     Commit = 2,
     /// The turn that processed the message.
     Turn = 3,
@@ -107,8 +107,8 @@ impl HopKind {
 }
 
 impl TraceContext {
-    /// Creates a sampled context for a story that came without one. The trace id is the root message's id, so either
-    /// can be used to find the other.
+    /// Creates a sampled context for a message that entered the cluster without one. The trace id equals the message's
+    /// id, so either can be used to find the other.
     #[must_use]
     pub fn root(id: MessageId) -> Self {
         let span_id = span_id(id, HopKind::Gateway);
@@ -120,7 +120,7 @@ impl TraceContext {
         }
     }
 
-    /// Returns the trace id of a story that came without a trace context.
+    /// Returns the trace id for a message that entered the cluster without a trace context.
     pub(crate) fn trace_of(root: MessageId) -> [u8; 16] {
         match root.0 == [0; 16] {
             true => NON_ZERO_TRACE,
@@ -128,7 +128,7 @@ impl TraceContext {
         }
     }
 
-    /// Returns the same trace at the span of `hop` of message `id`.
+    /// Returns a copy of this context whose span id is the one derived from message `id` and the stage `hop`.
     #[must_use]
     pub fn child(&self, id: MessageId, hop: HopKind) -> Self {
         Self {
@@ -175,9 +175,9 @@ pub fn span_id(id: MessageId, hop: HopKind) -> [u8; 8] {
     xxh3_64(&layout).max(1).to_be_bytes()
 }
 
-/// Returns the span id for one leg of a message between shards. A message to a bare name has several legs, because it
-/// passes through the name's home shard. A leg is identified by its source shard and channel sequence number, which
-/// stay the same on every resend.
+/// Returns the span id for one transfer (leg) of a message between shards. A message addressed to a worker name has
+/// several legs, because it first goes to the shard that routes that name. A leg is identified by its source shard and
+/// its sequence number on that shard's channel, both of which stay the same on every resend.
 #[must_use]
 pub fn leg_span_id(id: MessageId, hop: HopKind, source: ShardId, number: u64) -> [u8; 8] {
     let mut layout = [0u8; 29];

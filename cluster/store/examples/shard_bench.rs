@@ -1,6 +1,6 @@
-//! Benchmarks one shard of script workers on the disk store: the cost per message as workers, history and mailboxes
-//! grow, and state hashing, memory, file size and time to open. Excludes the raft log, replication and HTTP, which
-//! `troupe bench` covers.
+//! Benchmarks one shard on the disk store as the numbers of workers, history steps and queued messages grow. Reports
+//! the cost per message, state hash time, memory, file size and time to open. Excludes the raft log, replication and
+//! HTTP, which `troupe bench` covers.
 //!
 //! `cargo run --release -p troupe-cluster-store --example shard_bench -- [DIRECTORY] [WORKERS…]`
 
@@ -26,11 +26,11 @@ export const Counter = act(self => withState(() => 0, count => whileLoop(() =>
   waitFor(m => true, m => modifyState(count, computeState([m], m => n => n + m))))), { daemon: true, key: m => 'a' });
 export const Busy = act(self => whileLoop(() => delay(1000000000)), { daemon: true, key: m => 'a' });
 ";
-/// Messages per entry.
+/// Number of messages in each log entry.
 const BATCH: u64 = 64;
-/// Messages to existing workers, for each worker count.
+/// Number of messages sent to already existing workers, at each worker count.
 const REPEAT_MESSAGES: u64 = 50_000;
-/// Cache for decoded workers: one of 16 shards' share of a node's 256 MiB.
+/// Size of the cache of decoded workers: a node's 256 MiB divided among 16 shards.
 const WORKER_BYTES: usize = 16 << 20;
 
 struct Bench {
@@ -57,7 +57,6 @@ fn main() -> anyhow::Result<()> {
     waiting(&directory.path().join("waiting"))
 }
 
-/// Measures a growing number of workers.
 fn workers(directory: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     println!(
         "workers  new us  again us  hash us  memory MiB  decoded MiB  files MiB  opens ms  memory then"
@@ -88,7 +87,6 @@ fn workers(directory: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures a growing number of messages to one worker.
 fn messages(directory: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     println!("messages to one  us each  kept steps  memory MiB  files MiB");
     let mut bench = Bench::open(directory)?;
@@ -111,7 +109,7 @@ fn messages(directory: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures a growing mailbox, up to the gateway's limit.
+/// Measures the cost per message as one mailbox fills up to the size at which a gateway rejects messages.
 fn waiting(directory: &Path) -> anyhow::Result<()> {
     println!("   queued messages  us each  memory MiB");
     let mut bench = Bench::open(directory)?;
@@ -245,7 +243,7 @@ impl Bench {
         })
     }
 
-    /// Applies one entry as one unit.
+    /// Applies `commands` as one log entry and commits the changes to the store.
     fn apply(&mut self, commands: Vec<Command>) -> anyhow::Result<Vec<Outcome>> {
         self.index += 1;
         let index = self.index;
@@ -253,7 +251,7 @@ impl Bench {
             time_ms: index,
             entropy: [3; 16],
         };
-        // The proposer is responsible for limiting unflushed data.
+        // The store does not limit unflushed data, so apply backpressure here, as a node does.
         while self.stores.unflushed_bytes() > 64 << 20 {
             std::thread::sleep(Duration::from_millis(1));
         }

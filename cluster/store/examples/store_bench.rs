@@ -86,7 +86,6 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures an idle node.
 fn idle(directory: &Path) -> anyhow::Result<()> {
     let before = resident_kib();
     let started = Instant::now();
@@ -161,7 +160,7 @@ fn killed(directory: &Path, mebibytes: u64) -> anyhow::Result<()> {
     open(directory, "after a kill")
 }
 
-/// Each message rewrites the state of one worker and appends to history. Like a node, waits if the disk falls behind.
+/// Child process: simulates `mebibytes` of messages, each a state write and a history append, then waits to be killed.
 fn messages_until_killed(directory: &Path, mebibytes: u64) -> anyhow::Result<()> {
     const WORKERS: u64 = 10_000;
     const UNFLUSHED_BYTES_MAX: u64 = 16 << 20;

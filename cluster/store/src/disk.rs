@@ -1,8 +1,8 @@
-//! The on-disk state stores of a node: one fjall database with one keyspace per group.
+//! The on-disk state stores of a node: one fjall (LSM tree) database with one keyspace per raft group.
 //!
-//! Commits go to memory and never wait. One writer thread makes them durable in order, writing a group's units and
-//! their last index as one table, without a journal. After a restart the store holds a prefix of the units, and raft
-//! replays the rest from its log.
+//! Each commit stores a unit: an atomic batch of changes with its raft log index. Commits go to memory and never wait.
+//! One writer thread persists a group's pending units and their last index as one table file, without a journal. After
+//! a restart the store holds the state as of some earlier commit, and raft replays the rest from its log.
 
 mod checksums;
 mod damage;
@@ -47,13 +47,13 @@ pub struct DiskStores {
 /// Write counters since the stores were opened, and current sizes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskStats {
-    /// Tables written. Each holds the pending units of one group.
+    /// Table files written. Each holds the commits that one raft group had accumulated in memory.
     pub writes: u64,
     /// Keys put or deleted in those tables.
     pub changes: u64,
     /// Bytes of keys and values in those tables.
     pub bytes: u64,
-    /// Times that a round skipped a group because it had too many unmerged tables.
+    /// Times that the writer postponed a raft group because it had too many table files awaiting compaction.
     pub postponed: u64,
     /// Bytes that are committed but not durable.
     pub unflushed_bytes: u64,
@@ -61,11 +61,11 @@ pub struct DiskStats {
     pub disk_bytes: u64,
 }
 
-/// An engine with its threads.
+/// The storage engine and the handles of its writer and scrubber threads.
 struct Running {
     engine: Arc<Engine>,
     writer: Mutex<Option<JoinHandle<()>>>,
-    /// The scrubber stops when the sender is dropped.
+    /// The thread that verifies file checksums, and a sender that stops the thread when dropped.
     scrubber: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
@@ -114,12 +114,12 @@ impl DiskStores {
         })
     }
 
-    /// Like [`DiskStores::open`], but renames a damaged directory to `NAME.damaged`, replacing an earlier one, and
-    /// starts empty. For nodes whose state other nodes can send again.
+    /// Like [`DiskStores::open`], but if the directory is damaged, renames it to `NAME.damaged` (replacing any earlier
+    /// copy) and starts empty. Use this only if the node can recover its state from other nodes.
     ///
     /// # Errors
     ///
-    /// Those of `open`, and `Io` if the damaged directory cannot be renamed.
+    /// The errors of `open`, and `Io` if the damaged directory cannot be renamed.
     pub fn open_or_replace(directory: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let reason = match std::fs::read_to_string(directory.join(DAMAGE_MARKER)) {
             Ok(reason) => reason.into(),
@@ -289,7 +289,7 @@ impl Drop for Running {
     }
 }
 
-/// Removes keyspaces that no record names. A crash can leave them behind while a group is created, replaced or removed.
+/// Removes keyspaces that no group uses. A crash can leave them behind while a group is created, replaced or removed.
 fn sweep(engine: &Engine) -> Result<(), StoreError> {
     let named: BTreeSet<String> = all_records(engine)?
         .into_iter()
@@ -333,7 +333,7 @@ fn record_of(engine: &Engine, group: GroupId) -> Result<Option<Record>, StoreErr
     bytes.map(|bytes| Record::decode(group, &bytes)).transpose()
 }
 
-/// Removes the keyspace that a record named, if it still exists.
+/// Removes the group's keyspace with the generation in `record`, if it still exists.
 fn discard(engine: &Engine, group: GroupId, record: Record) -> Result<(), StoreError> {
     let name = keyspace_name(group, record.generation);
     if engine.database.keyspace_exists(&name) {
@@ -350,7 +350,7 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
     })
 }
 
-/// Opens the keyspace that a record names.
+/// Opens the group's keyspace with the generation in `record`. Marks the group as damaged if the keyspace is missing.
 fn existing(engine: &Engine, group: GroupId, record: Record) -> Result<Keyspace, StoreError> {
     let name = keyspace_name(group, record.generation);
     if !engine.database.keyspace_exists(&name) {

@@ -1,6 +1,6 @@
-//! Implementations of the `StateStore` port: on disk with fjall, and in memory (re-exported from `cluster`).
+//! Implementations of the `StateStore` trait: on disk with fjall, and in memory (re-exported from `cluster`).
 //!
-//! Both pass the port's conformance suite. This crate does not depend on raft.
+//! Both pass the conformance suite in `cluster::store::conformance`. This crate does not depend on raft.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

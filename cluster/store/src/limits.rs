@@ -1,12 +1,11 @@
-//! Settings and limits of the disk stores, with their defaults and reasons. The port defines the limits of keys and
-//! values.
+//! Settings and limits of the disk stores. The size limits of keys and values are in `cluster::store`.
 
 use std::time::Duration;
 
 const MIB: u64 = 1024 * 1024;
 
-/// Threads that merge tables. Fixed at 1: with several, fjall's first thread spins while another merges, and a merge
-/// request that arrives during a merge is lost, so a postponed group would wait forever.
+/// Number of compaction threads. Must be 1: with more, fjall's first thread spins while another compacts, and a
+/// compaction request that arrives meanwhile is lost, so a group whose writes were postponed would wait forever.
 pub(crate) const MERGING_THREADS: usize = 1;
 
 /// Maximum read rate of the scrubber. 32 MiB/s is a small share of a disk's bandwidth and verifies 100 GiB within an
@@ -19,29 +18,29 @@ pub struct DiskSettings {
     /// Size of the node's block cache in bytes. Default 8 MiB: active workers are already in memory, and an idle node
     /// must stay small.
     pub cache_bytes: u64,
-    /// Maximum time until a unit is durable. Default 5 s: a quiet group has little to replay, each table costs about
-    /// seven flushes, and a value that is overwritten repeatedly is written once.
+    /// Maximum time until a commit is written to disk. The default of 5 s leaves little to replay after a crash, yet
+    /// batches writes: each table file costs about seven fsyncs, and a repeatedly overwritten value is written once.
     pub flush_interval: Duration,
-    /// Pending bytes of all groups, including overwritten values, at which the largest groups are written. Default 8
-    /// MiB: about 24,000 messages, which a restart replays in half a second. A ring benchmark on one node made 29,000
-    /// hops per second with 4 MiB and 37,000 with 8 MiB.
+    /// Unflushed bytes of all groups, including overwritten values, at which the largest groups are written. Default 8
+    /// MiB: about 24,000 messages, which a restart replays in half a second. On one node, workers that pass messages
+    /// around a ring reached 29,000 messages per second with 4 MiB and 37,000 with 8 MiB.
     pub flush_bytes: u64,
-    /// Number of unmerged tables of a group that triggers a merge. Default 12: tables are small if many groups are
-    /// busy, and each merge rewrites the tables that it overlaps.
+    /// Number of new (level 0) tables of a group that triggers a compaction. Default 12: new tables are small if many
+    /// groups are busy, and compacting them in batches rewrites the older tables less often.
     pub merged_tables: u8,
-    /// Size of merged tables in bytes. Default 8 MiB: merges take whole tables and the first level holds
-    /// `merged_tables` of them, so this bounds how much a merge of new tables rewrites.
+    /// Target size of compacted tables in bytes. Default 8 MiB. Level 1 holds `merged_tables` tables of this size, so
+    /// this bounds how much data one compaction of new tables rewrites.
     pub table_bytes: u64,
-    /// Number of unmerged tables at which writes of a group are postponed. Default 32: a read checks each of them.
+    /// Number of level 0 tables at which a group's writes wait for compaction. Default 32, as reads check every one.
     pub unmerged_tables_max: usize,
-    /// Maximum number of cached open table files. Default 256: the log and connections need the rest of the usual 1,024
-    /// descriptors.
+    /// Maximum number of cached open table files. Default 256: the raft log and network connections need the rest of
+    /// the usual 1,024 file descriptors.
     pub open_files: usize,
-    /// Delay before a postponed group is retried.
+    /// Delay before the writer retries a group that it postponed because of `unmerged_tables_max`.
     pub retry_interval: Duration,
-    /// How often the scrubber looks for groups that are due. Default 3 s, by which time a node has started.
+    /// How often the scrubber looks for groups whose checksums are due. Default 3 s, so that it runs after startup.
     pub scrub_delay: Duration,
-    /// Time between two checks of a group's files. Default 6 h.
+    /// Time between two verifications of the checksums of a group's files. Default 6 h.
     pub scrub_interval: Duration,
 }
 

@@ -15,9 +15,9 @@ use cluster::store::{GroupId, StateStore, StoreProvider};
 use cluster_store::{DiskSettings, DiskStores};
 use tempfile::TempDir;
 
-/// The child's directory. Without this variable the child tests do nothing.
+/// The environment variable with the child process's directory. If it is unset, the `child_*` tests do nothing.
 const DIRECTORY: &str = "STORE_CRASH_FOLDER";
-/// The seed for the child.
+/// The environment variable with the child process's random seed.
 const SEED: &str = "STORE_CRASH_SEED";
 const GROUPS: u32 = 3;
 
@@ -25,7 +25,7 @@ fn open(directory: &Path) -> DiskStores {
     DiskStores::open(directory, DiskSettings::tiny()).unwrap()
 }
 
-/// Unit `index` sets one of 64 keys and a counter. Every seventh also deletes a key.
+/// Makes the commit with this index: sets one of 64 keys and a counter. Every seventh commit also deletes a key.
 fn write_unit(store: &mut dyn StateStore, index: u64) {
     let value = Bytes::from(vec![(index % 251) as u8; (index % 300) as usize]);
     store.put(&key_of(index), value);
@@ -40,7 +40,7 @@ fn key_of(index: u64) -> Vec<u8> {
     format!("key {:02}", index * 31 % 64).into_bytes()
 }
 
-/// Checks that a group holds exactly the result of its units up to its index, and returns the index.
+/// Checks that a group holds exactly the result of all commits up to its stored log index, and returns that index.
 fn check_group(stores: &DiskStores, group: GroupId) -> u64 {
     let store = stores.open(group).unwrap();
     let index = store.committed();
@@ -55,8 +55,7 @@ fn check_group(stores: &DiskStores, group: GroupId) -> u64 {
     index
 }
 
-/// Child process: continues writing each group, records flushed indexes in files, and aborts after a random number of
-/// units.
+/// Child process: writes to random groups, saves flushed indexes in files, and aborts after a random number of commits.
 #[test]
 fn child_writes_until_it_aborts() {
     let Some(directory) = std::env::var_os(DIRECTORY) else {
@@ -184,8 +183,8 @@ fn child_writes_until_it_is_killed() {
     }
 }
 
-/// Removes and counts the tables that no table list names, as each start does. Without merges, these are tables that a
-/// kill left unfinished.
+/// Opens the database, which deletes the table files that it has not registered, and returns their number. Since this
+/// test never compacts, these are the tables that a kill left unfinished.
 fn remove_unfinished_tables(state: &Path) -> usize {
     let tables = || -> BTreeSet<PathBuf> {
         let keyspaces = std::fs::read_dir(state.join("keyspaces")).unwrap();
@@ -281,7 +280,7 @@ fn a_torn_journal_keeps_the_earlier_groups() {
     assert_eq!(Vec::from_iter(seen), [(false, 0), (true, 1)]);
 }
 
-/// Simulates a power loss that truncates a new table and the list that would name it.
+/// Simulates a power loss that truncates a new table file and the new version of fjall's list of tables.
 #[test]
 fn an_unlisted_torn_table_is_ignored() {
     let directory = TempDir::new().unwrap();

@@ -61,7 +61,7 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream, permit: tokio::sync::Own
     let (connection, queue) = Connection::new();
     lane.accepted().insert(number, Arc::clone(&connection));
     let take = |frame| handle_frame(lane, &connection, number, frame);
-    // The peer that opened the connection reconnects.
+    // Ignore errors: reconnecting is up to the peer that opened the connection.
     let _ = connection.run(halves, queue, take).await;
     lane.accepted().remove(&number);
 }

@@ -35,7 +35,6 @@ impl AddressBook {
         lock(&self.endpoints).get(&node).cloned()
     }
 
-    /// Returns the nodes with a known endpoint.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         lock(&self.endpoints).keys().copied().collect()
     }

@@ -18,13 +18,12 @@ use crate::handshake::Token;
 use crate::limits::ANNOUNCE_EVERY;
 use crate::shared::Shared;
 
-/// Maximum size of an announcement.
 const ANNOUNCEMENT_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Announcement {
     nodes: Vec<NodeId>,
-    /// Its listening address.
+    /// The address at which the announcing node accepts direct connections.
     address: String,
     /// The token that a connecting peer must present.
     token: Token,

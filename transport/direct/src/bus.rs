@@ -1,8 +1,7 @@
-//! The `Bus` implementation: requests for one node use a direct connection, and everything else uses the underlying
-//! bus.
+//! The `Bus` implementation that sends requests addressed to a node over a direct TCP connection, and everything else
+//! over the underlying bus.
 //!
-//! A request that was passed to a connection is never retried on the underlying bus, because it may have been
-//! processed.
+//! A request passed to a connection is never retried on the underlying bus, because it may have been processed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +19,7 @@ use crate::frame::{Content, Frame};
 use crate::lane::Lane;
 use crate::shared::Shared;
 
-/// The bus for one lane of a node. Uses direct connections if possible.
+/// A bus for one kind of traffic (see [`LaneKind`](crate::LaneKind)) that uses direct connections where possible.
 pub struct DirectBus {
     shared: Arc<Shared>,
     lane: Arc<Lane>,
@@ -91,7 +90,7 @@ impl DirectBus {
             .publish(subject.clone(), headers, payload)
             .await;
         if published == Err(BusError::Disconnected) && subject == self.shared.subjects.hello() {
-            // Connected nodes keep exchanging hellos while the underlying bus is down.
+            // The underlying bus is down, so send the discovery message (`hello`) over the direct connections.
             let open = self.lane.open();
             for connection in &open {
                 let _ = connection.send(Frame::Message(content.clone())).await;

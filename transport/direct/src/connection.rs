@@ -114,8 +114,8 @@ impl Connection {
         }
     }
 
-    /// Called after a timeout. Closes the connection if no frame at all has arrived for too long since the request was
-    /// sent.
+    /// Closes the connection if nothing has arrived for `UNRESPONSIVE_TIMEOUT`, counting from `sent_ms` at the
+    /// earliest.
     fn close_if_unresponsive(&self, sent_ms: u64) {
         let received_ms = self.received_ms.load(Ordering::Relaxed).max(sent_ms);
         if self.elapsed_ms().saturating_sub(received_ms) >= UNRESPONSIVE_TIMEOUT.as_millis() as u64
@@ -152,8 +152,7 @@ impl Connection {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Transfers frames until the connection closes. Passes frames other than replies to `on_frame`, in order of
-    /// arrival.
+    /// Reads and writes frames until the connection closes. Passes incoming non-reply frames to `on_frame` in order.
     pub(crate) async fn run(
         &self,
         halves: Halves,

@@ -30,7 +30,7 @@ async fn reconnect_loop(shared: Arc<Shared>, lane: Arc<Lane>, node: NodeId) {
         if connect(&shared, &lane, node).await {
             backoff = RETRY_MIN;
         }
-        // Try a new address immediately.
+        // Cut the backoff short if a peer announces a new address.
         let waited: Result<(), _> = timeout(backoff, moved).await;
         backoff = match waited {
             Ok(()) => RETRY_MIN,

@@ -9,11 +9,11 @@ use crate::limits::{FRAME_OVERHEAD_BYTES, PAYLOAD_BYTES};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Frame {
-    /// A request with its number.
+    /// A request, with a number that identifies it on this connection.
     Request(u64, Content),
-    /// The reply to the request with that number.
+    /// A reply, with the number of the request that it answers.
     Reply(u64, Content),
-    /// The subject of the request with that number has no subscriber.
+    /// A notice that the numbered request found no subscriber.
     NoResponders(u64),
     Message(Content),
 }
@@ -93,7 +93,7 @@ fn write_content(buffer: &mut BytesMut, kind: u8, number: u64, content: &Content
     buffer.put_slice(&content.payload);
 }
 
-/// The limits on subjects and headers are far below `u16::MAX`.
+/// Writes a string with a `u16` length prefix. The limits on subjects and headers ensure that the length fits.
 fn write_text(buffer: &mut BytesMut, text: &str) {
     buffer.put_u16(text.len() as u16);
     buffer.put_slice(text.as_bytes());

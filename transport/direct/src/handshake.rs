@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::lane::LaneKind;
 
-/// A secret that a node announces on the bus. Each incarnation has a new one.
+/// A secret that a node announces on the bus and that connecting peers must present. Regenerated at every startup.
 pub(crate) type Token = [u8; 16];
 
 const MAGIC: &[u8; 7] = b"troupe\0";

@@ -14,9 +14,9 @@ use crate::routes::Routes;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum LaneKind {
-    /// Votes, heartbeats and leadership transfers.
+    /// Raft votes, heartbeats and leadership transfers.
     Control = 1,
-    /// Log entries.
+    /// Raft log entries.
     Log = 2,
     /// Worker messages, requests between nodes and snapshots.
     Traffic = 3,
@@ -30,7 +30,7 @@ impl LaneKind {
     }
 }
 
-/// A peer as seen by one lane.
+/// The state of this lane's outgoing connection to one node.
 #[derive(Default)]
 pub(crate) struct Peer {
     /// The latest connection, which may be closed.
@@ -39,7 +39,7 @@ pub(crate) struct Peer {
     pub(crate) is_maintained: bool,
 }
 
-/// One lane of this node.
+/// This node's subscriptions and connections for one kind of traffic.
 pub(crate) struct Lane {
     pub(crate) kind: LaneKind,
     pub(crate) routes: Arc<Routes>,

@@ -1,9 +1,8 @@
 //! A `Bus` that sends requests between nodes over direct TCP connections, and everything else over an underlying bus.
 //!
-//! A node that cannot be connected to is reached through the underlying bus. Nodes that know each other's addresses
-//! stay connected while that bus is down. Only nodes with access to the same bus can connect and, with TLS, only those
-//! with a certificate from the configured authority. Delivery is not guaranteed: the channels in `cluster` provide
-//! that.
+//! If a direct connection fails, requests use the underlying bus. Nodes that know each other's addresses stay connected
+//! while that bus is down. Only nodes with access to the same bus can connect and, with TLS, only those with a
+//! certificate from the configured authority. Delivery is at most once; the `cluster` crate adds retries.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

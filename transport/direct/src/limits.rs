@@ -21,8 +21,8 @@ pub(crate) const PAYLOAD_BYTES: usize = 64 * 1024 * 1024;
 /// underlying bus is used meanwhile.
 pub(crate) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Timeout for the TCP connect. The kernel retransmits a lost SYN after one second and then doubles the delay, so a new
-/// attempt notices a recovered network sooner. Nodes with a higher latency could not sustain raft heartbeats anyway.
+/// Timeout for the TCP connect. Kept short because the kernel waits a second or more to retransmit a lost SYN, so a new
+/// attempt succeeds sooner after an outage. Nodes with a higher latency could not sustain raft heartbeats anyway.
 pub(crate) const TCP_CONNECT_DEADLINE: Duration = Duration::from_millis(250);
 
 /// Initial backoff after a failed connection.
@@ -34,8 +34,8 @@ pub(crate) const RETRY_MAX: Duration = Duration::from_millis(200);
 /// the node, and reconnecting is faster than TCP retransmission.
 pub(crate) const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// `TCP_USER_TIMEOUT`: closes a connection whose data stays unacknowledged. Longer than [`UNRESPONSIVE_TIMEOUT`]; it
-/// frees the accepting side of a connection that the peer has abandoned.
+/// `TCP_USER_TIMEOUT`: closes a connection whose sent data stays unacknowledged. It lets the accepting side free a
+/// connection that the requesting side has already given up after the shorter [`UNRESPONSIVE_TIMEOUT`].
 #[cfg(target_os = "linux")]
 pub(crate) const USER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -43,7 +43,7 @@ pub(crate) const USER_TIMEOUT: Duration = Duration::from_secs(2);
 #[cfg(target_os = "linux")]
 pub(crate) const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
 
-/// Interval between announcements, in case one was lost.
+/// Interval at which a node repeats the announcement of its address, in case one was lost.
 pub(crate) const ANNOUNCE_EVERY: Duration = Duration::from_secs(10);
 
 /// Maximum number of concurrent handshakes. Bounds the memory that unauthenticated peers can use.

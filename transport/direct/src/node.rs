@@ -95,14 +95,14 @@ impl Direct {
         &self.shared.address
     }
 
-    /// Returns the bus of one lane, layered over `underlying`.
+    /// Returns the bus for one kind of traffic. It falls back to `underlying` if there is no direct connection.
     #[must_use]
     pub fn bus(&self, kind: LaneKind, underlying: Arc<dyn Bus>) -> DirectBus {
         let lane = Arc::clone(self.shared.lane(kind));
         DirectBus::new(Arc::clone(&self.shared), lane, underlying)
     }
 
-    /// Returns the nodes to which a lane has an open connection.
+    /// Returns the nodes to which this node has an open connection for the given kind of traffic.
     #[must_use]
     pub fn connected(&self, kind: LaneKind) -> Vec<transport::NodeId> {
         let lane = self.shared.lane(kind);

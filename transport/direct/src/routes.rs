@@ -30,7 +30,6 @@ pub(crate) struct Listener {
 }
 
 impl Routes {
-    /// Subscribes to a pattern.
     pub(crate) fn listen(
         self: &Arc<Self>,
         pattern: Pattern,

@@ -34,8 +34,7 @@ fn detect_dead_peer(stream: &TcpStream) -> io::Result<()> {
     Ok(())
 }
 
-/// On other systems, the requesting side detects a dead peer by its request timeouts, and the accepting side only
-/// later.
+/// Does nothing outside Linux. There, a dead peer is detected only when a request to it times out or TCP gives up.
 #[cfg(not(target_os = "linux"))]
 fn detect_dead_peer(_stream: &TcpStream) -> io::Result<()> {
     Ok(())

@@ -45,7 +45,7 @@ impl Harness for Loopback {
             let direct = Direct::start(&options, subjects(), Arc::clone(&underlying));
             let direct = direct.await.unwrap();
             let bus = direct.bus(LaneKind::Traffic, underlying);
-            // Leak it: its tasks must run until the test's runtime shuts down.
+            // Leak `direct`, because dropping it would stop its tasks before the test ends.
             std::mem::forget(direct);
             Arc::new(bus) as Arc<dyn Bus>
         }
@@ -350,7 +350,7 @@ async fn only_certificates_of_the_same_authority_are_accepted() {
     let other = TestNode::start(&network, 3, &safe("other", &Authority::new())).await;
     let plain = TestNode::start(&network, 4, &options()).await;
     for stranger in [&other, &plain] {
-        // It is reached only through the underlying bus.
+        // A node without a trusted certificate is reachable only through the underlying bus.
         assert_eq!(first.request(stranger.id, "a").await, Ok("a".to_owned()));
         assert_eq!(stranger.request(first.id, "a").await, Ok("a".to_owned()));
         assert!(!first.knows(stranger) && !stranger.knows(&first));

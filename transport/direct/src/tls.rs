@@ -26,7 +26,6 @@ pub use files::TlsFiles;
 
 #[derive(Clone, Default)]
 pub(crate) enum Tls {
-    /// Plain TCP.
     #[default]
     None,
     Mutual(Arc<Certificates>),

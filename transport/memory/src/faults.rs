@@ -25,7 +25,7 @@ pub struct LinkFaults {
 
 #[derive(Default)]
 pub(crate) struct Faults {
-    /// Whether faults were ever set. Stays true, so that delayed messages are not overtaken.
+    /// Whether faults were ever set. Never reset, so that later messages still queue behind delayed ones.
     active: AtomicBool,
     table: Mutex<Table>,
 }
@@ -56,7 +56,7 @@ impl Faults {
         }
     }
 
-    /// Returns whether a message between these nodes must go through `carry`.
+    /// Returns whether messages between these nodes are subject to injected faults, and so must be passed to `carry`.
     pub(crate) fn apply_to(&self, from: NodeId, to: NodeId) -> bool {
         self.active.load(Ordering::Acquire) && from != to
     }
@@ -79,7 +79,7 @@ impl Faults {
                 .mul_f64(f64::from(steps) / f64::from(u32::MAX));
         }
         link.last_due = link.last_due.max(Instant::now() + delay);
-        // The delivery task lives as long as the link.
+        // Sending cannot fail, because the receiving task lives as long as the link.
         let _ = link.late.send((link.last_due, deliver));
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Links {
 #[derive(Default)]
 struct Table {
     states: BTreeMap<NodeId, watch::Sender<BusState>>,
-    /// The partition set of each node. Unlisted nodes are in set 0.
+    /// The side of the network partition that each node is on. Unlisted nodes are on side 0.
     sets: BTreeMap<NodeId, usize>,
     /// Blocked directions, as sender and receiver.
     blocked: BTreeSet<(NodeId, NodeId)>,

@@ -24,7 +24,7 @@ impl MemoryNetwork {
         }
     }
 
-    /// Connects a node to the network. A node may have several buses, which are cut and healed together.
+    /// Connects a node to the network. A node may have several buses; `cut` and `heal` affect all of them.
     #[must_use]
     pub fn bus(&self, node: NodeId) -> MemoryBus {
         MemoryBus::new(Arc::clone(&self.shared), node)
@@ -42,8 +42,8 @@ impl MemoryNetwork {
         self.shared.links.set_state(node, BusState::Connected);
     }
 
-    /// Lets messages pass only within each set. The nodes in no set form one more. Messages and replies between sets
-    /// are dropped silently.
+    /// Partitions the network: messages and replies between different `sets` are dropped silently. All unlisted nodes
+    /// form one additional set.
     pub fn partition(&self, sets: &[BTreeSet<NodeId>]) {
         self.shared.links.partition(sets);
     }

@@ -116,7 +116,7 @@ impl Routes {
             .iter()
             .filter(|route| route.pattern.matches(&message.subject));
         let mut matching = plain.into_iter().flatten().chain(wildcard);
-        // Most subjects have one subscriber, which avoids cloning the message.
+        // Fast path: most subjects have one subscriber, and then the message need not be cloned.
         let Some(first) = matching.next() else {
             return Routed::NoSubscriber;
         };

@@ -10,7 +10,7 @@ use transport::{BusMessage, Pattern};
 
 use crate::shared::Shared;
 
-/// Dropping it unsubscribes.
+/// The stream of messages of one subscription. Dropping it unsubscribes.
 pub(crate) struct Subscriber {
     pub(crate) shared: Arc<Shared>,
     pub(crate) pattern: Pattern,

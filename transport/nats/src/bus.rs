@@ -72,14 +72,14 @@ impl NatsBus {
         }
     }
 
-    /// Waits until state watchers have seen the connection too.
+    /// Waits until the state that `watch_state` reports is no longer `Disconnected`.
     async fn sync_watchers(&self) {
         let mut state = self.shared.watch();
         let notified = state.wait_for(|state| *state != BusState::Disconnected);
         if timeout(POLL_INTERVAL, notified).await.is_err()
             && self.current_state() == BusState::Connected
         {
-            // The client library drops events under load.
+            // The client library can drop its `Connected` event under load, so set the state here.
             self.shared.set(BusState::Connected);
         }
     }
@@ -136,8 +136,8 @@ impl NatsBus {
         }
     }
 
-    /// Waits until the server has processed everything sent so far, by sending a message to this client. `flush` only
-    /// empties the client's own buffer.
+    /// Waits until the server has processed everything sent so far, by sending a message to this client's own inbox.
+    /// The library's `flush` is not enough, because it only empties the client's buffer.
     async fn barrier(&self, until: Instant) -> Result<(), BusError> {
         loop {
             self.connected_by(until).await?;
@@ -155,10 +155,9 @@ impl NatsBus {
         }
     }
 
-    /// Converts a publish error.
     fn failed(&self, error: &PublishError) -> BusError {
         match error.kind() {
-            // The connection task ends only after a close.
+            // `Send` means that the library's connection task has ended, which happens only after a close.
             PublishErrorKind::Send => BusError::Closed,
             PublishErrorKind::MaxPayloadExceeded | PublishErrorKind::InvalidSubject => {
                 BusError::Refused {

@@ -21,7 +21,6 @@ pub(crate) fn headers_to_send(headers: &Headers) -> Option<HeaderMap> {
     Some(map)
 }
 
-/// Converts an incoming message.
 pub(crate) fn received(message: Message) -> BusMessage {
     let subject = Subject::received(message.subject.as_str());
     let reply = message.reply.map(|reply| Subject::received(reply.as_str()));
@@ -44,7 +43,7 @@ fn received_headers(map: &HeaderMap) -> Headers {
     let mut headers = Headers::new();
     for (name, values) in map.iter() {
         let name = name.to_string();
-        // Only the server may report that there are no responders.
+        // Drop the `NO_RESPONDERS` header, so that other clients cannot fake the server's notice.
         if let Some(value) = values.first()
             && !name.eq_ignore_ascii_case(NO_RESPONDERS)
         {

@@ -28,7 +28,7 @@ impl Inbox {
         })?;
         let watch = shared.watch();
         let dispatching = dispatch(subscriber, prefix.clone(), Arc::clone(shared), watch);
-        // Drain all available replies without yielding, as `subscriber` does.
+        // `unconstrained` lets the task drain all available replies without tokio forcing it to yield.
         tokio::spawn(unconstrained(dispatching));
         Ok(Self { prefix })
     }

@@ -27,9 +27,8 @@ pub const CALL_DEADLINE: Duration = Duration::from_secs(5);
 /// Timeout for the server's trace of where it would deliver a message.
 pub const TRACE_DEADLINE: Duration = Duration::from_secs(1);
 
-/// Capacity of the client library's queue for one subscription. Messages move to the subscriber's own queue
-/// immediately, so this is a reserve for a busy runtime: the connection reads about 30,000 small messages before it
-/// yields its thread.
+/// Capacity of the client library's queue for one subscription. The queue is normally drained at once, but must absorb
+/// bursts on a busy runtime: the connection task can read about 30,000 small messages before it yields.
 pub const CLIENT_QUEUE_MESSAGES: usize = 262_144;
 
 /// Capacity of the client library's send queue. Queued messages survive a disconnect; publishes fail once the

@@ -1,7 +1,7 @@
-//! Finds the subscribers of a subject with NATS message tracing, which delivers nothing.
+//! Finds the subscribers of a subject by publishing a trace-only message, which NATS reports on but does not deliver.
 //!
-//! Servers without tracing would deliver the message, so nothing is sent to them. Servers do not report the size of a
-//! queue group.
+//! Servers without message tracing would deliver the message, so nothing is sent to them. Servers do not report the
+//! size of a queue group.
 
 use async_nats::{Client, HeaderMap};
 use futures::StreamExt;
@@ -63,7 +63,7 @@ pub(crate) async fn of(client: &Client, subject: &Subject) -> Result<Option<List
             match (&event.hop, &event.queue, &event.sub) {
                 (Some(_), ..) => expected += 1,
                 (None, Some(group), _) => listeners.groups.push(group.clone()),
-                // A subscription to all subjects is a monitor, not a service.
+                // Ignore subscriptions to all subjects (`>`): they come from monitoring tools, not from services.
                 (None, None, Some(sub)) if sub == ">" => {}
                 (None, None, _) => listeners.ungrouped += 1,
             }

@@ -23,7 +23,7 @@ pub struct NatsOptions {
     /// One or more comma-separated URLs: `nats://host:port` or `tls://host:port`, optionally with `user:password@` or
     /// `token@` before the host.
     pub url: String,
-    /// The name in the server's list of connections.
+    /// The client name that the NATS server shows in its list of connections.
     pub client_name: String,
     /// The credentials.
     pub auth: NatsAuth,
@@ -105,7 +105,7 @@ impl NatsOptions {
                 let reached = tokio::spawn(reached);
                 async move {
                     let _ = reached.await;
-                    // Let the library choose the server.
+                    // `None` lets the library choose which server to connect to.
                     None
                 }
             })

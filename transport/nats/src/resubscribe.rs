@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::limits::RESUBSCRIBE_DELAY;
 use crate::rejections::{RejectionTimes, Rejections};
 
-/// Dropping it unsubscribes.
+/// A subscription that is retried whenever the server rejects it. Dropping it unsubscribes.
 pub(crate) struct Resubscriber {
     client: Client,
     pattern: String,
@@ -26,7 +26,7 @@ impl Resubscriber {
         (pattern, queue_group): (String, Option<String>),
         rejections: &Rejections,
     ) -> Result<Self, SubscribeError> {
-        // Take both before subscribing, so that no rejection is missed.
+        // Start watching for rejections and note the time before subscribing, so that no rejection is missed.
         let (rejections, subscribed_at) = (rejections.watch(), Instant::now());
         Ok(Self {
             subscriber: subscribe(client, pattern.clone(), queue_group.clone()).await?,

@@ -1,5 +1,4 @@
-//! Tracks the connection state, errors and overruns that the client library reports, and computes the reconnect
-//! backoff.
+//! Tracks the connection state, errors and drops that the NATS client reports, and computes the reconnect backoff.
 //!
 //! A lost connection immediately fails all pending requests.
 
@@ -25,7 +24,7 @@ pub(crate) struct Shared {
     pub(crate) rejections: Rejections,
 }
 
-/// The backoff after the bus is closed, since the library keeps retrying.
+/// The reconnect delay for a closed bus. The library keeps retrying, so a long delay is used to stop it in effect.
 const ABANDONED_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Returns whether the server rejected the credentials. That needs an operator, so fast retries are pointless.
@@ -47,7 +46,6 @@ impl Default for Shared {
 }
 
 impl Shared {
-    /// Handles a connection event.
     pub(crate) fn on_event(&self, event: &Event) {
         match event {
             Event::Connected => {
@@ -121,8 +119,7 @@ impl Shared {
         self.state.subscribe()
     }
 
-    /// Returns a lower bound of the messages that the client library dropped before they reached a subscription's
-    /// queue.
+    /// Returns a lower bound on the messages that the client library dropped before they reached a subscription.
     pub(crate) fn overruns(&self) -> u64 {
         self.overruns.load(Ordering::Relaxed)
     }

@@ -15,7 +15,7 @@ use transport::{BusMessage, BusState, DropCounter, Subscription};
 use crate::convert;
 use crate::resubscribe::Resubscriber;
 
-/// Dropping it unsubscribes.
+/// The stream of messages of one subscription. Dropping it unsubscribes.
 struct Queue {
     messages: mpsc::Receiver<BusMessage>,
     mover: AbortHandle,
@@ -30,8 +30,8 @@ pub(crate) fn subscription(
     let capacity = capacity.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
     let (sender, messages) = mpsc::channel(capacity);
     let drops = DropCounter::default();
-    // The connection delivers tens of thousands of messages at a time and drops those that do not fit, so drain them
-    // all instead of yielding after tokio's usual 128.
+    // The client library receives tens of thousands of messages at a time and drops those that overflow its queue.
+    // `unconstrained` lets this task drain them all, instead of yielding after tokio's usual 128.
     let moving = unconstrained(move_messages(from, sender, drops.clone(), state));
     let moving = tokio::spawn(moving);
     let queue = Queue {

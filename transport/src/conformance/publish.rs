@@ -66,7 +66,7 @@ pub async fn matches_wildcards(harness: &dyn Harness) {
         "suite.wild.a.*",
         "suite.wild.a.>",
     ] {
-        // `suite.end` is published last and marks the end.
+        // `all` receives every subject. `suite.end` is published last, so its arrival marks the end of the batch.
         let mut subscription = subscribe(&receiver, wanted).await;
         let mut all = subscribe(&receiver, "suite.>").await;
         for to in subjects {

@@ -1,19 +1,19 @@
-//! The compact encoding of a stamp, used in every parcel, history step and instance.
+//! The compact encoding of a stamp, used in messages between shards, history steps and instance records.
 //!
 //! Parts that can be derived from the others are omitted. A typical stamp, whose trace and span derive from its ids,
-//! takes 26 bytes for the first message of a story and 46 for later ones. Decoding never panics. The enclosing record
-//! carries the version.
+//! takes 26 bytes for a message without a cause and 46 otherwise. Decoding never panics. There is no version byte,
+//! because the enclosing record has one.
 //!
 //! | bytes | content | present |
 //! | --- | --- | --- |
-//! | 1 | the bits below | always |
+//! | 1 | the flag bits defined below | always |
 //! | 16 | the id | always |
 //! | 8 | the time, big-endian | always |
-//! | 10 or 16 | the cause, without its tag if that equals the id's | [`CAUSED`] |
-//! | 10 or 16 | the root, likewise | [`ROOT`] |
+//! | 10 or 16 | the cause, without its 6-byte story tag unless [`TAGS`] is set | [`CAUSED`] |
+//! | 10 or 16 | the root, in the same form | [`ROOT`] |
 //! | 16 | the trace id | [`TRACE`] |
-//! | 8 | the span id | if the bits name no hop |
-//! | 1 | flags | [`REST`] |
+//! | 8 | the span id | if the hop number at [`HOP_SHIFT`] is 0 |
+//! | 1 | the trace flags | [`REST`] |
 //! | the rest | `tracestate`, if any | [`REST`] |
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -24,23 +24,23 @@ use crate::ids::MessageId;
 use crate::origin::STORY_TAG_BYTES;
 use crate::trace::{FLAG_SAMPLED, HopKind, TraceContext, TraceState, span_id};
 
-/// A cause follows.
+/// Set if the encoding includes the id of the message's cause.
 const CAUSED: u8 = 1;
-/// The root follows; otherwise it equals the id.
+/// Set if the encoding includes the root id; otherwise the root equals the message's id.
 const ROOT: u8 = 1 << 1;
-/// The trace id follows; otherwise it is derived from the root.
+/// Set if the encoding includes the trace id; otherwise it is derived from the root id.
 const TRACE: u8 = 1 << 2;
-/// Flags and state follow; otherwise the trace is sampled and has no state.
+/// Set if the encoding includes the trace flags and `tracestate`; otherwise the trace is sampled and has no state.
 const REST: u8 = 1 << 3;
-/// Cause and root include their tags, which differ from the id's.
+/// Set if the cause and root ids are stored in full; otherwise their first six bytes are those of the message's id.
 const TAGS: u8 = 1 << 4;
-/// Bit position of the hop number from which the span id is derived. Hop 0 means that the span id follows.
+/// Position, in the first byte, of the `HopKind` number from which the span id is derived; 0 if the span id is stored.
 const HOP_SHIFT: u32 = 5;
 
 /// Maximum size without the trace state.
 const BYTES_MAX: usize = 1 + 16 + 8 + 16 + 16 + 16 + 8 + 1;
 
-/// The hops whose spans a stamp can refer to, most common first.
+/// The kinds of span whose ids the encoder derives instead of storing, most common first.
 const HOPS: [HopKind; 4] = [
     HopKind::Send,
     HopKind::Gateway,
@@ -48,7 +48,6 @@ const HOPS: [HopKind; 4] = [
     HopKind::Timer,
 ];
 
-/// A fixed-size output buffer.
 struct Parts {
     bytes: [u8; BYTES_MAX],
     filled: usize,
@@ -181,7 +180,7 @@ fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-/// Reads a cause or root id, taking its tag from `id` unless `has_tag` is set.
+/// Reads a cause or root id. Unless `has_tag` is set, its first six bytes (the story tag) are copied from `id`.
 fn take_related(bytes: &mut &[u8], id: MessageId, has_tag: bool) -> Option<MessageId> {
     if has_tag {
         return take(bytes).map(MessageId);

@@ -15,7 +15,6 @@ fn only_plain_bytes_are_unescaped() {
 
 #[test]
 fn non_canonical_tokens_are_rejected() {
-    // Lower case, an unnecessary escape, truncated escapes, invalid digits and unescaped bytes.
     for (token, at) in [
         ("a=2f", 1),
         ("=41", 0),

@@ -8,8 +8,7 @@ use super::{Recording, RecordingError};
 
 /// The format that this version writes.
 const FORMAT: u64 = 1;
-/// The field with the scripts' checksum. It is separate so that older versions, which ignore scripts, can read the
-/// file.
+/// The field with the scripts' checksum. Separate so that older versions, which ignore scripts, can read the file.
 const SCRIPTS_CHECKSUM: &str = "scripts_checksum";
 
 /// Serializes a recording.

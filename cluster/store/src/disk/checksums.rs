@@ -12,15 +12,14 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::damage::is_io_damage;
 
-/// Bytes per read.
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
-/// Describes the first damaged table of a keyspace. `pace` is called after each full chunk and can abort the check.
+/// Returns a description of the first damaged table file, if any. `pace` runs after each chunk to throttle or abort.
 pub(super) fn find_damage(
     keyspace: &Keyspace,
     mut pace: impl FnMut() -> ControlFlow<()>,
 ) -> Option<String> {
-    // Holding the version keeps its files on disk even if a merge replaces them.
+    // Holding fjall's current version (its list of tables) keeps the files on disk even if a compaction replaces them.
     let version = keyspace.tree.current_version();
     for table in version.iter_tables() {
         let path = table.path.display();

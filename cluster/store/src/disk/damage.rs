@@ -12,7 +12,7 @@ use fjall::LsmError;
 /// The `errno` of an unreadable sector.
 const EIO: i32 = 5;
 
-/// The groups with damaged files, each with the first reason. Clones share the list.
+/// The raft groups with damaged files, each with the first error found. Clones share the list.
 #[derive(Clone, Default)]
 pub(super) struct DamagedGroups(Arc<Mutex<BTreeMap<GroupId, Arc<str>>>>);
 
@@ -86,7 +86,7 @@ pub(super) fn describe(error: &fjall::Error) -> String {
     }
 }
 
-/// An unknown format version is not damage: a newer release may have written the files.
+/// Returns whether `error` means corrupt files. An unknown format version does not: a newer release may use it.
 fn is_damage(error: &fjall::Error) -> bool {
     use fjall::Error;
     match error {

@@ -1,6 +1,6 @@
 //! State shared by all groups of a node: the fjall database, the signal to the writer thread, and the failure flag.
 //!
-//! After the first failed write all commits are rejected, so that the disk always holds a prefix of the units.
+//! After the first failed write all commits are rejected, so that no later commit reaches the disk after a lost one.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -22,37 +22,36 @@ use crate::limits::DiskSettings;
 pub(super) struct Engine {
     pub(super) settings: DiskSettings,
     pub(super) database: Database,
-    /// One record per group.
+    /// The metadata keyspace, which maps each raft group to the keyspace that holds its data.
     pub(super) records: Keyspace,
     pub(super) groups: Mutex<BTreeMap<GroupId, Arc<Group>>>,
     pub(super) signal: Mutex<WriterSignal>,
     /// Bytes of all groups that are committed but not durable.
     pub(super) unflushed: Arc<AtomicU64>,
-    /// Wakes the writer.
+    /// Wakes the writer thread when `signal` changes.
     pub(super) signalled: Condvar,
-    /// The number of completed writer rounds, which a flush waits on.
+    /// The number of passes (rounds) that the writer thread has completed. A flush waits for it to increase.
     pub(super) rounds: Mutex<u64>,
     pub(super) round_ended: Condvar,
     failure: OnceLock<Arc<str>>,
     pub(super) counters: Counters,
     pub(super) damaged: DamagedGroups,
-    /// The file that notifies the next start that a merge failed on a damaged table.
+    /// Path of the marker file that tells the next startup that a compaction failed on a damaged table.
     damage_marker: PathBuf,
 }
 
 /// Pending requests to the writer thread.
 #[derive(Debug, Default)]
 pub(super) struct WriterSignal {
-    /// Units were committed since the last round started.
+    /// Whether anything was committed since the writer started its last round.
     pub(super) dirty: bool,
-    /// The next round should start immediately.
+    /// Whether the writer should start its next round immediately.
     pub(super) urgent: bool,
     pub(super) stop: bool,
-    /// Approximate bytes of the units that no round has taken yet.
+    /// Approximate bytes of the commits that the writer has not started to persist.
     pub(super) bytes: u64,
 }
 
-/// Writer statistics since the start.
 #[derive(Debug, Default)]
 pub(super) struct Counters {
     pub(super) writes: AtomicU64,
@@ -87,10 +86,10 @@ impl Engine {
 
     /// Advances fjall's sequence number past every number that was ever used.
     ///
-    /// On startup fjall continues from the newest change in the keyspaces, ignoring the changes to its list of
-    /// keyspaces, which use the same counter. If keyspaces were created or deleted just before a crash, later changes
-    /// to the list would count as older, and names would reappear or point to other keyspaces. So each start skips more
-    /// numbers than can have been used since the last change to a keyspace, and persists a change with the next one.
+    /// On startup, fjall resumes numbering after the newest data write. It overlooks keyspace creations and deletions,
+    /// which use the same counter. If a crash followed those, fjall would reuse their numbers, and deleted keyspaces
+    /// could reappear or names point to the wrong keyspace. So each startup skips far more numbers than those
+    /// operations can have used, and persists one write with the new number.
     pub(super) fn advance_sequence_number(&self) -> fjall::Result<()> {
         const SKIPPED: u64 = 1 << 20;
         let last = &self.database.supervisor.seqno;
@@ -101,7 +100,7 @@ impl Engine {
         batch.commit()
     }
 
-    /// Notifies the writer of a committed unit of `bytes`.
+    /// Notifies the writer thread that a commit of `bytes` bytes is waiting to be persisted.
     pub(super) fn committed(&self, bytes: u64) {
         let mut signal = lock(&self.signal);
         signal.bytes += bytes;
@@ -115,7 +114,7 @@ impl Engine {
         }
     }
 
-    /// Requests an immediate round.
+    /// Makes the writer thread start its next round immediately.
     pub(super) fn request_flush(&self) {
         let mut signal = lock(&self.signal);
         signal.dirty = true;
@@ -133,7 +132,7 @@ impl Engine {
             if group.flushed() >= index {
                 return Ok(());
             }
-            // A round that started before the last commit does not include it, so request one each time.
+            // A writer round already in progress may miss the last commit, so request a new one on every iteration.
             group.want_flush();
             self.request_flush();
             rounds = self
@@ -143,7 +142,7 @@ impl Engine {
         }
     }
 
-    /// Ends a round and wakes the threads that wait for a flush.
+    /// Counts a completed round of the writer thread, and wakes the threads that wait for a flush.
     pub(super) fn end_round(&self) {
         *lock(&self.rounds) += 1;
         self.round_ended.notify_all();
@@ -170,8 +169,8 @@ impl Engine {
         self.fail(format!("could not {operation}: {reason}"))
     }
 
-    /// Looks for a damaged table and writes the marker file. fjall does not report why its merge thread failed, and a
-    /// merge of a damaged table would fail again after every restart.
+    /// Looks for a damaged table and, if there is one, writes the marker file and returns a description. fjall does not
+    /// report why a compaction failed, and compacting a damaged table would fail again after every restart.
     fn mark_damage(&self) -> Option<String> {
         let names = self.database.list_keyspace_names();
         let mut keyspaces = names.iter().filter_map(|name| self.keyspace(name).ok());

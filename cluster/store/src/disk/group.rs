@@ -1,7 +1,7 @@
-//! The state of one group: an in-memory overlay of unflushed changes on top of its fjall keyspace.
+//! The state of one raft group: an in-memory overlay of unflushed changes on top of its fjall keyspace.
 //!
-//! Under the overlay's lock, the keyspace with `frozen` and `active` applied is always the state at `committed`,
-//! regardless of the writer's progress.
+//! While the overlay is locked, applying its `frozen` and then its `active` changes to the keyspace yields exactly the
+//! committed state, regardless of the writer thread's progress.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -17,7 +17,7 @@ use super::damage::DamagedGroups;
 pub(super) struct Group {
     pub(super) id: GroupId,
     overlay: RwLock<Overlay>,
-    /// Held while a table of this group is written. Replacements, removals and views wait for it.
+    /// Held while a table file of this group is written. Installing a snapshot, removal and taking a view wait for it.
     pub(super) writing: Mutex<()>,
     committed: AtomicU64,
     flushed: AtomicU64,
@@ -25,43 +25,43 @@ pub(super) struct Group {
     /// Bytes of all groups of the node that are committed but not durable.
     total: Arc<AtomicU64>,
     pub(super) damaged: DamagedGroups,
-    /// When its files were last verified.
+    /// When the scrubber last verified the checksums of this group's files.
     pub(super) scrubbed: Mutex<Option<Instant>>,
 }
 
 /// Changes that are visible but not durable, and the keyspace below them.
 pub(super) struct Overlay {
-    /// Changes that the writer has not taken.
+    /// Committed changes that the writer thread has not started to persist.
     pub(super) active: Layer,
-    /// Bytes of all units in `active`, including overwritten values. Measures the cost of replaying them.
+    /// Bytes of all commits in `active`, including overwritten values. Estimates the cost of replay after a crash.
     replay_bytes: u64,
-    /// When the first unit in `active` was committed.
+    /// The time of the oldest commit in `active`.
     since: Option<Instant>,
-    /// Whether a flush was requested since the writer last took units.
+    /// Whether a flush was requested since `active` was last handed to the writer thread.
     flush_requested: bool,
     /// Changes that the writer is making durable.
     pub(super) frozen: Arc<Layer>,
-    /// Index of the last unit that the writer has taken.
+    /// Log index of the last commit that was handed to the writer thread.
     taken: u64,
-    /// The durable content; `None` before the first table.
+    /// The keyspace with the durable content; `None` until the group is first written to disk.
     pub(super) base: Option<Keyspace>,
     pub(super) generation: u64,
-    /// Whether the record on disk names this keyspace.
+    /// Whether the group's metadata record on disk already points to `base`.
     recorded: bool,
     /// Whether the group was removed, or its store dropped.
     pub(super) closed: bool,
 }
 
-/// The units of a group that wait for the writer.
+/// A summary of the commits of a group that the writer thread has not started to persist.
 pub(super) struct PendingUnits {
     pub(super) bytes: u64,
     pub(super) since: Instant,
     pub(super) flush_requested: bool,
-    /// The keyspace to write them to.
+    /// The group's keyspace, if it has one yet.
     pub(super) base: Option<Keyspace>,
 }
 
-/// The changes that the writer took from a group.
+/// The changes of a group that the writer thread is persisting.
 pub(super) struct FrozenChanges {
     pub(super) changes: Arc<Layer>,
     pub(super) index: u64,
@@ -71,8 +71,8 @@ pub(super) struct FrozenChanges {
 }
 
 impl Group {
-    /// Creates a group from its keyspace and generation. `generation_aside` is the generation of its set-aside copy, or
-    /// 0. Unflushed bytes are added to `total`.
+    /// Creates a group from its keyspace and that keyspace's generation. `generation_aside` is the generation of the
+    /// read-only copy that `set_aside` kept, or 0. The group adds its unflushed bytes to the node's counter `total`.
     pub(super) fn new(
         id: GroupId,
         base: Option<(Keyspace, u64)>,
@@ -141,7 +141,7 @@ impl Group {
         self.read().map_or(0, |overlay| overlay.bytes())
     }
 
-    /// Updates the node's total after this group's unflushed bytes changed from `before`.
+    /// Updates the node-wide count of unflushed bytes. `before` is this group's share before `overlay` changed.
     fn update_total(&self, before: u64, overlay: &Overlay) {
         let now = overlay.bytes();
         // Adding first keeps the total from underflowing, whatever other groups do concurrently.
@@ -149,7 +149,7 @@ impl Group {
         self.total.fetch_sub(before, Ordering::Relaxed);
     }
 
-    /// Makes a unit visible and returns its size in bytes.
+    /// Makes a batch of changes visible to readers as of log index `index`, and returns its size in bytes.
     pub(super) fn commit(&self, unit: Layer, index: u64) -> Result<u64, StoreError> {
         let mut overlay = self.write();
         if overlay.closed {
@@ -165,12 +165,12 @@ impl Group {
         Ok(bytes)
     }
 
-    /// Requests that the next round writes this group.
+    /// Makes the writer thread persist this group in its next round.
     pub(super) fn want_flush(&self) {
         self.write().flush_requested = true;
     }
 
-    /// Takes all pending units for the writer. Returns `None` if there are none.
+    /// Moves the `active` changes to `frozen` for the writer to persist. Returns `None` if nothing new was committed.
     pub(super) fn freeze(&self) -> Option<FrozenChanges> {
         let mut overlay = self.write();
         let index = self.committed();
@@ -190,7 +190,7 @@ impl Group {
         })
     }
 
-    /// Describes the units that the writer has not taken, if any.
+    /// Summarizes the commits that the writer thread has not started to persist, if any.
     pub(super) fn waiting(&self) -> Option<PendingUnits> {
         let overlay = self.read().ok()?;
         Some(PendingUnits {
@@ -209,7 +209,7 @@ impl Group {
         overlay.generation = generation;
     }
 
-    /// Drops the frozen changes once they are durable and recorded.
+    /// Drops the frozen changes from memory and advances the flushed index. Called once the changes are durable.
     pub(super) fn finish(&self, taken: &FrozenChanges) {
         let mut overlay = self.write();
         if overlay.generation == taken.generation && !overlay.closed {
@@ -224,7 +224,7 @@ impl Group {
         }
     }
 
-    /// Switches to a new, recorded keyspace and returns the previous one. The caller holds `writing`.
+    /// Switches to a keyspace filled from a snapshot, and returns the old keyspace. The caller must hold `writing`.
     pub(super) fn switch(&self, base: Keyspace, generation: u64, index: u64) -> Option<Keyspace> {
         let mut overlay = self.write();
         let old = overlay.base.replace(base);
@@ -239,7 +239,7 @@ impl Group {
         old
     }
 
-    /// Invalidates all handles and returns the keyspace. The caller holds `writing` unless it is dropping.
+    /// Closes the group, so that reads and commits fail, and returns its keyspace. The caller must hold `writing`.
     pub(super) fn close(&self) -> Option<Keyspace> {
         let mut overlay = self.write();
         overlay.closed = true;

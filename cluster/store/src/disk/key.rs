@@ -1,20 +1,19 @@
 //! Maps store keys to keyspace keys, preserving their order and reserving one key for [`INDEX`].
 //!
-//! A key that consists only of zeros is stored with one more zero. Such keys sort first, so no other key moves, and
-//! `[0]` becomes free. This is why the maximum key length is one byte less than fjall's.
+//! A key of only zero bytes is stored with one more zero byte. This preserves the order and frees the key `[0]` for
+//! `INDEX`. It is also why the maximum key length is one byte less than fjall's.
 
 use std::borrow::Cow;
 use std::ops::Bound;
 
 use cluster::store::merge::Range;
 
-/// The key that holds the log index of the last unit in the keyspace.
+/// The reserved key whose value is the raft log index of the last commit stored in the keyspace.
 pub(super) const INDEX: &[u8] = &[0];
 
 /// The smallest stored form of a store key.
 const FIRST: &[u8] = &[0, 0];
 
-/// Bounds of a range of stored keys.
 type Bounds<'a> = (Bound<Cow<'a, [u8]>>, Bound<Cow<'a, [u8]>>);
 
 /// Returns the stored form of a key. The empty key never has a value.

@@ -1,7 +1,7 @@
-//! Reads a group through its layers: the open unit, the unflushed changes, then fjall.
+//! Reads a group's state through three layers: uncommitted changes, committed but unflushed changes, then fjall.
 //!
-//! Each call sees the state at one index. The fjall snapshot is taken under the overlay's lock, so everything the
-//! writer has added until then is still in the overlay too.
+//! Each call sees the state at one log index. The fjall snapshot is taken while the unflushed changes are locked, so a
+//! concurrent flush cannot cause a change to be missed.
 
 use bytes::Bytes;
 use cluster::store::merge::{Range, changes, over};
@@ -22,7 +22,7 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
     let Some(base) = overlay.base.clone() else {
         return Ok(None);
     };
-    // Anything that the writer moves to fjall from now on is newer, so the lock is not needed.
+    // The key has no unflushed change, so a concurrent flush can only store a newer value. The lock is not needed.
     drop(overlay);
     let value = base
         .get(key::stored(key))
@@ -30,7 +30,7 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
     Ok(value.map(|value| Bytes::copy_from_slice(&value)))
 }
 
-/// Scans the committed state with `unit` applied on top.
+/// Scans the committed state with the uncommitted changes in `unit` applied on top.
 pub(super) fn scan(
     engine: &Engine,
     group: &Group,

@@ -11,7 +11,7 @@ use super::group::Group;
 use super::read::{get, scan};
 use super::view::DiskView;
 
-/// Does not keep the directory open after the node has shut down.
+/// A read-only handle to a group. Its engine reference is weak, so it does not keep the database open after shutdown.
 pub(super) struct DiskReader {
     pub(super) engine: Weak<Engine>,
     pub(super) group: Arc<Group>,

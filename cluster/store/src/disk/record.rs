@@ -1,7 +1,7 @@
-//! The metadata of a group: which keyspace holds its content, and up to which log index.
+//! The metadata of a raft group: a record of which keyspace holds its data, and the log index of that data.
 //!
-//! The index is stored in the keyspace that it describes, so one table holds both. A record names a keyspace only once
-//! its content is durable, so a replacement switches content and index atomically.
+//! The index is stored inside the keyspace, so it is written atomically with the data. The record points to a new
+//! keyspace only once that keyspace is durable, so installing a snapshot switches data and index atomically.
 
 use cluster::store::{GroupId, StoreError};
 use fjall::Keyspace;
@@ -9,11 +9,11 @@ use fjall::Keyspace;
 use super::damage::DamagedGroups;
 use super::key;
 
-/// The keyspace of the records. It is small and changes only when a group is created, removed or replaced, so it uses
-/// fjall's journal.
+/// The name of the keyspace that holds each group's [`Record`]. Unlike the data keyspaces it uses fjall's journal,
+/// because it is small and changes only when a group is created, removed or replaced.
 pub(super) const RECORDS: &str = "groups";
 
-/// A key among the records that belongs to no group. Each start writes it with a new highest sequence number.
+/// A dummy key in the `RECORDS` keyspace. Each startup writes it to persist fjall's advanced sequence number.
 pub(super) const STARTED: &[u8] = b"started";
 
 /// The version of the record encoding.
@@ -22,7 +22,7 @@ const VERSION: u8 = 2;
 /// Identifies the keyspace of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    /// Incremented by each replacement; part of the keyspace's name.
+    /// The number in the keyspace's name. Incremented each time a snapshot replaces the group's data.
     pub(super) generation: u64,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn decode_index(group: GroupId, bytes: &[u8]) -> Result<u64, StoreErr
     })
 }
 
-/// Reads the index of a keyspace that a record names.
+/// Reads the log index stored in a group's keyspace. Marks the group as damaged if the index is missing.
 pub(super) fn index_of(
     group: GroupId,
     base: &Keyspace,
@@ -93,8 +93,8 @@ pub(super) fn record_group(key: &[u8]) -> Option<GroupId> {
     Some(GroupId(u32::from_be_bytes(key.try_into().ok()?)))
 }
 
-/// Returns the name of the keyspace for one generation of a group. A set-aside keyspace keeps its name, so the group's
-/// generations continue after it.
+/// Returns the name of the keyspace for one generation of a group. `set_aside` does not rename a keyspace, so the group
+/// must go on to use higher generations than that of its set-aside copy.
 pub(super) fn keyspace_name(group: GroupId, generation: u64) -> String {
     format!("group-{}-{generation}", group.home())
 }

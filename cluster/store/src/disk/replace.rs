@@ -1,6 +1,6 @@
-//! Installs a snapshot: fills a new keyspace beside the old one, then switches the group's record.
+//! Installs a raft snapshot: fills a new keyspace beside the old one, then points the group's metadata record to it.
 //!
-//! A crash leaves either the old or the new content. The next start removes the keyspace that no record names.
+//! A crash leaves either the old or the new content. The next startup removes the unused keyspace.
 
 use bytes::Bytes;
 use cluster::store::{Pair, StoreError, check_pair};
@@ -71,8 +71,8 @@ fn fill(
     tables.finish().map_err(failed)
 }
 
-/// Removes a keyspace that no record names. Its files are deleted when its last view is dropped. On failure, the next
-/// start tries again.
+/// Removes a keyspace that no group uses any more. Its files are deleted when the last view of it is dropped. If the
+/// removal fails, the next startup tries again.
 pub(super) fn discard(engine: &Engine, keyspace: Keyspace) {
     let name = keyspace.name().clone();
     if let Err(error) = engine.database.delete_keyspace(keyspace) {

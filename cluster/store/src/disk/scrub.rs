@@ -12,7 +12,7 @@ use super::engine::{Engine, lock};
 use super::group::Group;
 use crate::limits::SCRUB_BYTES_PER_SECOND;
 
-/// The pause after each chunk.
+/// The pause after reading each chunk, which limits the read rate to `SCRUB_BYTES_PER_SECOND`.
 const PAUSE: Duration =
     Duration::from_micros(CHUNK_BYTES as u64 * 1_000_000 / SCRUB_BYTES_PER_SECOND);
 
@@ -44,7 +44,7 @@ fn scrub(group: &Group, pace: impl FnMut() -> ControlFlow<()>) {
     };
     let damage = find_damage(&keyspace, pace);
     *lock(&group.scrubbed) = Some(Instant::now());
-    // Content that was replaced in the meantime no longer matters.
+    // Ignore the damage if a snapshot replaced the keyspace during the check.
     let is_current = content().is_some_and(|(_, now)| now == generation);
     if let Some(reason) = damage.filter(|_| is_current) {
         group.damaged.record(group.id, reason.into());

@@ -15,7 +15,7 @@ use super::read::{get, scan};
 use super::reader::DiskReader;
 use super::replace::replace;
 
-/// The only open store of a group.
+/// The writable handle to a raft group's state. Each group has at most one.
 pub(super) struct DiskStore {
     running: Arc<Running>,
     group: Arc<Group>,
@@ -31,7 +31,7 @@ impl DiskStore {
         }
     }
 
-    /// Fails for a set-aside group, which is read-only.
+    /// Fails if this is the read-only copy of a group that `set_aside` kept.
     fn check_writable(&self) -> Result<(), StoreError> {
         let group = self.group.id;
         match group.is_aside() {

@@ -97,7 +97,7 @@ fn the_largest_groups_are_written_first_and_only_until_little_is_left() {
     let mut large = stores.open(GroupId(2)).unwrap();
     small.put(b"key", Bytes::from(vec![1; 4000]));
     small.commit(1).unwrap();
-    // Always the same key: little to write, much to replay.
+    // Overwriting one key leaves little to write, but every commit counts towards `flush_bytes`.
     for index in 1..=7 {
         assert_eq!((small.flushed(), large.flushed()), (0, 0));
         large.put(b"key", Bytes::from(vec![1; 1000]));
@@ -274,7 +274,7 @@ fn keyspace_names_survive_creations_and_deletions_before_a_crash() {
         stores.running.engine.keyspace(&name).unwrap();
     }
     drop(stores);
-    // This start removes them all, and the next one reuses their numbers.
+    // This startup deletes the unused keyspaces, and the next startup reuses their internal ids.
     drop(open());
     for index in 1..=3 {
         let stores = open();

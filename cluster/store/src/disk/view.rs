@@ -14,7 +14,7 @@ use super::key;
 use super::read::pairs;
 use super::record::decode_index;
 
-/// A fjall snapshot of one group's keyspace. It has no content before the group's first table.
+/// A fjall snapshot of one group's keyspace. Empty if the group has never been written to disk.
 pub(super) struct DiskView {
     group: GroupId,
     damaged: DamagedGroups,
@@ -23,9 +23,9 @@ pub(super) struct DiskView {
 }
 
 impl DiskView {
-    /// Takes a view. Its index is read from the same snapshot, and every table that fjall exposes is durable.
+    /// Takes a view of the group's durable state. The data and the log index come from the same fjall snapshot.
     pub(super) fn take(engine: &Engine, group: &Group) -> Result<Self, StoreError> {
-        // A table being written could get a sequence number below the snapshot's and appear in it later.
+        // Wait for any table being written. It could get a sequence number below the snapshot's and appear in it later.
         let _writing = lock(&group.writing);
         let base = group.read()?.base.clone();
         let snapshot = engine.database.snapshot();

@@ -1,8 +1,8 @@
-//! The writer thread: moves the committed units of all groups into fjall, in rounds.
+//! The writer thread: persists the in-memory commits of all raft groups to fjall, in passes called rounds.
 //!
-//! A group's pending units and their last index become one table, written atomically. `flushed()` advances once the
-//! table is on disk. A group with too many unmerged tables is postponed to a later round, so that it delays neither
-//! commits nor other groups.
+//! A group's pending commits and their last log index are written atomically as one table file. `flushed()` advances
+//! once that file is on disk. A group with too many tables awaiting compaction is postponed to a later round, so that
+//! it delays neither commits nor other groups.
 
 use std::cmp::Reverse;
 use std::sync::atomic::Ordering;
@@ -17,12 +17,12 @@ use super::group::{FrozenChanges, Group, PendingUnits};
 use super::key;
 use super::record::{Record, encode_index, keyspace_name, record_key};
 
-/// When the next round is due if none is requested.
+/// Determines when the writer starts its next round, unless a flush is requested earlier.
 #[derive(Default)]
 struct NextRound {
-    /// A group was postponed because of its unmerged tables.
+    /// Whether a group was postponed because too many of its tables await compaction.
     behind: bool,
-    /// When the oldest pending unit reaches the flush interval.
+    /// When the oldest unflushed commit will have waited for `flush_interval`.
     due: Option<Instant>,
 }
 
@@ -58,7 +58,7 @@ fn wait_for_signal(engine: &Engine, next: &NextRound) -> bool {
         .then(|| Instant::now() + settings.retry_interval);
     let mut due = retry.into_iter().chain(next.due).min();
     let mut signal = lock(&engine.signal);
-    // A postponed group needs time to merge, so wait even if the request is urgent.
+    // If a group was postponed, its compaction needs time, so wait even if a flush is urgent.
     while !(signal.stop || signal.urgent && !next.behind) {
         if signal.dirty && due.is_none() {
             due = Some(Instant::now() + settings.flush_interval);
@@ -79,8 +79,8 @@ fn wait_for_signal(engine: &Engine, next: &NextRound) -> bool {
     !signal.stop
 }
 
-/// Writes the groups that requested a flush or reached the flush interval, then the largest ones until the rest is
-/// below `flush_bytes`.
+/// Writes the groups that requested a flush or reached the flush interval. Then writes the groups with the most pending
+/// bytes, until less than `flush_bytes` remain in total.
 fn round(engine: &Engine) -> Result<NextRound, StoreError> {
     let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
     let (mut waiting, behind) = waiting(engine, &groups);
@@ -97,7 +97,7 @@ fn round(engine: &Engine) -> Result<NextRound, StoreError> {
             write_group(engine, group)?;
         }
     }
-    // Only checks that fjall's merge thread has not failed.
+    // This call only serves to detect that fjall's compaction thread has failed.
     engine
         .database
         .persist(PersistMode::Buffer)
@@ -111,14 +111,14 @@ fn round(engine: &Engine) -> Result<NextRound, StoreError> {
     let oldest = remaining.iter().map(|pending| pending.since).min();
     Ok(NextRound {
         behind,
-        // Postponed groups are retried soon anyway, and may already be overdue.
+        // If a group was postponed, use only the retry interval: its flush deadline may have passed already.
         due: oldest
             .filter(|_| !behind)
             .map(|since| since + engine.settings.flush_interval),
     })
 }
 
-/// Returns the groups with pending units that can be written, and whether any was postponed.
+/// Returns the groups whose pending commits can be written now, and whether any other group was postponed.
 fn waiting<'a>(
     engine: &Engine,
     groups: &'a [Arc<Group>],
@@ -169,8 +169,8 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Writes the frozen changes as a table, bypassing fjall's journal and memtable. On return the table, its directory and
-/// the table list are flushed. The table is invisible until the list is.
+/// Writes the changes directly as a table file, bypassing fjall's journal and memtable. On return, the file and fjall's
+/// updated list of tables are durable. The table becomes visible only once that list is written.
 fn write_table(base: &Keyspace, taken: &FrozenChanges) -> fjall::Result<()> {
     let mut table = base.start_ingestion()?;
     table.write(key::INDEX, &encode_index(taken.index)[..])?;
@@ -186,8 +186,8 @@ fn write_table(base: &Keyspace, taken: &FrozenChanges) -> fjall::Result<()> {
     table.finish()
 }
 
-/// Removes table lists that no reader needs, and the tables that only they name. fjall does this only on merges,
-/// memtable flushes and startup.
+/// Deletes old versions of fjall's list of tables that no reader needs, and the tables that only those versions refer
+/// to. fjall itself does this only on compactions, memtable flushes and startup.
 fn prune_table_lists(engine: &Engine, base: &Keyspace) {
     let tracker = &engine.database.supervisor.snapshot_tracker;
     let needed = tracker.get_seqno_safe_to_gc();
@@ -197,8 +197,8 @@ fn prune_table_lists(engine: &Engine, base: &Keyspace) {
     }
 }
 
-/// Creates the first keyspace of a group. Doing this on open would make a node's first start wait for the files of all
-/// groups.
+/// Creates a group's keyspace on its first write. Creating it when the group is opened would make a node's first
+/// startup wait for the files of all groups.
 fn create_keyspace(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
     let generation = group.take_generation();
     let base = engine
@@ -216,8 +216,8 @@ pub(super) fn put_record(engine: &Engine, group: &Group, record: Record) -> fjal
     batch.commit()
 }
 
-/// Returns whether the keyspace has too many unmerged tables and a merge is running. fjall runs one merge step per new
-/// table, so waiting while it is idle would never end.
+/// Returns whether the keyspace has too many uncompacted tables while a compaction is running. fjall starts compactions
+/// only when a table is added, so postponing writes while none is running would stall the group forever.
 fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
     base.l0_table_count() >= engine.settings.unmerged_tables_max
         && engine.database.active_compactions() > 0

@@ -23,7 +23,7 @@ pub struct TlsFiles {
     /// This node's certificate, followed by any intermediate certificates. It must name the host that other nodes
     /// connect to.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The private key of this node's certificate.
     pub key: PathBuf,
     /// The certificates of the authorities that sign node certificates.
     pub authority: PathBuf,
@@ -42,7 +42,7 @@ struct Content {
 pub(super) struct Current {
     pub(super) acceptor: TlsAcceptor,
     pub(super) connector: TlsConnector,
-    /// Set when one of the authorities is removed.
+    /// Set to `true` when a trusted authority is removed, which closes the connections that use this configuration.
     pub(super) is_revoked: watch::Sender<bool>,
     content: Arc<Content>,
 }

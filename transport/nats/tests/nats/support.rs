@@ -17,7 +17,7 @@ pub(crate) struct OnNats {
 }
 
 impl OnNats {
-    /// Starts a server. Returns `None` if it is not installed and the user allows that.
+    /// Starts a server. Returns `None`, which skips the test, if NATS is not installed and skipping is enabled.
     pub(crate) fn start() -> Option<Self> {
         let server = NatsServer::start()?;
         Some(Self { server })
