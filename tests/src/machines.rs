@@ -8,7 +8,7 @@ use namespaces::Network;
 
 use crate::optional::allows_missing;
 
-/// The place where a process runs. The default is the local host.
+/// The network location of a test process: the local host (the default) or a network namespace.
 #[derive(Clone, Debug, Default)]
 pub struct Host(Option<(Arc<Network>, u8)>);
 
@@ -29,7 +29,7 @@ impl Host {
         }
     }
 
-    /// Returns one machine of a network.
+    /// Returns the host for namespace number `machine` of `network`.
     #[must_use]
     pub fn of(network: &Arc<Network>, machine: u8) -> Self {
         Self(Some((Arc::clone(network), machine)))

@@ -13,13 +13,13 @@ use nkeys::KeyPair;
 /// A received message.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// Its subject.
+    /// The subject that the message was published to.
     pub subject: String,
     /// The reply subject.
     pub reply: Option<String>,
     /// The headers, with names as they were sent.
     pub headers: Vec<(String, String)>,
-    /// Its payload as text.
+    /// The payload, decoded as UTF-8.
     pub payload: String,
 }
 
@@ -60,7 +60,7 @@ impl NatsClient {
         })
     }
 
-    /// `proof` maps the server's nonce to extra fields of the `CONNECT` options.
+    /// Connects. `proof` receives the server's nonce and returns the authentication fields for the `CONNECT` command.
     fn open(port: u16, proof: impl FnOnce(&str) -> String) -> Self {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
         let greeting = first_line(&mut stream);
@@ -161,7 +161,6 @@ fn first_line(stream: &mut TcpStream) -> String {
     String::from_utf8(line).unwrap()
 }
 
-/// Reads until the connection ends.
 fn read_all(stream: TcpStream, messages: &Sender<Message>) {
     let Ok(mut writing) = stream.try_clone() else {
         return;
@@ -188,7 +187,7 @@ fn read_all(stream: TcpStream, messages: &Sender<Message>) {
     }
 }
 
-/// `MSG subject sid [reply] bytes` and `HMSG subject sid [reply] header-bytes bytes`.
+/// Reads a message whose line was `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] header-bytes bytes`.
 fn read_message(reader: &mut impl Read, words: &[&str], has_headers: bool) -> Option<Message> {
     let sizes = if has_headers { 2 } else { 1 };
     let number = |back: usize| {

@@ -9,15 +9,15 @@ const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 
 /// Polls `attempt` until it returns a value. A running attempt is not interrupted.
 ///
-/// After `timeout` it panics with the prefix `TIMEOUT: `, and `./test` retries the test once. If expiry could mean a
-/// lost message or a divergence, use [`assert_eventually`].
+/// After `timeout` it panics with the prefix `TIMEOUT: `, and `./test` retries the test once. If a timeout could mean a
+/// lost message or diverged replicas, use [`assert_eventually`].
 pub fn until<T>(description: &str, timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
     try_until(timeout, &mut attempt)
         .unwrap_or_else(|| panic!("TIMEOUT: waited {timeout:?} for {description}"))
 }
 
-/// Like [`until`], for a condition that Troupe guarantees: an acknowledged message arrives, a total adds up, replicas
-/// agree. Expiry may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
+/// Like [`until`], for a condition that Troupe guarantees, such as the arrival of an acknowledged message. A timeout
+/// may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
 pub fn assert_eventually<T>(
     description: &str,
     timeout: Duration,

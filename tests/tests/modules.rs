@@ -16,16 +16,14 @@ const PROGRAMS: usize = 300;
 
 type Sources = BTreeMap<String, String>;
 
-/// The kind of an export.
 #[derive(Clone)]
 enum Kind {
     Number,
     Function,
-    /// All exports of a file.
+    /// A namespace object (`* as name`) with all exports of the file at this index.
     Namespace(usize),
 }
 
-/// A generated file.
 #[derive(Clone, Default)]
 struct GeneratedFile {
     exports: BTreeMap<String, Kind>,
@@ -45,7 +43,7 @@ impl Writer {
         format!("x{}", self.names)
     }
 
-    /// Generates the next file. `last` is set for the entry.
+    /// Generates the next file. `last` is true for the entry point, which imports from the earlier files.
     fn file(&mut self, last: bool) -> String {
         let own = self.files.len();
         let mut text = "import { note, trace } from './m0.js'\n".to_owned();
@@ -165,7 +163,7 @@ impl Writer {
                     match kind {
                         Kind::Number => values.push(member),
                         Kind::Function => values.push(format!("{member}()")),
-                        // A few levels are enough.
+                        // Do not descend into nested namespace objects, to keep the programs small.
                         Kind::Namespace(_) => {}
                     }
                 }

@@ -59,7 +59,7 @@ fn typed_scripts_compile() {
         let errors = compiler::compile(&source, &vm::BuildLimits::default())
             .err()
             .unwrap_or_default();
-        // Features that this version does not implement may still be declared.
+        // Ignore E0208, because the type declarations may include features that the compiler does not implement.
         let errors = errors.iter().filter(|found| found.code.code != "E0208");
         let errors: Vec<String> = errors.map(|found| found.render(&source, false)).collect();
         assert!(errors.is_empty(), "{}", errors.join("\n"));

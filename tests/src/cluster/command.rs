@@ -9,11 +9,10 @@ use crate::wait::try_until;
 
 /// The environment variable that selects a different binary to test.
 const VARIABLE: &str = "TROUPE_TEST_BINARY";
-/// How long one command may take.
 const DEADLINE: Duration = Duration::from_secs(180);
 
-/// Returns the path of `troupe`: `TROUPE_TEST_BINARY` if set, otherwise the binary in the test's own build profile,
-/// which is built if it is missing.
+/// Returns `TROUPE_TEST_BINARY` if set, otherwise the path of the `troupe` binary in the same Cargo profile as the
+/// running test. Builds that binary if it is missing.
 #[must_use]
 pub fn troupe_binary() -> PathBuf {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-/// The default request timeout. It exceeds the node's own deadlines.
+/// The default request timeout. It is longer than the node's deadlines, so tests see the node's own timeout error.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(70);
 
 /// A client of one node.
@@ -22,7 +22,7 @@ pub struct Response {
     pub status: u16,
     /// The media type, without parameters.
     pub media_type: String,
-    /// All headers, in lower case.
+    /// All headers as name and value, with names in lower case.
     pub headers: Vec<(String, String)>,
     /// The raw body.
     pub text: String,

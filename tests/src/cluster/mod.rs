@@ -34,7 +34,7 @@ pub struct Options {
     pub jetstream: bool,
     /// Extra arguments for `nats-server`.
     pub bus: Vec<String>,
-    /// Whether nodes connect to each other directly.
+    /// Whether nodes send traffic to each other over direct connections (`--direct`) instead of through NATS.
     pub direct: bool,
     /// Whether NATS and each node get their own network namespace, so that tests can partition them. NATS is machine 0.
     pub isolated: bool,
@@ -47,7 +47,7 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     /// The NATS server, or `None` for a single node with the embedded bus.
     pub nats: Option<NatsServer>,
-    /// The cluster name, which is part of its subjects.
+    /// The cluster name, which appears in the cluster's NATS subjects.
     pub name: String,
     /// The network between the namespaces, if `Options::isolated` is set.
     pub network: Option<Arc<Network>>,
@@ -202,8 +202,8 @@ impl Cluster {
             .expect("a node is up")
     }
 
-    /// Returns the index of the node that leads an instance's shard. Waits for the instance, because a random load may
-    /// create it late.
+    /// Returns the index of the node that leads an instance's shard. First waits for the instance to exist, because
+    /// clients that pick keys at random may not have created it yet.
     #[must_use]
     pub fn leader_of(&self, name: &str, key: &str) -> usize {
         let path = format!("/v1/workers/{name}/instances/{key}");
@@ -227,8 +227,8 @@ impl Cluster {
         })
     }
 
-    /// Waits until the replicas of every shard have the same applied index and state hash, and returns how many were
-    /// compared. Expiry may mean a divergence, so it does not count as a retryable timeout.
+    /// Waits until the replicas of every shard have the same applied index and state hash, and returns the replica
+    /// count. Panics without the `TIMEOUT: ` prefix, so that `./test` does not retry a possible divergence.
     pub fn await_equal_replicas(&self, timeout: Duration) -> usize {
         // A lasting difference means a stuck replica; changing differences mean that shards are still busy.
         let mut last = (String::new(), Instant::now());
@@ -327,7 +327,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             for node in &self.nodes {
-                // `./test` must see these lines even if they are old, or it would retry the test.
+                // `./test` never retries a test whose output has such lines, so print them from anywhere in the log.
                 let is_fatal =
                     |line: &&str| line.contains("panicked") || line.contains("E-diverged");
                 for line in node.output().lines().filter(is_fatal) {

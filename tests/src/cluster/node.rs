@@ -10,7 +10,6 @@ use crate::machines::Host;
 use crate::services::{Process, free_port};
 use crate::wait::{TIMEOUT, try_until};
 
-/// The timeout of one polling request.
 const POLL_DEADLINE: Duration = Duration::from_secs(2);
 /// The error that a node logs if another process has taken its port.
 const PORT_TAKEN: &str = "Address already in use";
@@ -97,7 +96,7 @@ impl Node {
         );
     }
 
-    /// While the node is down, any outgoing connection on this machine may briefly take its port.
+    /// Retries the start if the port was in use. While a node is down, any outgoing connection may briefly take it.
     fn restart_if_port_was_taken(&mut self) {
         let ended = self
             .process

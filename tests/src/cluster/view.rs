@@ -13,35 +13,35 @@ pub struct View {
     pub shards: Vec<ShardView>,
 }
 
-/// One member.
+/// A node of the cluster.
 #[derive(Clone, Debug, Deserialize)]
 pub struct MemberView {
-    /// Its id.
+    /// The node id.
     pub id: u64,
-    /// Its name.
+    /// The node name.
     pub name: String,
-    /// `live`, `silent` or `leaving`.
+    /// The membership state: `live`, `silent` or `leaving`.
     pub state: String,
-    /// The number of shards that it leads.
+    /// The number of shards that the node leads.
     pub leads: u32,
-    /// The number of replicas that it holds.
+    /// The number of shard replicas that the node holds.
     pub replicas: u32,
-    /// Commands per second on the shards that it leads.
+    /// Commands per second on the shards that the node leads.
     pub load: u64,
 }
 
 /// One shard.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ShardView {
-    /// Its number.
+    /// The shard number.
     pub id: u32,
-    /// The id of the node that leads it.
+    /// The id of the node that leads the shard.
     pub leader: Option<u64>,
     /// The ids of the nodes with a replica.
     pub replicas: Vec<u64>,
-    /// The last applied index on the responding node, if it holds a replica.
+    /// The index of the last log entry applied on the responding node, if that node holds a replica.
     pub applied: u64,
-    /// The state hash of that replica.
+    /// The hash of the shard's state on the responding node.
     pub state_hash: String,
 }
 

@@ -1,4 +1,5 @@
-//! Compares the outcomes that clients saw with the final counters, using linearisable reads.
+//! Reads the final state of each counter and compares it with the outcomes that the clients recorded for their
+//! requests.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,21 +9,20 @@ use super::{Add, Outcome, Shared};
 use crate::cluster::HttpClient;
 use crate::wait::{TIMEOUT, until};
 
-/// The maximum number of violations to print.
 const SHOWN_MAX: usize = 20;
 
-/// The result of the comparison.
+/// The result of comparing the clients' `add` requests with the final counters.
 #[derive(Clone, Debug)]
 pub struct Verdict {
-    /// Adds that were acknowledged.
+    /// The number of `add` requests that were acknowledged.
     pub acknowledged: usize,
-    /// Adds that were rejected.
+    /// The number of `add` requests that were rejected.
     pub rejected: usize,
-    /// Adds with an unknown outcome.
+    /// The number of `add` requests whose outcome the client never learned.
     pub unknown: usize,
-    /// Adds with an unknown outcome that were applied.
+    /// The number of requests counted in `unknown` that turned out to be applied.
     pub unknown_applied: usize,
-    /// Adds that took more than one attempt.
+    /// The number of `add` requests that took more than one attempt.
     pub retried: usize,
     /// The longest wait for an acknowledgement.
     pub longest_wait: Duration,
@@ -89,8 +89,8 @@ pub(super) fn check(shared: &Shared, adds: &[Add], violations: Vec<String>) -> V
     verdict
 }
 
-/// Returns a counter's total and ids. A message to a bare name is acknowledged before it is routed, so this waits up to
-/// ten seconds for acknowledged adds.
+/// Returns a counter's total and the ids of the requests that it applied. Waits up to ten seconds for acknowledged
+/// requests, because a message sent without an instance key is acknowledged before it is routed to the instance.
 fn settled(shared: &Shared, counter: usize, own: &BTreeMap<u64, &Add>) -> (u64, Vec<u64>) {
     let node = HttpClient::with_deadline(&shared.urls[counter % shared.urls.len()], TIMEOUT);
     let path = format!("/v1/workers/Tally/instances/c{counter}");

@@ -1,5 +1,5 @@
-//! One client of the oracle. It records the outcome of each add, retries on random nodes with the same idempotency key,
-//! and sometimes reads its own write.
+//! A load client that sends `add` requests to counters and records each outcome. It retries on random nodes with the
+//! same idempotency key, and sometimes reads its own write.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,12 +11,12 @@ use super::{Add, Outcome, Shared};
 use crate::cluster::{HttpClient, Response};
 use crate::random::Random;
 
-/// How long a client retries one add.
+/// How long a client keeps retrying one request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(20);
-/// One in this many adds without a response is not retried.
+/// After an attempt with an unknown outcome, the client abandons the request with a probability of one in this number.
 const LEFT_UNKNOWN_ONE_IN: usize = 4;
-/// One in this many adds waits for its turn and is then read back.
+/// For one in this many requests, the client waits until the counter has processed it, then reads the counter.
 const READ_BACK_ONE_IN: usize = 6;
 
 pub(super) struct Client {
@@ -27,11 +27,10 @@ pub(super) struct Client {
     adds: Vec<Add>,
 }
 
-/// The result of one attempt.
 enum AttemptResult {
-    /// The counter has processed the add.
+    /// The counter has processed the request.
     Applied,
-    /// The add is committed, but its turn may still be pending.
+    /// The request is committed, but the counter may not have processed it yet.
     Acknowledged,
     Rejected,
     Unknown,
@@ -50,7 +49,7 @@ impl Client {
         }
     }
 
-    /// Sends adds until the oracle stops, and returns all of them.
+    /// Sends `add` requests until the test stops the load, and returns them with their outcomes.
     pub(super) fn work(mut self) -> Vec<Add> {
         while !self.shared.stop.load(Ordering::Relaxed) {
             let read_back = self.random.below(READ_BACK_ONE_IN) == 0;
@@ -67,7 +66,7 @@ impl Client {
         self.adds
     }
 
-    /// Sends one add. Also returns whether its turn is known to have finished.
+    /// Sends one `add` request, with retries. The flag is true if the counter is known to have processed it.
     fn add(&mut self, wait_for_turn: bool) -> (Add, bool) {
         let id = (self.number as u64) * 1_000_000 + self.adds.len() as u64;
         let counter = self.random.below(self.shared.load.counters);
@@ -133,7 +132,7 @@ impl Client {
         let code = response.body["code"].as_str().unwrap_or_default();
         match (response.status, code) {
             (200, _) => AttemptResult::Applied,
-            // Also returned if the wait for the turn timed out.
+            // With `?wait=turn`, 202 means that the request was committed but not processed before the wait timed out.
             (202, _) => AttemptResult::Acknowledged,
             (503, "E-unavailable" | "E-not-ready") | (429, _) => AttemptResult::Rejected,
             (503, "E-outcome-unknown") => AttemptResult::Unknown,
@@ -147,7 +146,7 @@ impl Client {
         }
     }
 
-    /// Checks that a read on any node sees a processed add, and that totals never decrease.
+    /// Checks that a read on any node includes the already processed `add`, and that the total never decreases.
     fn read_back(&mut self, add: &Add) {
         let known = &self.shared.totals[add.counter];
         let before = known.load(Ordering::SeqCst);

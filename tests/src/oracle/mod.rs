@@ -1,7 +1,7 @@
-//! A client oracle: concurrent clients add to counters through random nodes while a test injects faults.
+//! Checks exactly-once delivery: clients send `add` requests to counters via random nodes while a test injects faults.
 //!
-//! Afterwards the counters must contain every acknowledged add exactly once, no rejected add, and each add with an
-//! unknown outcome at most once.
+//! Afterwards the counters must contain every acknowledged request exactly once, no rejected request, and each request
+//! with an unknown outcome at most once.
 
 mod check;
 mod client;
@@ -20,7 +20,7 @@ use client::Client;
 /// The file name of [`WORKER`].
 pub const FILE: &str = "tally.js";
 
-/// A counter that stores the id of every add.
+/// The script of a counter worker that stores its total and the id of every `add` message.
 pub const WORKER: &str = r#"
 export const Tally = act(() =>
   withState(() => ({ total: 0, ids: [] }), tally =>
@@ -42,7 +42,7 @@ pub struct Load {
     pub clients: usize,
     /// The number of counters.
     pub counters: usize,
-    /// The pause between two adds of a client.
+    /// The pause between two requests of one client.
     pub pause: Duration,
     /// The timeout of one attempt. A suspended or partitioned node never responds.
     pub attempt: Duration,
@@ -73,7 +73,7 @@ impl Default for Load {
     }
 }
 
-/// The outcome of one add, across all its attempts.
+/// The outcome of one `add` request, across all its attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// Acknowledged, so it must have been applied.
@@ -84,12 +84,12 @@ pub enum Outcome {
     Unknown,
 }
 
-/// One add.
+/// A request to add an amount to a counter, with its outcome.
 #[derive(Clone, Debug)]
 pub struct Add {
-    /// Its id, unique in the run.
+    /// The request id, unique within the test.
     pub id: u64,
-    /// The counter.
+    /// The index of the target counter.
     pub counter: usize,
     /// The amount added.
     pub amount: u64,
@@ -97,7 +97,7 @@ pub struct Add {
     pub outcome: Outcome,
     /// The number of attempts.
     pub attempts: u32,
-    /// The time since the first attempt.
+    /// The time from the start of the first attempt to the end of the last.
     pub waited: Duration,
     /// The end of the last attempt.
     pub ended: Instant,
@@ -114,7 +114,7 @@ struct Shared {
     violations: Mutex<Vec<String>>,
 }
 
-/// A set of running clients.
+/// A set of running load clients whose results [`Oracle::finish`] checks.
 #[derive(Debug)]
 pub struct Oracle {
     shared: Arc<Shared>,
@@ -148,19 +148,19 @@ impl Oracle {
         }
     }
 
-    /// Starts a named phase. The longest wait is reported for each phase.
+    /// Starts a named phase of the test, such as a fault. The summary reports the longest request latency per phase.
     pub fn mark(&mut self, description: &str) {
         self.marks.push((description.to_owned(), Instant::now()));
     }
 
-    /// Returns the number of adds acknowledged so far.
+    /// Returns the number of requests acknowledged so far.
     #[must_use]
     pub fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Waits until `adds` more adds have been acknowledged. A cluster that makes no progress is a failure, not a
-    /// retryable timeout.
+    /// Waits until `adds` more requests have been acknowledged. On timeout, fails the test in a way that `./test` does
+    /// not retry.
     pub fn await_progress(&self, adds: u64, timeout: Duration) {
         let goal = self.acknowledged() + adds;
         let description = format!("{adds} more adds to be acknowledged");
@@ -190,7 +190,7 @@ impl Oracle {
     }
 }
 
-/// Returns, for each phase, how many adds ended in it and their longest wait.
+/// Returns each phase's name, the number of requests that ended in it, and their longest latency.
 fn waits(adds: &[Add], marks: &[(String, Instant)]) -> Vec<(String, usize, Duration)> {
     let mut found: BTreeMap<usize, (usize, Duration)> = BTreeMap::new();
     for add in adds {

@@ -1,6 +1,6 @@
-//! Locates service binaries through the variables that `./test` exports, or in `tests/.cache`.
+//! Locates service binaries through the environment variables that `./test` exports, or in `tests/.cache`.
 //!
-//! A missing binary causes a panic, so that no test passes by not running. With `TROUPE_TEST_ALLOW_MISSING=1`, these
+//! A missing binary causes a panic, so that a test is never skipped silently. With `TROUPE_TEST_ALLOW_MISSING=1`, these
 //! functions print "not tested" and return `None` instead.
 
 use std::path::{Path, PathBuf};

@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// A received request.
 #[derive(Clone, Debug)]
 pub struct RecordedRequest {
-    /// Its method.
+    /// The HTTP method.
     pub method: String,
-    /// Its path with its query.
+    /// The path, including the query string.
     pub path: String,
-    /// Lower-case names and their values.
+    /// The headers as name and value, with names in lower case.
     pub headers: Vec<(String, String)>,
-    /// Its body.
+    /// The request body.
     pub body: String,
 }
 

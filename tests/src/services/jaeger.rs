@@ -14,7 +14,7 @@ use crate::wait::{TIMEOUT, try_until, until};
 /// The number of start attempts, because another process may take one of the ports first.
 const STARTS: usize = 5;
 
-/// A running server. Dropping it kills it.
+/// A running Jaeger server, which is killed on drop.
 #[derive(Debug)]
 pub struct Jaeger {
     process: Process,
@@ -32,7 +32,7 @@ struct Ports {
 
 impl Jaeger {
     /// Starts a server on free loopback ports and waits for its query API. Returns `None` if the binary is missing and
-    /// that is allowed.
+    /// `TROUPE_TEST_ALLOW_MISSING=1` is set.
     #[must_use]
     pub fn start() -> Option<Self> {
         let binary = jaeger_server()?;
@@ -100,7 +100,7 @@ impl Jaeger {
         from_json(&response).into_iter().next()
     }
 
-    /// Waits until `complete` accepts the trace. On timeout, panics with the spans received.
+    /// Waits until the predicate `complete` is true for the trace. On timeout, panics with the spans received.
     pub fn wait_for_trace(
         &self,
         id: &str,

@@ -13,7 +13,7 @@ use super::process::Process;
 use crate::machines::Host;
 use crate::wait::{TIMEOUT, try_until};
 
-/// A running (or killed) server. Dropping it kills it.
+/// A `nats-server` process, which is killed on drop.
 #[derive(Debug)]
 pub struct NatsServer {
     process: Process,
@@ -25,7 +25,7 @@ pub struct NatsServer {
 
 impl NatsServer {
     /// Starts a server on a free loopback port and waits until it accepts clients. Returns `None` if the binary is
-    /// missing and that is allowed.
+    /// missing and `TROUPE_TEST_ALLOW_MISSING=1` is set.
     #[must_use]
     pub fn start() -> Option<Self> {
         Self::start_with(&[])

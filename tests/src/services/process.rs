@@ -73,7 +73,7 @@ impl Process {
 
     pub(super) fn signal(&mut self, name: &str) {
         if self.ended().is_some() {
-            return; // Its id may have been reused.
+            return; // The pid may have been reused.
         }
         let script = format!("kill -s {name} {}", self.id());
         let status = Command::new("sh").args(["-c", &script]).status().unwrap();

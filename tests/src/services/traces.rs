@@ -8,32 +8,32 @@ use serde_json::Value;
 /// The spans of one trace that have arrived.
 #[derive(Clone, Debug)]
 pub struct Trace {
-    /// 32 hex digits.
+    /// The trace id, as 32 hex digits.
     pub id: String,
-    /// Sorted by start time.
+    /// The spans, sorted by start time.
     pub spans: Vec<Span>,
 }
 
 /// One span.
 #[derive(Clone, Debug)]
 pub struct Span {
-    /// 16 hex digits.
+    /// The span id, as 16 hex digits.
     pub id: String,
     /// The id of the parent span, if any.
     pub parent: Option<String>,
     /// The trace and span ids of linked spans, other than the parent.
     pub links: Vec<(String, String)>,
-    /// Its name, such as `turn`.
+    /// The span name, such as `turn`.
     pub name: String,
     /// The resource attribute `service.name` of its process.
     pub service: String,
     /// The resource attribute `service.instance.id` of its process, or empty.
     pub instance: String,
-    /// Microseconds since 1970.
+    /// The start time, in microseconds since the Unix epoch.
     pub start_us: u64,
-    /// Microseconds.
+    /// The duration, in microseconds.
     pub duration_us: u64,
-    /// Its attributes, as text.
+    /// The span attributes, converted to strings.
     pub tags: BTreeMap<String, String>,
 }
 

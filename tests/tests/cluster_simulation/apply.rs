@@ -1,6 +1,6 @@
-//! Runs the apply threads and the log writer as tasks on the machine's single thread.
+//! Replaces a node's apply threads and log writer thread with tasks on the simulated machine's single thread.
 //!
-//! Jobs of one lane run in order, with delays chosen by the seed. A slow disk delays the log writer.
+//! Jobs in the same lane (queue) run in order, with delays chosen by the seed. A slow disk delays the log writer.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -42,7 +42,7 @@ impl ApplyTasks {
                 if late_ms > 0 {
                     tokio::time::sleep(Duration::from_millis(late_ms)).await;
                 }
-                // The panic hook has recorded the panic; the lane continues.
+                // The panic hook has already recorded any panic, so continue with the next job.
                 let _ = catch_unwind(AssertUnwindSafe(job));
             }
         });

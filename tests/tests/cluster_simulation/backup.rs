@@ -1,7 +1,7 @@
 //! Takes backups during faults, then restores and checks each one.
 //!
-//! An add acknowledged before a backup started must be in it exactly once, with the message that it sends. Any other
-//! add may be in it at most once.
+//! A backup must contain exactly once each `add` request acknowledged before the backup started, along with the message
+//! that the request caused. It may contain any other request at most once.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +21,14 @@ const BACKUP_EVERY_MS: usize = 900;
 /// The maximum number of backups in a run.
 const BACKUPS_MAX: usize = 2;
 
-/// A backup in progress.
 struct PendingBackup {
     before: BTreeSet<u64>,
     file: oneshot::Receiver<Option<Vec<u8>>>,
 }
 
-/// A finished backup.
 struct FinishedBackup {
     file: Vec<u8>,
-    /// The ids of the adds that were acknowledged before it started.
+    /// The ids of the `add` requests that were acknowledged before the backup started.
     before: BTreeSet<u64>,
 }
 
@@ -83,7 +81,7 @@ impl Backups {
         };
         let (sender, file) = oneshot::channel();
         incarnation.runtime.spawn(async move {
-            // The run may have ended.
+            // The receiver is gone if the simulation has ended.
             let _ = sender.send(read(&groups).await);
         });
         let finished = clients.iter().flat_map(|client| &client.finished);
@@ -101,7 +99,7 @@ impl Backups {
             let later = |add: &&mut Add| !taken.before.contains(&add.id);
             for add in adds.iter_mut().filter(later) {
                 if add.verdict == Verdict::Acknowledged {
-                    // It may have come before the cut or after it.
+                    // The request was acknowledged after the backup started, so the backup may or may not contain it.
                     add.verdict = Verdict::Unknown;
                 }
             }

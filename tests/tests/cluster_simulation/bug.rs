@@ -1,34 +1,33 @@
-//! Seeded bugs, which prove that the simulation detects violations.
+//! Deliberately injected bugs, which prove that the simulation's checks detect violations.
 
 use cluster::Shard;
 use cluster::shard::Mutant;
 
 use crate::disk::DiskBug;
 
-/// A bug injected into a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     None,
     /// The log reports unflushed writes as flushed.
     SkippedFlush,
-    /// The log reports a vote before flushing it. A later flush may still persist it.
+    /// The log reports a Raft vote as durable before flushing it. A later flush may still persist it.
     EarlyVote,
-    /// A crash loses a unit of a store, and keeps later ones.
+    /// A crash loses one commit of a state store but keeps later commits.
     StoreDisorder,
-    /// A node that gets a shard again reuses the id of its earlier replica.
+    /// A node that is assigned a shard for the second time reuses the Raft id of its earlier replica.
     ReusedIds,
-    /// Distant nodes use the timeouts of nearby ones.
+    /// Nodes on a high-latency network use the timeouts meant for a low-latency one.
     ShortTimes,
-    /// A restarted follower votes at once, although its leader's lease may depend on it.
+    /// A restarted follower votes immediately, although the leader's read lease may rely on it not voting yet.
     NoLeaseGuard,
-    /// A leader sends queued requests whose calls have ended.
+    /// A leader sends queued service requests even though the script has already cancelled those calls.
     SendsWithdrawn,
-    /// A mutation of the shard logic.
+    /// A bug injected into the shard state machine.
     Core(Mutant),
 }
 
 impl Bug {
-    /// Every bug with the first seed to try. Runs are slow, so this is the seed that last exposed it.
+    /// Every bug, with the seed that last exposed it. The search starts at that seed because runs are slow.
     pub(crate) const ALL: [(Self, u64); 13] = [
         (Self::SkippedFlush, 0),
         (Self::EarlyVote, 0),
@@ -52,7 +51,7 @@ impl Bug {
             .unwrap_or(Self::None)
     }
 
-    /// Whether the run has mailers. They would only slow down the search for other bugs.
+    /// Whether the run includes the HTTP call workload of `mail.rs`, which would only slow the search for other bugs.
     pub(crate) fn has_mail(self) -> bool {
         matches!(self, Self::None | Self::SendsWithdrawn)
     }

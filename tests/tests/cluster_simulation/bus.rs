@@ -1,4 +1,4 @@
-//! Implements `Bus` on the simulated network. Nothing is sent or received after the machine's incarnation ends.
+//! Implements `Bus` on the simulated network. After a machine crashes, its old bus sends and receives nothing.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -16,7 +16,7 @@ use crate::network::{Incarnation, Network, Route};
 
 const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 
-/// The bus of one incarnation of a machine.
+/// The bus connection of a machine, from one start until the next crash.
 pub(crate) struct SimulatedBus {
     pub(crate) network: Network,
     pub(crate) incarnation: Incarnation,

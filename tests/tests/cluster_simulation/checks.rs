@@ -1,7 +1,7 @@
-//! The invariants of a healed, idle cluster.
+//! The invariants that must hold once all faults have ended and the cluster is idle.
 //!
-//! Every acknowledged add is applied exactly once, no rejected add is applied, and an add with an unknown outcome is
-//! applied at most once. The messages that adds send arrive in order, and all replicas have equal state.
+//! An acknowledged `add` request is applied exactly once, a rejected one never, and one with an unknown outcome at most
+//! once. The messages from `Tally` to `Ledger` workers arrive in order, and all replicas have equal state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +14,11 @@ use crate::client::{Add, COUNTERS, LEDGERS, Verdict};
 use crate::program::{self, TallyState, address};
 use crate::world::World;
 
-/// The state of all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct ClusterState {
     tallies: BTreeMap<u64, TallyState>,
     ledgers: BTreeMap<u64, TallyState>,
-    /// Ids of the adds that became dead letters.
+    /// Ids of the `add` requests that became dead letters.
     dead: Vec<u64>,
 }
 
@@ -35,7 +34,7 @@ pub(crate) fn check(world: &mut World) -> usize {
     world.backups.check(&adds)
 }
 
-/// Checks the effects of these adds, once the cluster is idle.
+/// Waits until the cluster is idle, then checks that its state matches the outcomes of the `add` requests.
 pub(crate) fn check_adds(world: &mut World, adds: &[Add]) {
     let all = settled(world);
     exactly_once(adds, &all);
@@ -43,8 +42,8 @@ pub(crate) fn check_adds(world: &mut World, adds: &[Add]) {
     order(adds, &all);
 }
 
-/// Reads all shards until two readings agree and every message from a tally has arrived. Shards are read one at a time,
-/// so a single reading may be inconsistent.
+/// Reads all shards until two consecutive results are equal and every message from a `Tally` has reached its `Ledger`.
+/// Shards are read one at a time, so a single pass may be inconsistent.
 fn settled(world: &mut World) -> ClusterState {
     let mut before = ClusterState::default();
     for _ in 0..60 {
@@ -146,7 +145,7 @@ fn totals(adds: &[Add], all: &ClusterState) {
     }
 }
 
-/// Checks that messages from one tally to one ledger arrived in the order sent.
+/// Checks that messages from each `Tally` instance to each `Ledger` instance arrived in the order sent.
 fn order(adds: &[Add], all: &ClusterState) {
     let ledger_of: BTreeMap<u64, u64> = adds.iter().map(|add| (add.id, add.ledger)).collect();
     for (counter, tally) in &all.tallies {
@@ -159,7 +158,7 @@ fn order(adds: &[Add], all: &ClusterState) {
     }
 }
 
-/// Polls until all replicas are at the same entry; then their hashes must be equal.
+/// Polls until each shard's replicas have applied the same log index, and asserts that their state hashes are equal.
 pub(crate) fn equal_replicas(world: &mut World) {
     let repaired = world.machines.iter().position(|one| one.was_repaired());
     assert_eq!(repaired, None, "a machine lost acknowledged entries");
@@ -170,7 +169,7 @@ pub(crate) fn equal_replicas(world: &mut World) {
         for at in 0..world.machines.len() {
             let status = world.run_on(at, |groups| async move {
                 let shards = groups.status().await.shards;
-                // A replica that was moved away stays for a while.
+                // A replica that was moved to another node is not deleted immediately, so filter it out.
                 let local = groups.local();
                 let here =
                     |one: &ShardStatus| groups.holds(one.shard) && one.replicas.contains(&local);

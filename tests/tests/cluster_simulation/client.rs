@@ -1,7 +1,7 @@
-//! Clients that add to tallies through random machines, record each outcome, and check that reads never go back in
-//! time.
+//! Simulated clients that send `add` requests to `Tally` counters through random machines, record each outcome, and
+//! check that no read returns older state than an earlier read.
 //!
-//! An add with an unknown outcome is retried only if it has an idempotency key.
+//! A request with an unknown outcome is retried only if it has an idempotency key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,14 +24,13 @@ use crate::trace::Trace;
 
 pub(crate) const COUNTERS: u64 = 8;
 pub(crate) const LEDGERS: u64 = 5;
-/// How long a client waits for one attempt.
 const ATTEMPT_MS: u64 = 3_000;
-/// The number of attempts after which an add's outcome stays unknown.
+/// The number of attempts after which the client abandons a request whose outcome is unknown.
 const ATTEMPTS_MAX: u64 = 40;
-/// One in this many adds without a response is not retried.
+/// After an attempt with an unknown outcome, the client abandons the request with a probability of one in this number.
 const LEFT_UNKNOWN_ONE_IN: usize = 4;
 
-/// The outcome of an add, as the client knows it.
+/// The outcome of an `add` request, as the client knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Acknowledged,
@@ -45,17 +44,17 @@ pub(crate) struct Add {
     pub(crate) counter: u64,
     pub(crate) ledger: u64,
     pub(crate) amount: u64,
-    /// It traps, so that it becomes a dead letter.
+    /// Whether the message makes the script throw, so that it becomes a dead letter.
     pub(crate) bad: bool,
     delay_ms: u64,
-    /// Sent to the name instead of the instance.
+    /// Whether the message is addressed to the worker name alone, so that the cluster must route it to an instance.
     bare: bool,
-    /// Whether it has an idempotency key, which allows retries after an unknown outcome.
+    /// Whether the request has an idempotency key, which allows retries after an unknown outcome.
     keyed: bool,
     pub(crate) verdict: Verdict,
 }
 
-/// The latest reading of each tally. No later read may return less.
+/// The newest step number and request ids read from each counter. No later read may return older state.
 #[derive(Default)]
 pub(crate) struct LatestReads(BTreeMap<u64, (u64, Vec<u64>)>);
 
@@ -71,9 +70,9 @@ enum Activity {
     Read {
         until_ms: u64,
         counter: u64,
-        /// The minimum step, and the prefix of ids, that the read must return.
+        /// The lowest step number that the read may return, and the request ids that its list must start with.
         least: (u64, Vec<u64>),
-        /// An add whose turn finished before the read started.
+        /// The id of a request that was processed before the read started, so the read must include it.
         added: Option<u64>,
         seen: oneshot::Receiver<Seen>,
     },
@@ -146,7 +145,7 @@ impl Client {
         self.activity = Activity::Idle(now_ms + pause_ms);
     }
 
-    /// Starts or retries an add.
+    /// Sends the next `add` request, or retries the current one.
     fn attempt(&mut self, now_ms: u64, machines: &mut [Machine]) {
         if self.current.is_none() {
             if self.left == 0 {
@@ -244,7 +243,7 @@ impl Client {
     }
 }
 
-/// Updates the add's verdict from a response. Returns true if its turn has finished successfully.
+/// Updates the request's verdict from a response. Returns true if the counter has processed it successfully.
 fn update_verdict(add: &mut Add, response: Option<&Response>) -> bool {
     match response {
         Some(Ok(outcomes)) => match outcomes.first() {
@@ -267,7 +266,7 @@ fn update_verdict(add: &mut Add, response: Option<&Response>) -> bool {
     }
 }
 
-/// Proposes an add, as the machine's gateway would.
+/// Submits an `add` request to its shard, as the machine's HTTP gateway would.
 fn send(add: &Add, machine: &mut Machine, now_ms: u64) -> oneshot::Receiver<Response> {
     let (sender, response) = oneshot::channel();
     let groups = machine.groups().expect("the chosen machine is running");
@@ -333,7 +332,7 @@ fn command(add: &Add, groups: &Arc<Groups>, sequence: u64, now_ms: u64) -> Comma
     })
 }
 
-/// Reads a tally linearisably at that machine.
+/// Starts a linearisable read of a counter through `machine`.
 fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
     let (sender, seen) = oneshot::channel();
     let groups = machine.groups().expect("the chosen machine is running");

@@ -1,5 +1,5 @@
 //! A simulated disk on which the machine can crash at any operation. Flushed data survives a crash; the seed decides
-//! the fate of the rest.
+//! which unflushed data survives.
 
 use std::io;
 use std::sync::Arc;
@@ -11,13 +11,12 @@ use crate::trace::{Trace, digest};
 
 /// The record kind of a vote in the log format.
 const VOTE: u8 = 6;
-/// Length and checksum of a record.
+/// The size of the length and checksum fields that precede each log record.
 const FRAME_BYTES: usize = 8;
 
-/// A seeded bug that skips flushes.
+/// An injected bug that skips flushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DiskBug {
-    /// No fault.
     None,
     /// Every third flush of the log is skipped.
     SkippedFlush,
@@ -28,7 +27,6 @@ pub(crate) enum DiskBug {
 /// Crashes a machine after a given number of disk operations.
 pub(crate) struct CrashTrigger {
     doomed: AtomicBool,
-    /// The disk operations that remain before the crash.
     operations_left: AtomicU64,
     flushes: AtomicU64,
 }
@@ -63,11 +61,11 @@ impl CrashTrigger {
     }
 }
 
-/// One disk during one incarnation of a machine.
+/// One of a machine's disks, from one start until the next crash.
 #[derive(Clone)]
 pub(crate) struct SimulatedDisk {
     pub(crate) inner: MemoryDisk,
-    /// For the trace: machine and purpose.
+    /// The machine number and the disk's purpose, as shown in the trace.
     pub(crate) label: String,
     pub(crate) crash_trigger: Arc<CrashTrigger>,
     pub(crate) disk_bug: DiskBug,
@@ -131,7 +129,7 @@ struct SimulatedFile {
     disk: SimulatedDisk,
     name: String,
     inner: Arc<dyn DiskFile>,
-    /// The last write holds a vote.
+    /// Whether the last write contained a Raft vote.
     voted: AtomicBool,
 }
 

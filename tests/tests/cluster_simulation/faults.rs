@@ -29,20 +29,20 @@ pub(crate) struct Faults {
     random: Random,
     network: Network,
     trace: Trace,
-    /// When each crashed machine restarts.
+    /// The time at which each crashed machine restarts.
     restart_ms: Vec<u64>,
-    /// When links, disks and network conditions return to normal.
+    /// The times at which partitions, slow disks and packet loss end.
     links_ms: u64,
     disks_ms: u64,
     conditions: Conditions,
     conditions_ms: u64,
     quick_restart: Option<QuickRestart>,
-    /// How long a follower honours the lease of its last leader.
+    /// How long a follower refuses to vote after its last contact with a leader.
     lease_ms: u64,
     is_first_fault: bool,
     /// No new fault starts before this time.
     quiet_ms: u64,
-    /// A seeded bug: stores lose a unit in the middle when they crash.
+    /// An injected bug: in a crash, a state store loses one commit but keeps later commits.
     disorder: bool,
 }
 
@@ -88,7 +88,7 @@ impl Faults {
         (least + self.random.below(most - least + 1)) as u64
     }
 
-    /// Advances the fault phase by one millisecond.
+    /// Runs one millisecond of the phase with faults: ends expired faults and may inject a new one.
     pub(crate) fn step(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.flush_stores(machines);
         if let Some(quick_restart) = self
@@ -103,7 +103,7 @@ impl Faults {
         }
         let at = self.random.below(machines.len());
         if std::mem::take(&mut self.is_first_fault) {
-            // Goes first, because it needs three running machines.
+            // This fault comes first because it needs three running machines, which later faults may not leave.
             return self.quick_restart(now_ms, at, machines);
         }
         self.inject(now_ms, at, machines);
@@ -188,11 +188,12 @@ impl Faults {
         self.network.block(blocked);
     }
 
-    /// Tests leases across a quick restart. Partitions a leader from one follower until that follower would vote for
-    /// another node. Then restarts the second follower, on which the lease depends, and isolates the leader.
+    /// Tests that a leader's read lease is safe across a follower's quick restart. Cuts the leader off from follower A
+    /// until A would vote for another node. Then restarts follower B, on which the lease now depends, and isolates the
+    /// leader.
     ///
-    /// A node opens its shards once it reaches the system group's leader, so that node is chosen as the first follower.
-    /// This lets the second one return within the lease.
+    /// A restarted node opens its shards only after it reaches the system group's leader. That leader is therefore
+    /// chosen as A, so that B is back before the lease expires.
     fn quick_restart(&mut self, now_ms: u64, at: usize, machines: &[Machine]) {
         let mut awake: Vec<&Machine> = machines.iter().filter(|one| one.is_awake()).collect();
         awake.sort_by_key(|one| (one.number < at, one.number));
@@ -236,7 +237,6 @@ impl Faults {
         self.conditions_ms = now_ms + self.between(100, 1_000);
     }
 
-    /// Flushes stores at random times.
     fn flush_stores(&mut self, machines: &[Machine]) {
         if self.random.below(STORE_FLUSH_EVERY_MS) > 0 {
             return;
@@ -265,7 +265,7 @@ impl Faults {
         self.recover(now_ms, machines);
     }
 
-    /// Advances the healed phase by one millisecond.
+    /// Runs one millisecond of the phase after all faults have ended.
     pub(crate) fn step_healed(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.flush_stores(machines);
         self.recover(now_ms, machines);

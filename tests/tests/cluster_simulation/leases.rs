@@ -1,4 +1,4 @@
-//! Checks that no leader serves lease reads after a leader of a later term has, because such reads could be stale.
+//! Checks that a leader never serves reads under its lease once a leader of a later term has, as they could be stale.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,18 +10,18 @@ use crate::machine::Machine;
 
 const SAMPLE_EVERY_MS: u64 = 3;
 
-/// A shard, and the term in which a machine held its lease.
+/// A shard, and the Raft term in which a machine held the shard's read lease.
 type Seen = (ShardId, u64);
 
 #[derive(Default)]
 pub(crate) struct Leases {
-    /// In the order in which they were seen.
+    /// The leases sampled since the last check, oldest first.
     seen: Arc<Mutex<Vec<Seen>>>,
     latest: BTreeMap<ShardId, u64>,
 }
 
 impl Leases {
-    /// Checks the samples so far and takes new ones. Must not be called while shards change incarnation.
+    /// Checks the samples so far and takes new ones. Must not be called during a recovery, which recreates Raft groups.
     pub(crate) fn step(&mut self, now_ms: u64, machines: &[Machine]) {
         for (shard, term) in std::mem::take(&mut *self.seen.lock().unwrap()) {
             let latest = self.latest.entry(shard).or_default();

@@ -1,7 +1,7 @@
-//! A simulated machine. Its disks and stores survive a crash. Each incarnation runs a node's real groups on a
-//! single-threaded runtime whose clock advances only in `step`.
+//! A simulated machine whose disks and stores survive a crash. From each start to the next crash (an incarnation), it
+//! runs a node's real Raft groups on a single-threaded runtime whose clock advances only in `step`.
 //!
-//! Nothing of an incarnation runs after it ends, and all its time and randomness come from the simulation.
+//! No task survives a crash, and all time and randomness come from the simulation.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -39,10 +39,10 @@ const EPOCH_NANOS: u64 = 1_800_000_000_000_000_000;
 pub(crate) struct Machine {
     pub(crate) number: usize,
     pub(crate) incarnation: Option<Incarnation>,
-    /// How often it was started.
+    /// The number of times that the machine has been started.
     pub(crate) incarnations: u64,
     pub(crate) stores: MemoryStores,
-    /// How far its clock is ahead of the simulation's.
+    /// How far the machine's wall clock is ahead of simulated time.
     pub(crate) ahead_ms: Arc<AtomicU64>,
     pub(crate) http: Arc<dyn HttpClient>,
     identity: MemoryDisk,
@@ -217,7 +217,7 @@ impl Machine {
         restored.expect("a complete backup can be restored");
     }
 
-    /// Crashes the machine. The seed decides which unflushed data is lost. `disorder` is a seeded bug of the store.
+    /// Crashes the machine. The seed decides which unflushed data is lost. `disorder` injects `Bug::StoreDisorder`.
     pub(crate) fn crash(&mut self, disorder: bool) {
         let Some(incarnation) = self.incarnation.take() else {
             return;
@@ -238,13 +238,13 @@ impl Machine {
         incarnation.end();
     }
 
-    /// Whether a replica here ever had to be repaired. No simulated fault loses flushed data, so that is a bug.
+    /// Whether a replica on this machine ever needed repair. That is a bug, as no simulated fault loses flushed data.
     pub(crate) fn was_repaired(&self) -> bool {
         let files = self.identity.list().unwrap();
         files.iter().any(|name| name == "repairs")
     }
 
-    /// Returns the groups, once they have started.
+    /// Returns the node's Raft groups, or `None` if the node is down or still starting.
     pub(crate) fn groups(&self) -> Option<Arc<Groups>> {
         let incarnation = self.incarnation.as_ref()?;
         match incarnation.started.get()? {
@@ -254,7 +254,6 @@ impl Machine {
         }
     }
 
-    /// Whether it leads a shard.
     pub(crate) fn leads_shard(&self) -> bool {
         let leads = |groups: Arc<Groups>| (0..SHARDS).any(|shard| groups.leads(ShardId(shard)));
         self.groups().is_some_and(leads)
@@ -264,7 +263,7 @@ impl Machine {
         self.groups().is_some_and(|groups| groups.leads_system())
     }
 
-    /// Whether it runs and is not paused.
+    /// Whether the machine is running and not paused.
     pub(crate) fn is_awake(&self) -> bool {
         let incarnation = self.incarnation.as_ref();
         incarnation.is_some_and(|incarnation| incarnation.paused_until_ms.is_none())
@@ -336,11 +335,11 @@ fn config(number: usize, discovery: Discovery) -> Config {
     // Small, so that a replica receives the log in many appends.
     config.log_limits.read_bytes_max = 1 << 10;
     config.driver_limits.checkpoint_ms = 1_000;
-    // Programs and some batches of parcels exceed this; most commands do not.
+    // Low enough that programs and some message batches are stored outside the Raft log, while most commands are not.
     config.proposer_limits.payload_bytes_min = 600;
     config.payload_limits.grace_ms = 4_000;
     config.payload_limits.collect_interval_ms = 500;
-    // Compact early, so that lagging replicas receive snapshots and payloads in any order.
+    // Compact the log early, so that lagging replicas receive snapshots and out-of-log payloads in any order.
     config.payload_limits.referenced_bytes_max = 4 << 10;
     config
 }

@@ -1,7 +1,7 @@
-//! Calls that end while their requests wait in the leader's queue, and the server that they go to.
+//! Checks that a leader does not send a queued HTTP request after the script has cancelled the call.
 //!
-//! Each round of a mailer makes more calls than its leader can send before the round ends. A run fails if the server
-//! receives a request for the first time after its round has ended.
+//! In each round, a `Mailer` worker starts more calls than the leader can send before a timer cancels the round. The
+//! run fails if the mock server first receives a request after its round has ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ use crate::machine::Machine;
 use crate::program::{address, body};
 use crate::trace::Trace;
 
-/// A mailer emits one value at the end of each round.
+/// The `Mailer` worker. It writes one value to its outbox at the end of each round.
 pub(crate) const SCRIPT: &str = r#"
 export const Mailer = act((self, { config, outbox }) => sequence([
   forEach(readState(config, () => [...Array(7).keys()]), round => sequence([
@@ -36,15 +36,14 @@ export const Mailer = act((self, { config, outbox }) => sequence([
 const ROUNDS: u64 = 7;
 const LETTERS: u64 = 9;
 const MAILERS: u64 = 2;
-/// How long the server takes for a response.
 const RESPONSE_MS: u64 = 350;
-/// Between two reads of the replicas, in milliseconds.
+/// The interval between polls of the replicas for ended rounds.
 const SAMPLE_EVERY_MS: u64 = 20;
-/// A leader confirms its leadership and then waits for its own replica before it sends. Another replica may apply the
-/// end of the call in between, so an end seen only on other machines counts after this grace period.
+/// Another replica may apply a cancellation between the leader's last check and its sending the request. A cancellation
+/// seen only on other machines therefore counts only after this grace period.
 const GRACE_MS: u64 = 1_000;
 
-/// A mailer and one of its rounds.
+/// The number of a `Mailer` instance and the number of one of its rounds.
 type Round = (u64, u64);
 
 #[derive(Default)]
@@ -52,14 +51,14 @@ struct Ledger {
     received: BTreeSet<(Round, u64)>,
     /// When a replica was first seen to have applied the end of a round.
     ended_ms: BTreeMap<Round, u64>,
-    /// The ends that each machine has applied.
+    /// Pairs of a machine and a round whose end that machine has applied.
     applied: BTreeSet<(usize, Round)>,
     /// When each machine was last paused or down.
     asleep_ms: BTreeMap<usize, u64>,
     violations: Vec<String>,
 }
 
-/// The mock server, and the observed ends of rounds.
+/// The mock HTTP server, with a record of the rounds known to have ended.
 #[derive(Clone)]
 pub(crate) struct Mail {
     ledger: Arc<Mutex<Ledger>>,
@@ -72,13 +71,12 @@ impl Mail {
         Self { ledger, trace }
     }
 
-    /// The HTTP client of one machine.
     pub(crate) fn client(&self, machine: usize) -> Arc<dyn HttpClient> {
         let mail = self.clone();
         Arc::new(Client { mail, machine })
     }
 
-    /// The commands that start the mailers of a shard.
+    /// Returns the commands that start the `Mailer` instances that belong to `shard`.
     pub(crate) fn starts(shard: ShardId) -> Vec<Command> {
         let here = (0..MAILERS).filter(|number| shard_of(&mailer(*number), SHARDS) == shard);
         let start = |number: u64| {
@@ -120,7 +118,7 @@ impl Mail {
         self.ledger.lock().unwrap().ended_ms.len() as u64 == MAILERS * ROUNDS
     }
 
-    /// Checks that the run had both kinds of requests: sent ones, and ones that were withdrawn.
+    /// Checks that the run covered both cases: some requests were sent, and some were cancelled while queued.
     pub(crate) fn check(&self) {
         let received = self.ledger.lock().unwrap().received.len() as u64;
         assert!(

@@ -42,19 +42,19 @@ pub(crate) const NODES: usize = 3;
 pub(crate) const SHARDS: u32 = 3;
 pub(crate) const CLIENTS: u64 = 5;
 
-/// How long seeds are tried.
+/// The default time budget for trying seeds.
 const SECONDS: u64 = 45;
-/// Each seeded bug must be detected within this many seeds.
+/// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 20;
-/// Concurrent processes.
+/// The number of seeds that run concurrently, each in its own process.
 const PROCESSES: usize = 2;
-/// A run normally takes seconds.
+/// The time after which a seed's process is killed. A run normally takes seconds.
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The prefix of the line that a successful run prints.
 const REPORT: &str = "report: ";
 
-/// Set in a process that runs one seed; the name of a seeded bug, or empty.
+/// The environment variable that marks a child process running one seed. Its value names the bug to inject.
 const PROCESS: &str = "TROUPE_SIMULATION_PROCESS";
 
 /// Runs `TROUPE_TEST_SEED` and prints all its output.
@@ -110,7 +110,6 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// The result of one child process.
 struct Run {
     /// The report line, if the run passed.
     report: Option<String>,

@@ -20,12 +20,12 @@ const INBOX: &str = "_INBOX.";
 pub(crate) struct Conditions {
     pub(crate) lost_per_thousand: u64,
     pub(crate) repeated_per_thousand: u64,
-    /// Packets that may overtake packets with other subjects on their link.
+    /// The share of packets that may overtake packets with other subjects between the same two machines.
     pub(crate) loose_per_thousand: u64,
     pub(crate) delay_ms_max: u64,
 }
 
-/// Identifies an incarnation by machine number and start count.
+/// Identifies one run of a machine, from start to crash, by machine number and start count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Incarnation {
     pub(crate) machine: usize,
@@ -53,10 +53,10 @@ struct State {
     now_ms: u64,
     sent: u64,
     in_flight: BTreeMap<(u64, u64), (usize, BusMessage)>,
-    /// The latest arrival time on each link, and for each subject on it.
+    /// The latest scheduled arrival per (sender, receiver) pair, and per subject of that pair. Keeps packets in order.
     link_due_ms: BTreeMap<(usize, usize), u64>,
     subject_due_ms: BTreeMap<(usize, usize, String), u64>,
-    /// Links that drop all packets.
+    /// The (sender, receiver) pairs between which all packets are dropped.
     blocked: BTreeSet<(usize, usize)>,
     incarnations: BTreeMap<usize, Incarnation>,
     routes: Vec<Route>,
@@ -64,7 +64,6 @@ struct State {
     next_id: u64,
 }
 
-/// A handle to the network of the run.
 #[derive(Clone)]
 pub(crate) struct Network(Arc<Mutex<State>>);
 
@@ -110,7 +109,7 @@ impl Network {
         self.lock().blocked = links;
     }
 
-    /// Connects a new incarnation of a machine.
+    /// Connects a machine that has just started.
     pub(crate) fn begin(&self, incarnation: Incarnation) {
         self.lock()
             .incarnations

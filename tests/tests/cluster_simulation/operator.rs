@@ -1,5 +1,5 @@
-//! A simulated operator who transfers leadership, rebalances, drains nodes and moves replicas during faults. In some
-//! runs, the operator finally recovers all shards from one node.
+//! A simulated operator who transfers leadership, rebalances, drains nodes and moves replicas during faults. Some runs
+//! end with a forced recovery of all shards from the replicas on one node.
 
 use std::time::Duration;
 
@@ -24,16 +24,17 @@ pub(crate) struct Operator {
     trace: Trace,
     /// Whether this run has an operator.
     enabled: bool,
-    /// Whether the run ends with a recovery.
+    /// Whether the run ends with a forced recovery of shards from one node.
     pub(crate) recovers: bool,
-    /// Replicas of a shard.
+    /// The number of replicas per shard.
     replicas: usize,
 }
 
 impl Operator {
     pub(crate) fn new(mut random: Random, trace: Trace, replicas: usize) -> Self {
         Self {
-            // With fewer replicas than nodes, only the operator moves them.
+            // If shards have fewer replicas than there are nodes, always enable the operator, as nothing else moves
+            // them.
             enabled: random.below(3) > 0 || replicas < NODES,
             recovers: random.below(3) == 0,
             random,
@@ -42,7 +43,7 @@ impl Operator {
         }
     }
 
-    /// Advances the fault phase by one millisecond.
+    /// Runs one millisecond of the phase with faults, occasionally submitting a random operator command.
     pub(crate) fn step(&mut self, machines: &[Machine]) {
         if !self.enabled || self.random.below(REQUEST_EVERY_MS) > 0 {
             return;
@@ -106,7 +107,7 @@ impl Operator {
         })
     }
 
-    /// Returns a command that moves a shard's replicas to random nodes, possibly former holders.
+    /// Returns a command that moves a shard's replicas to random nodes, which may have held the shard before.
     fn move_replicas(
         &mut self,
         mut nodes: Vec<NodeId>,
@@ -142,7 +143,7 @@ pub(crate) fn revert_all(state: &SystemState) -> Vec<SystemCommand> {
     back.chain(forget).collect()
 }
 
-/// Returns the commands that recover every shard of a node from that node.
+/// Returns the commands that force the recovery of each shard with a replica on node `from`, using that replica.
 pub(crate) fn recover(state: &SystemState, from: NodeId) -> Vec<SystemCommand> {
     let held = state.shards.iter();
     let held = held.filter(|(_, one)| one.replicas.contains(&from));

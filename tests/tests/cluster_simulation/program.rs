@@ -1,5 +1,5 @@
-//! The script of the simulated cluster. It stores the id of every applied message in order, so that checks can find
-//! each one.
+//! The script that the simulated cluster runs. Its workers store the id of every processed message in order, so that
+//! the checks can detect lost, duplicated and reordered messages.
 
 use bytes::Bytes;
 use cluster::SystemCommand;
@@ -12,7 +12,7 @@ use cluster::system::ActivateNames;
 use serde::Deserialize;
 use transport::{Address, Namespace};
 
-/// A tally stores each add and notifies a ledger, at once or after a delay. Some messages make it throw.
+/// `Tally` stores each `add` message and notifies a `Ledger`, possibly after a delay. Messages marked `bad` throw.
 const SCRIPT: &str = r#"
 export const Tally = act(() => withState(() => ({ total: 0, ids: [] }), tally => whileLoop(() =>
   waitFor(m => m.type === "add", add => sequence(() => [
@@ -45,8 +45,8 @@ fn compiled(more: &str) -> (Bytes, Vec<(String, ProgramId)>) {
     (program.encode().into(), names)
 }
 
-/// Returns the commands that register the script with the system group. A restore removes unregistered programs from
-/// shards.
+/// Returns the commands that register the script with the system group. Without this, restoring a backup would remove
+/// the program from the shards.
 pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
     let (program, names) = compiled(more);
     vec![
@@ -62,7 +62,7 @@ pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
 /// Returns the commands that deploy the script to a shard.
 pub(crate) fn deploy(more: &str) -> Vec<Command> {
     let (program, names) = compiled(more);
-    // Small, so that most commands leave part of the run queue to the next one.
+    // A small instruction budget, so that most commands leave runnable instances for the next command to continue.
     let limits = ShardLimits {
         command_instructions: 100,
         ..ShardLimits::default()
@@ -89,7 +89,7 @@ pub(crate) fn address(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
 
-/// The state of a tally or a ledger.
+/// The state of a `Tally` or `Ledger` instance.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 pub(crate) struct TallyState {
     pub(crate) total: u64,

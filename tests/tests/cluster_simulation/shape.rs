@@ -1,5 +1,5 @@
 //! The topology of a run, chosen by the seed: the latency between nodes and the number of replicas. Timeouts allow for
-//! the latency, unless a seeded bug shortens them.
+//! the latency, unless an injected bug shortens them.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tests::random::Random;
 use crate::NODES;
 use crate::bug::Bug;
 
-/// The round-trip time configured for nearby nodes, in milliseconds. It is half the default, so that more happens.
+/// The round-trip time configured for nearby nodes. It is half the default, so that more timeouts fire per run.
 const NEAR_MS: u64 = 20;
 /// The base latency between distant nodes.
 const DISTANCE_MS: u64 = 40;
@@ -20,7 +20,7 @@ const DISTANT_MS: u64 = 2 * DISTANCE_MS + NEAR_MS;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
-    /// Replicas per shard. With fewer replicas than nodes, they move away and back.
+    /// Replicas per shard. If this is below the node count, the simulated operator moves replicas between nodes.
     pub(crate) replicas: usize,
     /// The minimum latency between two machines.
     pub(crate) distance_ms: u64,
@@ -61,7 +61,7 @@ impl Shape {
     fn timing(self) -> Timing {
         match self.bug {
             Bug::ShortTimes => Timing::for_round_trip(NEAR_MS),
-            // By default a lease is long enough for a start and an election.
+            // The default timing makes a lease long enough for a node restart plus an election, which this bug needs.
             Bug::NoLeaseGuard => Timing {
                 lease_guard: Duration::ZERO,
                 ..Timing::default()
@@ -84,7 +84,7 @@ impl Shape {
         config.driver_limits.service_calls_max = 2;
         config.driver_limits.sends_withdrawn = self.bug == Bug::SendsWithdrawn;
         if self.bug == Bug::ReusedIds {
-            // The semantics version before replicas had their own ids.
+            // Pin the cluster to semantics version 1, in which a replica's Raft id is its node's id.
             config.founding.semantics = Semantics {
                 oldest: 1,
                 latest: 1,

@@ -10,7 +10,7 @@ use cluster::store::{
 
 use crate::trace::Trace;
 
-/// The stores of one incarnation of a machine.
+/// A machine's state stores, from one start until the next crash.
 pub(crate) struct TracedStores {
     pub(crate) inner: MemoryStores,
     pub(crate) machine: usize,
@@ -46,7 +46,7 @@ impl StoreProvider for TracedStores {
 
 struct TracedStore {
     inner: Box<dyn StateStore>,
-    /// Machine and group.
+    /// The machine number and Raft group, as shown in the trace.
     label: String,
     changes: blake3::Hasher,
     trace: Trace,

@@ -29,11 +29,11 @@ use crate::shape::Shape;
 use crate::trace::Trace;
 use crate::{CLIENTS, NODES, SHARDS};
 
-/// Adds of each client.
+/// The number of `add` requests that each client sends.
 const ADDS: u64 = 30;
 /// The duration of the fault phase.
 const FAULTY_MS: u64 = 8_000;
-/// The timeout for anything in the healed cluster.
+/// The longest simulated time that any wait may take while no faults are active.
 const TIMEOUT_MS: u64 = 60_000;
 
 /// The panics that the hook has recorded in this process.
@@ -188,7 +188,7 @@ impl World {
         );
         self.propose_until_done(operator::revert_all);
         if self.operator.recovers {
-            // A recovery keeps only one node's data, so the replicas must agree first.
+            // A forced recovery keeps only one node's data, so the replicas must agree first.
             checks::equal_replicas(self);
             let from = self.machines[0].groups().map(|groups| groups.local());
             let from = NodeId(from.expect("all machines are running"));
@@ -275,7 +275,7 @@ impl World {
             .as_ref()
             .is_some_and(|incarnation| incarnation.crash_trigger.is_doomed());
         let panics = std::mem::take(&mut *PANICS.lock().unwrap());
-        // A node whose disks have stopped may panic.
+        // A node may panic once its simulated crash has begun, because its disk operations then fail.
         assert!(
             panics.is_empty() || is_doomed,
             "machine {at} panicked: {panics:?}"

@@ -129,7 +129,7 @@ pub(crate) fn ours(programs: &[String]) -> Vec<Outcome> {
             .map(|at| ours_of(&module, at + 1))
             .collect(),
         Err(error) if programs.len() == 1 => vec![Outcome::Rejected(error)],
-        // One program was rejected, so compile each separately.
+        // One invalid program fails the whole batch, so compile each program separately.
         Err(_) => programs
             .iter()
             .flat_map(|program| ours(std::slice::from_ref(program)))
@@ -169,7 +169,7 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
 /// A QuickJS context shared by many programs.
 pub(crate) struct QuickJs {
     context: Context,
-    /// Counts down while a program runs.
+    /// The number of interrupt checks left before the running program is stopped.
     checks_left: Arc<AtomicU64>,
 }
 
@@ -204,7 +204,6 @@ impl QuickJs {
         }
     }
 
-    /// Evaluates a program.
     pub(crate) fn run(&self, program: &str) -> Outcome {
         self.checks_left.store(INTERRUPT_CHECKS, Ordering::Relaxed);
         let text = format!("'use strict'; run(() => ({program}))");

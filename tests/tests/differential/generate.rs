@@ -26,22 +26,22 @@ impl Random {
     }
 }
 
-/// A part of a rule.
+/// A part of a grammar rule's template. See `grammar.rs` for the notation.
 #[derive(Clone, Debug)]
 enum Piece {
     Text(String),
-    /// A name that the rule binds.
+    /// A variable that the rule declares, written `@x`.
     Name(char),
-    /// An expression of some kind, with the names bound inside it: letter, kind, and whether it is assignable.
+    /// A placeholder for an expression: its type letter, and the variables in scope as (name, type, assignable).
     Hole(char, Vec<(char, char, bool)>),
-    /// An assignable name of some kind.
+    /// A placeholder for an assignable variable of the given type, written `«=N»`.
     Target(char),
 }
 
 struct Parsed {
     kind: char,
     pieces: Vec<Piece>,
-    /// The kind of name that the rule assigns, if any.
+    /// The type of the variable that the rule assigns to, if any.
     target: Option<char>,
     is_leaf: bool,
 }
@@ -104,7 +104,7 @@ fn hole(inside: &str) -> Piece {
 /// A program, or a part of one.
 #[derive(Clone, Debug)]
 pub(crate) enum Node {
-    /// A rule and the contents of its holes, in order.
+    /// A grammar rule, with one child for each of its placeholders, in order.
     Rule {
         rule: usize,
         id: u32,
@@ -123,7 +123,7 @@ struct Generator {
     random: Random,
     names: Vec<Name>,
     next_id: u32,
-    /// Nodes that may still be added.
+    /// The number of syntax tree nodes that may still be added.
     left: i32,
 }
 
@@ -168,7 +168,7 @@ impl Generator {
             let simplest = SIMPLEST.iter().find(|(known, _)| *known == kind);
             return match simplest {
                 Some((kind, text)) => Node::Leaf(*kind, (*text).to_owned()),
-                // Kinds that are only names have no simplest form.
+                // Helper kinds, such as the names of `Math` functions, have no entry in `SIMPLEST`.
                 None => self.any_of(kind),
             };
         }

@@ -5,7 +5,7 @@ use crate::engines::{Outcome, QuickJs, ours};
 /// A difference, with its reason, an example, and the result in each engine.
 struct Difference {
     reason: &'static str,
-    /// Whether a shrunk random program shows it. `NEVER` if the grammar avoids it.
+    /// Returns whether a minimised random program hits this difference. `NEVER` if the grammar cannot produce it.
     shows: fn(&str) -> bool,
     program: &'static str,
     ours: &'static str,
@@ -91,7 +91,7 @@ const DIFFERENCES: &[Difference] = &[
     },
 ];
 
-/// Returns the reason if a program shows a deliberate difference.
+/// Returns the explanation if the program hits one of the deliberate differences between the engines.
 pub(crate) fn reason(program: &str) -> Option<&'static str> {
     let mut shown = DIFFERENCES
         .iter()

@@ -1,7 +1,7 @@
 //! Runs random pure functions in Troupe's VM and in QuickJS, and compares the results.
 //!
-//! Programs are tried for a time budget. `TROUPE_TEST_SEED` sets the first seed, and `TROUPE_DIFFERENTIAL_PROGRAMS` a
-//! fixed number of programs. A difference is shrunk and printed with its seed. `intended.rs` lists the deliberate ones.
+//! The test runs for a time budget. `TROUPE_TEST_SEED` sets the first seed, and `TROUPE_DIFFERENTIAL_PROGRAMS` a fixed
+//! number of programs. A mismatch is minimised and printed with its seed. `intended.rs` lists deliberate differences.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -17,13 +17,13 @@ use engines::{Outcome, QuickJs, ours};
 use generate::{Node, program};
 use tests::budget::Budget;
 
-/// How long programs are tried.
+/// The default time budget for trying programs.
 const SECONDS: u64 = 20;
-/// Programs compiled into one module.
+/// The number of programs compiled together into one module.
 const BATCH: u64 = 40;
-/// Programs that shrinking may try.
+/// The maximum number of candidates to try when minimising a failing program.
 const TRIES: usize = 3_000;
-/// Differences after which a run stops.
+/// The test stops after finding this many differences.
 const DIFFERENCES_MAX: usize = 25;
 
 fn setting(name: &str) -> Option<u64> {
@@ -43,7 +43,6 @@ fn batches(first: u64) -> Box<dyn Iterator<Item = u64>> {
     }
 }
 
-/// The statistics of a run.
 #[derive(Default)]
 struct Statistics {
     equal: u64,
@@ -127,10 +126,9 @@ fn compare(
     }
 }
 
-/// How two results differ. Shrinking preserves the kind, or it could end at an unrelated difference.
+/// How two results differ. Minimising a program must preserve this, or it could arrive at an unrelated difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Difference {
-    /// The values differ.
     Value,
     /// Only the evaluation order differs.
     Order,
@@ -143,7 +141,7 @@ fn difference(text: &str, quickjs: &QuickJs) -> Option<Difference> {
     match (&mine, &theirs) {
         (Outcome::OverLimit, _) | (_, Outcome::OverLimit) => None,
         (Outcome::Rejected(_), Outcome::Rejected(_)) => None,
-        // Only shrinking produces unbound names.
+        // Minimising can remove a declaration and leave its variable undefined (E0104), which is not a real difference.
         (Outcome::Rejected(why), _) if why.starts_with("E0104") => None,
         _ if mine == theirs => None,
         (Outcome::Shown(mine), Outcome::Shown(theirs)) if value(mine) == value(theirs) => {
@@ -178,7 +176,7 @@ fn shrink(program: &Node, differs: impl Fn(&str) -> bool) -> Node {
 
 /// Built-ins that random programs do not use.
 const LEFT_OUT: &[&str] = &[
-    // Time and randomness.
+    // These depend on time or randomness, or have side effects.
     "Date.now",
     "now",
     "uuid",

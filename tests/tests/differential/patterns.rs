@@ -117,7 +117,7 @@ impl Writer<'_> {
             }
             10 if self.groups > 0 => {
                 let group = 1 + self.random.below(self.groups);
-                // The group keeps a following digit out of the backreference.
+                // Wrap the backreference, so that a digit after it is not read as part of its number.
                 self.out.push_str(&format!("(?:\\{group})"));
             }
             _ => may_repeat = self.atom(),

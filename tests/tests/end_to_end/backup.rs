@@ -19,12 +19,10 @@ use tests::wait::{TIMEOUT, assert_eventually, until};
 
 use crate::share_machine;
 
-/// How long moving shards may take.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
-/// Accounts, spread over all shards.
+/// The number of accounts, enough to cover all shards.
 const ACCOUNTS: u64 = 24;
 const SHARDS: usize = 8;
-/// Concurrent clients.
 const CLIENTS: u64 = 4;
 
 /// Each transfer is a message from one account to another.
@@ -66,7 +64,7 @@ fn options() -> Options {
     }
 }
 
-/// The transfers that clients sent and that were acknowledged, by account.
+/// The number of transfers sent and acknowledged, per paying account.
 #[derive(Default)]
 struct Transfers {
     sent: BTreeMap<u64, AtomicU64>,
@@ -140,8 +138,8 @@ fn sums(node: &Node) -> Option<Sums> {
     Some(sums)
 }
 
-/// Waits until every transfer has arrived. Accounts are read one at a time, so only two equal readings in a row are a
-/// consistent state.
+/// Waits until every transfer has arrived. Accounts are read one at a time, so it requires two equal consecutive passes
+/// to be sure that the state is consistent.
 fn await_settled(node: &Node) -> Sums {
     assert_eventually("all transfers to arrive", TIMEOUT, || {
         let first = sums(node)?;
@@ -206,7 +204,7 @@ fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
     // Restore on the same bus under a different name, while the old cluster is running.
     let bus = cluster.bus().url();
     let first = restored(&file, directory.path(), "copy", &bus);
-    // Some acknowledged messages were still in flight to their account at the cut.
+    // Some acknowledged messages had not reached their account when the backup was taken, so wait for them.
     let sums = assert_eventually(
         "all transfers acknowledged before the backup",
         TIMEOUT,
@@ -375,7 +373,7 @@ fn damaged_backups_and_non_empty_directories_are_rejected() {
     assert!(!directory.path().join("none.part").exists());
 }
 
-/// Starts a proxy to a node that cuts the nth connection after `after[n]` response bytes. It refuses later connections.
+/// Starts a proxy to a node that closes connection `n` after `after[n]` response bytes, and refuses any extra ones.
 fn start_flaky_proxy(url: &str, after: Vec<u64>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let own = format!("http://{}", listener.local_addr().unwrap());
@@ -407,7 +405,7 @@ fn an_interrupted_backup_resumes() {
     backup(&url, &file("whole")).expect_code(0);
     let bytes = std::fs::metadata(file("whole")).unwrap().len();
 
-    // Resume within one command.
+    // One `troupe backup` command resumes automatically after two broken connections.
     let twice = start_flaky_proxy(&url, vec![bytes / 2, bytes / 3, u64::MAX]);
     let ended = backup(&twice, &file("twice")).expect_code(0);
     assert_eq!(
@@ -426,7 +424,7 @@ fn an_interrupted_backup_resumes() {
         .expect_code(0)
         .prints(&[": complete"]);
 
-    // Resume in a second command.
+    // If the command cannot reconnect, a second command resumes from the partial file.
     let (once, part) = (start_flaky_proxy(&url, vec![bytes / 2]), file("later.part"));
     let ended = backup(&once, &file("later")).expect_code(1);
     assert!(
@@ -443,7 +441,7 @@ fn an_interrupted_backup_resumes() {
     );
     assert!(!part.exists());
 
-    // After a restart the node no longer has the backup.
+    // A restarted node discards the backup in progress, so the download cannot be resumed.
     let once = start_flaky_proxy(&url, vec![bytes / 2]);
     backup(&once, &file("late")).expect_code(1);
     cluster.nodes[0].kill();

@@ -103,7 +103,7 @@ fn a_single_node_is_killed_and_drawn() {
     let results = bench(&["failover"], &more);
     let row = row(&results, "add, 2 × kill -9");
     assert_eq!(number(row, "/failed"), 0.0, "{row:#}");
-    // Requests sent while the node was down waited for it.
+    // The longest wait attributed to the kill must be positive and within the overall maximum.
     let longest = figure(&results, "kill -9, longest wait");
     assert!(longest > 0.0 && longest <= number(row, "/waits_ms/max") + 1.0);
     let svg = std::fs::read_to_string(picture).unwrap();

@@ -39,7 +39,7 @@ fn ask(node: &HttpClient, item: &str) -> Value {
         .body
 }
 
-/// Waits until the story shows this outcome for the message to the service.
+/// Waits until the trace of the message in `receipt` shows `outcome` for the request to the service.
 fn await_outcome(node: &HttpClient, receipt: &Value, outcome: &str) {
     let path = format!(
         "/v1/messages/{}/trace",
@@ -114,7 +114,7 @@ fn a_request_is_retried_until_the_service_acknowledges_it() {
     service.subscribe(SERVICE_SUBJECT, Some("prices"));
     let receipt = ask(&node, "pears");
     let first = service.next(TIMEOUT).expect("the message");
-    // A service has 30 seconds to respond.
+    // The request is retried only after its 30-second timeout, so wait longer than usual.
     let again = service
         .next(2 * TIMEOUT)
         .expect("a retry after the timeout");
@@ -159,8 +159,8 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
     let rejected = answer(client.request("troupe.test.default.worker.Counter.a", "{ no", TIMEOUT));
     assert_eq!(rejected["code"], "E-bad-body");
 
-    // The node would publish its response to another instance with its own permissions. The sum below shows that
-    // nothing was added.
+    // A reply subject that addresses another instance must be rejected, or a client could make the node publish there
+    // with the node's permissions. The sum below shows that the message was not applied.
     let other = Some("troupe.test.default.worker.Counter.b");
     client.publish("troupe.test.default.worker.Counter.a", other, &add);
     until("the request to be rejected", TIMEOUT, || {

@@ -9,7 +9,7 @@ use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::share_machine;
 
-/// Each shop calls an account's ledger and then a service. If the service call fails, the debit is undone.
+/// `Shop` debits an account by calling `Ledger`, then calls a service. If the service call fails, the debit is undone.
 const SHOP: (&str, &str) = (
     "shop.js",
     r#"

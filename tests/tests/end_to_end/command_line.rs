@@ -8,7 +8,6 @@ use tests::wait::{TIMEOUT, assert_eventually};
 use crate::scripts::{COUNTER, ERRAND};
 use crate::share_machine;
 
-/// Writes the files to a temporary directory.
 fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
@@ -288,7 +287,7 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
     let letter = row.split_whitespace().next().unwrap();
     let shown = shell.run(&["dead-letters", "show", letter]).expect_code(0);
     shown.prints(&["cannot add -3", "counter.js", "\"amount\":-3"]);
-    // The message fails again and gets a new number.
+    // The retried message fails again and becomes a dead letter with a new number.
     let again = shell.run(&["dead-letters", "retry", letter]).expect_code(0);
     again.prints(&["resent"]);
     let other = assert_eventually("the dead letter of the retry", TIMEOUT, || {

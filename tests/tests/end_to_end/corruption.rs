@@ -108,7 +108,7 @@ fn a_node_with_a_corrupt_log_does_not_start_and_the_others_continue() {
     add(&cluster, 0);
 }
 
-/// Replaces the node as an operator would: restarts it without data, then drains and removes its old identity.
+/// Replaces node-3 as an operator would: restarts it without data, then drains and removes its old node id.
 fn replace_it(cluster: &mut Cluster) {
     let before = view(&cluster.nodes[0]).unwrap();
     let old = before.member("node-3").unwrap().id.to_string();

@@ -7,7 +7,7 @@ use tests::wait::{TIMEOUT, until};
 use crate::scripts::COUNTER;
 use crate::share_machine;
 
-/// Keys that are spread over all shards, so that every node leads some of them.
+/// The number of instance keys: enough to cover all shards, so that every node leads some of the instances.
 const KEYS: usize = 48;
 
 fn add_to_all(cluster: &Cluster, nodes: &[usize]) {
@@ -15,7 +15,7 @@ fn add_to_all(cluster: &Cluster, nodes: &[usize]) {
         let node = cluster.nodes[nodes[key % nodes.len()]].http();
         let add = json!({ "type": "add", "name": format!("k{key}"), "amount": 1 });
         let path = format!("/v1/workers/Counter/instances/k{key}/messages?wait=turn");
-        // The response follows the turn, so the message is committed on a quorum.
+        // With `wait=turn`, a 200 response means that a quorum committed the message and the worker processed it.
         node.post(&path, &add).expect(200);
     }
 }
@@ -46,7 +46,7 @@ fn commits_continue_while_the_bus_is_down() {
             let output = cluster.nodes[index].output();
             output.matches("connected directly").count()
         };
-        // Two others, three kinds of traffic.
+        // Each node opens three connections, one per kind of traffic, to each of the other two nodes.
         (0..3).all(|index| connections(index) >= 6).then_some(())
     });
 
@@ -56,7 +56,7 @@ fn commits_continue_while_the_bus_is_down() {
     for node in &cluster.nodes {
         node.http().get("/readyz").expect(200);
     }
-    // Its shards elect new leaders without the bus.
+    // The shards that the killed node led must elect new leaders while NATS is down.
     cluster.nodes[2].kill();
     add_to_all(&cluster, &[0, 1]);
     assert_eq!(sums(&cluster, 0), [3; KEYS]);

@@ -7,7 +7,7 @@ use tests::wait::{TIMEOUT, until};
 use crate::scripts::COUNTER;
 use crate::share_machine;
 
-/// More than any disk has left: one exbibyte.
+/// A free-space reserve of one exbibyte, which makes any disk count as full.
 const HUGE_RESERVE_MIB: u64 = 1 << 40;
 
 /// Writes settings under which the disk counts as full, and returns their path.
@@ -90,7 +90,7 @@ fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
             .text
             .contains("troupe_disk_full 1")
     );
-    // The node is back with all its replicas. It may win elections, but must give leadership away.
+    // The node with the full disk keeps its replicas. It may win elections, but must then transfer leadership.
     let add = json!({ "type": "add", "name": "a", "amount": 1 });
     let leads = || {
         let view = other.get("/v1/cluster").expect(200).body;
@@ -103,7 +103,7 @@ fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
     });
     for _ in 0..20 {
         let path = "/v1/workers/Counter/messages?wait=turn";
-        // While it happens to lead the shard, it rejects the add without applying it.
+        // While the full node briefly leads the shard, it rejects the message without applying it, so retry.
         until("an add to be accepted", TIMEOUT, || {
             let answer = full_node.post(path, &add);
             match answer.body["code"].as_str() {

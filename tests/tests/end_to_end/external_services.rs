@@ -157,9 +157,9 @@ fn another_process_can_reply_to_long_work_after_a_failover() {
     let message = service.next(TIMEOUT).unwrap();
     let reply = message.reply.unwrap();
     service.publish_with(&reply, None, &[("Troupe-Working", "2d")], "");
-    // `troupe.CLUSTER.answer.SHARD.TOKEN`
+    // The reply subject is `troupe.CLUSTER.answer.SHARD.TOKEN`.
     let shard = reply.split('.').nth(3).unwrap().parse().unwrap();
-    // A confirmed report is in the log.
+    // The node confirms a progress report only once it is in the Raft log, so it survives the kill below.
     let confirmed = |answer: Option<Message>| {
         let answer = answer.filter(|answer| !answer.payload.is_empty())?;
         serde_json::from_str::<Value>(&answer.payload).ok()

@@ -1,5 +1,5 @@
-//! Runs the client oracle on three nodes while nodes are killed, suspended and restarted and NATS is down. Every
-//! acknowledged add must be applied once, and the replicas must agree at the end.
+//! Sends `add` requests to three nodes (see `tests::oracle`) while nodes are killed, suspended and restarted and NATS
+//! is down. Every acknowledged request must be applied exactly once, and the replicas must agree at the end.
 
 use std::time::{Duration, Instant};
 
@@ -9,11 +9,11 @@ use tests::random::seed;
 
 use crate::reserve_machine;
 
-/// Adds that show that the cluster works again.
+/// The number of acknowledged requests that shows that the cluster has recovered from a fault.
 const PROGRESS: u64 = 100;
-/// The timeout for those adds, which allows for a busy machine.
+/// The time allowed for `PROGRESS` requests. It is generous because the machine may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a node is suspended: longer than a lease, shorter than a client's timeout.
+/// How long a node is suspended: longer than a leader's read lease, shorter than a client's timeout.
 const PAUSE: Duration = Duration::from_secs(2);
 /// The duration of the NATS outage.
 const OUTAGE: Duration = Duration::from_secs(1);
@@ -116,7 +116,7 @@ fn kill_all(cluster: &mut Cluster, oracle: &mut Oracle) {
     }
 }
 
-/// Returns the lines that start at a panic.
+/// Returns the part of a node's output that starts at its first panic message.
 fn panic_of(output: &str) -> String {
     let lines: Vec<&str> = output.lines().collect();
     let start = lines

@@ -6,7 +6,7 @@ use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 use crate::scripts::{COUNTER, ERRAND};
 use crate::share_machine;
 
-/// Daemons without `key`. Some of their instances are in a different shard from their name.
+/// Daemons without `key`. For some, the only instance is on a different shard than the one that owns the worker name.
 const DAEMONS: (&str, &str) = (
     "daemons.js",
     "const waits = () => whileLoop(() => waitFor(() => true));
@@ -415,7 +415,7 @@ fn an_undeployed_name_can_be_deployed_again() {
         .expect_problem(404, "E-unknown-worker");
     node.delete("/v1/programs/Counter")
         .expect_problem(404, "E-unknown-worker");
-    // Running instances continue. Messages from workers to the name are queued, as for a service.
+    // Running instances of the removed worker continue. Messages that other workers send to its name are queued.
     node.post(
         "/v1/workers/Counter/instances/apples/messages?wait=turn",
         &add,
@@ -438,7 +438,7 @@ fn an_undeployed_name_can_be_deployed_again() {
     let since = |one: &Value| one["at_ms"].clone();
     let timeout = tests::wait::TIMEOUT;
     let first = tests::wait::assert_eventually("the message to be queued", timeout, waiting);
-    // The time at which it was queued does not change between reads or attempts.
+    // The message's reported queueing time must not change between reads or delivery attempts.
     assert_eq!(waiting().as_ref().map(since), Some(since(&first)));
 
     cluster.deploy(&[COUNTER]);
@@ -556,8 +556,8 @@ fn responses_conform_to_the_openapi_document() {
     );
 }
 
-/// Returns the schemas that `schema` consists of, following `$ref` and `allOf`. Of the alternatives of `oneOf` or `anyOf`, it
-/// skips the `null` that marks an optional value.
+/// Flattens `schema` into the schemas that it refers to through `$ref`, `allOf`, `oneOf` and `anyOf`. Skips the `null`
+/// alternative that marks an optional value.
 fn resolve<'a>(document: &'a Value, schema: &'a Value, path: &str) -> Vec<&'a Value> {
     if let Some(target) = schema["$ref"].as_str() {
         let named = document.pointer(target.trim_start_matches('#'));

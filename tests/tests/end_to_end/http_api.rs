@@ -155,7 +155,7 @@ fn runs_start_end_and_are_waited_for() {
         json!({ "type": "went", "with": { "list": [1, 2] } })
     );
 
-    // A message to the bare name starts a new run.
+    // A message sent to the worker name, without an instance key, starts a new run.
     let broken = json!({ "type": "break", "by": "him" });
     let ended = node
         .post("/v1/workers/Errand/messages?wait=outcome", &broken)

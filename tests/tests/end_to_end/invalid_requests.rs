@@ -1,4 +1,4 @@
-//! Tests that invalid HTTP requests return a problem with a code and change nothing.
+//! Tests that invalid HTTP requests get an RFC 9457 problem response with an error code, and change nothing.
 
 use std::io::{Read, Write};
 
@@ -50,7 +50,7 @@ fn start() -> (Cluster, HttpClient) {
     (cluster, node)
 }
 
-/// Returns the instance that must not change.
+/// Returns the current view of `Counter/a`, which invalid requests must not change.
 fn seen(node: &HttpClient) -> serde_json::Value {
     node.get("/v1/workers/Counter/instances/a").expect(200).body
 }

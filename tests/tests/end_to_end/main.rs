@@ -47,13 +47,13 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 static MACHINE: RwLock<()> = RwLock::new(());
 
-/// Takes a shared lock on the machine. Hold the guard until the test ends.
+/// Lets a test run alongside others, but not alongside a `reserve_machine` test. Hold the guard until the test ends.
 fn share_machine() -> RwLockReadGuard<'static, ()> {
-    // A failed test poisons the lock, but has released the machine.
+    // A failed test poisons the lock. That is harmless, because the lock protects no data.
     MACHINE.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Takes an exclusive lock on the machine, for a test that measures time or partitions the network.
+/// Makes a test run alone, because it measures time or partitions the network. Hold the guard until the test ends.
 fn reserve_machine() -> RwLockWriteGuard<'static, ()> {
     MACHINE.write().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,7 +8,7 @@ use tests::wait::{TIMEOUT, until};
 
 use crate::share_machine;
 
-/// Adds that show that the cluster works.
+/// The number of acknowledged requests that shows that the cluster is making progress.
 const PROGRESS: u64 = 100;
 /// The timeout for shard moves and for progress during them.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
@@ -45,7 +45,7 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
     assert_eq!(read.body["status"], "waiting");
 
     oracle.mark("a node leaves on a signal");
-    // On a busy machine leadership moves meanwhile.
+    // On a busy machine, node-2 may have lost all leadership by now, so wait until it leads a shard.
     let leads = until("node-2 to lead a shard", MOVE_TIMEOUT, || {
         let leads = view(&cluster.nodes[1])?.member("node-2")?.leads;
         (leads > 0).then_some(leads)

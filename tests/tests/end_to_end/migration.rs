@@ -219,7 +219,7 @@ fn a_deploy_is_rolled_back_and_unmigratable_runs_restart() {
     let end = back(&[]).expect_code(1);
     assert!(end.stderr.contains("no previous program"), "{}", end.stderr);
 
-    // The new wait matches none of the old ones.
+    // The new script's `waitFor` corresponds to none in the old script, so waiting instances have nowhere to resume.
     let other =
         "export const Basket = act((self, { outbox }) => withState(() => ({ items: 0 }), basket =>
       waitFor(m => m.open, () => send(outbox, basket))), { key: m => m.who });";

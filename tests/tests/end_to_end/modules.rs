@@ -38,7 +38,6 @@ fn write(directory: &Path, name: &str, text: &str) {
     std::fs::write(path, text).unwrap();
 }
 
-/// Runs `troupe` in the given working directory.
 fn troupe_in(directory: &Path, arguments: &[&str]) -> tests::cluster::CommandOutput {
     let mut command = Command::new(troupe_binary());
     command
@@ -181,8 +180,8 @@ fn a_pattern_may_name_files_that_others_import() {
     assert_eq!(deployed["programs"].as_array().unwrap().len(), 1);
 }
 
-/// An entry file that only re-exports workers, with the files that `*.ts` would also match: its imports, a test and
-/// type declarations.
+/// An entry file that only re-exports workers, plus the other files that a `*.ts` glob would match: the imported files,
+/// a test and type declarations.
 const REEXPORTS: [(&str, &str); 5] = [
     (
         "index.ts",

@@ -142,10 +142,10 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     run(&["pause", "Counter/b"]);
     run(&["send", "Counter/b", &add("b")]);
     run(&["cancel", "Counter/c"]);
-    // No host is allowed, so the call fails without a request.
+    // `http_allow` is empty, so the worker's HTTP call fails without sending a request.
     let rejected = r#"{ "url": "http://127.0.0.1/" }"#;
     run(&["send", "Asks", rejected, "--wait", "outcome"]);
-    // Its `waitFor` throws.
+    // A `null` message makes the worker's `waitFor` predicate throw, which creates a dead letter.
     troupe(&["send", "Asks", "null", "--wait", "turn", "--url", &url]);
     let metrics = cluster.any().http().get("/metrics").text;
     for line in [

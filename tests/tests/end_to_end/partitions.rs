@@ -1,8 +1,8 @@
-//! Runs the client oracle on three nodes and NATS, each in its own network namespace, under one-way and two-way
-//! partitions combined with kills and suspensions.
+//! Sends `add` requests (see `tests::oracle`) to three nodes under one-way and two-way network partitions, combined
+//! with kills and suspensions. NATS and each node run in their own network namespace.
 //!
-//! The cluster must make progress while one node is isolated, apply every acknowledged add once, and end with equal
-//! replicas. `TROUPE_CHAOS_SECONDS=N` adds N seconds of random faults.
+//! The cluster must make progress while one node is isolated, apply every acknowledged request exactly once, and end
+//! with equal replicas. `TROUPE_CHAOS_SECONDS=N` adds N seconds of random faults.
 
 use std::time::{Duration, Instant};
 
@@ -12,13 +12,13 @@ use tests::random::{Random, seed};
 
 use crate::reserve_machine;
 
-/// Adds that show that the cluster works.
+/// The number of acknowledged requests that shows that the cluster is making progress.
 const PROGRESS: u64 = 50;
-/// The timeout for those adds, which allows for a busy machine.
+/// The time allowed for `PROGRESS` requests. It is generous because the machine may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client waits before it tries another node. An isolated node responds late or never.
 const ATTEMPT: Duration = Duration::from_millis(400);
-/// The machine number of NATS. The nodes follow it.
+/// The number of the network namespace that runs NATS. The nodes use the following numbers.
 const BUS: u8 = 0;
 
 /// The blocked directions between two machines, from the first one's point of view.
@@ -78,7 +78,7 @@ fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
         return;
     };
     for cut in [Cut::Both, Cut::Back] {
-        // Both still reach NATS, so their messages fall back to it.
+        // Both nodes still reach NATS, so their traffic falls back to NATS.
         let leader = chaos.cluster.leader_of("Tally", "c0");
         chaos.cut_between(leader, (leader + 1) % 3, cut);
     }
@@ -127,7 +127,7 @@ impl Chaos {
             ExtraFault::AnotherIsPaused => {
                 let other = (node + 1) % 3;
                 self.cluster.nodes[other].pause();
-                // There is no quorum for longer than a lease.
+                // With one node isolated and another paused, there is no quorum. Keep it so until read leases expire.
                 std::thread::sleep(Duration::from_secs(1));
                 self.cluster.nodes[other].resume();
             }

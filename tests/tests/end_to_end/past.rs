@@ -1,4 +1,4 @@
-//! Tests past states over HTTP and on the command line.
+//! Tests reading an instance's past states, over HTTP and on the command line.
 
 mod consistency;
 mod forks;
@@ -48,7 +48,7 @@ fn the_state_at_any_step_is_computed() {
     let _guard = share_machine();
     let cluster = purse(300, "");
     let coins = |query: &str| states(&cluster, query)["steps"][0]["state"][0]["coins"].clone();
-    // The start is step 1, and the message `n` is step `n + 1`.
+    // In the history, step 1 is the start of the run, so message number `n` is step `n + 1`.
     for (at, sum) in [(1, 0), (2, 1), (101, 5050), (256, 32_640), (258, 33_153)] {
         assert_eq!(coins(&format!("at={at}")), sum, "step {at}");
     }

@@ -1,5 +1,5 @@
-//! Tests messages larger than the bus allows. They survive a failover and cross shards, and oversized ones are rejected
-//! before they are logged.
+//! Tests messages larger than the bus's size limit. They must survive a failover and cross shards, and messages over
+//! the cluster's own limit must be rejected before they reach the Raft log.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
@@ -7,7 +7,7 @@ use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::share_machine;
 
-/// `Shelf` stores the last message for its key, `Porter` forwards to it, and `Clerk` forwards to a bus service.
+/// `Shelf` stores the last message per key, `Porter` forwards to `Shelf`, and `Clerk` forwards to a bus service.
 const SHELF: (&str, &str) = (
     "shelf.js",
     r#"
@@ -75,7 +75,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     assert!(logged < 1 << 20, "{logged} bytes went through the log");
     assert!(metric(&node, "troupe_payloads_bytes") > 5 << 20);
 
-    // With one node down, route through the name's home shard to the key's shard.
+    // With one node down, send large messages that must cross shards to reach their `Shelf` instance.
     let forwarded = text(2, 3 << 19);
     for key in ["b", "c"] {
         let box_of = json!({ "to": key, "text": forwarded });
@@ -107,7 +107,8 @@ fn oversized_messages_are_rejected_before_they_are_logged() {
     node.post(path, &json!({ "key": "a", "text": "small" }))
         .expect(202);
     let before = metric(&node, "troupe_log_bytes_total");
-    // The second is short as JSON but too large when encoded for the log. The third exceeds the limit for any value.
+    // The second message is small as JSON but too large once encoded for the log. The third exceeds the value size
+    // limit.
     let numbers = |count| vec![Value::from(0.5); count];
     let large = [
         json!({ "key": "a", "text": text(1, 9 << 20) }),
@@ -122,7 +123,7 @@ fn oversized_messages_are_rejected_before_they_are_logged() {
         .expect_problem(413, "E-too-large");
     assert!(metric(&node, "troupe_log_bytes_total") < before + (64 << 10));
     assert_eq!(metric(&node, "troupe_payloads"), 0);
-    // The bus can never carry this message, so retrying is pointless.
+    // A request to a service cannot exceed the bus's size limit, so this one becomes a dead letter without retries.
     let message = json!({ "text": text(3, 3 << 19) });
     node.post("/v1/workers/Clerk/messages", &message)
         .expect(202);

@@ -15,7 +15,7 @@ const EXPOSURE: (&str, &str) = (
 
 const RATES: &str = "troupe.test.default.service.Rates";
 
-/// `?args=["ann"]`
+/// The path of the reactive function `Exposure("ann")`.
 const ANN: &str = "/v1/reactive/Exposure?args=%5B%22ann%22%5D";
 
 fn open(node: &HttpClient, customer: &str, account: &str) {
@@ -104,7 +104,7 @@ fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of
     let last = book(&node, "a1", -400);
     exposure_of(&node, ANN, &json!(820));
 
-    // The stream resumes where it was; every change is one event, in order.
+    // The stream resumes after the given event id, and delivers each change as one event, in order.
     let resumed = node.follow(ANN, Some(&first.id), 5);
     let values: Vec<i64> = resumed
         .iter()
@@ -128,7 +128,7 @@ fn lose_leaders(cluster: &mut Cluster) {
     }
 }
 
-/// Checks that the desk was notified twice, and that the last booking's trace reaches it through both functions.
+/// Checks that `Desk` emitted two messages, and that the trace of message `last` includes both reactive functions.
 fn check_the_desk(node: &HttpClient, last: &str) {
     let desk = assert_eventually("two messages from the desk", TIMEOUT, || {
         let page = node.get("/v1/workers/Desk/instances/ann/outbox").body;

@@ -1,5 +1,5 @@
-//! Tests recovery from the permanent loss of two of three nodes. The survivor keeps every acknowledged message that it
-//! had, and new nodes replace the lost ones.
+//! Tests recovery from the permanent loss of two of three nodes. The surviving node keeps every acknowledged message
+//! that it had stored, and new nodes replace the lost ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,11 +14,11 @@ use crate::share_machine;
 /// The timeout for a recovery and for shard moves.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 const SHARDS: usize = 4;
-/// Adds before the loss.
+/// The number of messages that each call of `add` sends.
 const ADDS: u64 = 120;
 const COUNTERS: u64 = 40;
 
-/// Forwards each add to a second counter, which is often in another shard.
+/// `Relay` forwards each `add` message to a `Ledger` counter, which is often in another shard.
 const RELAY: &str = r#"
 export const Relay = act(() =>
   whileLoop(() => waitFor(m => m.type === "add", m =>
@@ -34,7 +34,7 @@ export const Ledger = act(() =>
 #[test]
 fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
     let _guard = share_machine();
-    // Few shards: each gets two new replicas at the end.
+    // Use few shards to keep the test fast, because each shard is later copied to two new nodes.
     let options = Options {
         settings: format!("shards = {SHARDS}"),
         ..Options::default()
@@ -91,7 +91,7 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
     drop(lost);
 }
 
-/// Sends adds to many counters, retrying each until it is acknowledged.
+/// Sends `add` messages to many counters, retrying each until it is acknowledged.
 fn add(cluster: &Cluster, acknowledged: &mut BTreeMap<u64, u64>, from: u64) {
     let client = cluster.nodes[0].http();
     for at in from..from + ADDS {

@@ -1,5 +1,5 @@
-//! Tests that this version opens the data of earlier versions in `tests/released`, finds the same state, and continues
-//! from it.
+//! Tests that this version opens the data directories that earlier versions wrote (in `tests/released`), reads the same
+//! state from them, and continues running their instances.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::share_machine;
 
-/// Returns the directory of each stored format.
+/// Returns the subdirectories of `tests/released`, one for each on-disk format version.
 fn formats() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(repository().join("tests/released")).unwrap();
     let mut formats: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -21,7 +21,7 @@ fn formats() -> Vec<PathBuf> {
     formats
 }
 
-/// Unpacks the data of a format and starts a node on it.
+/// Unpacks the node data archived in the `format` directory and starts a node on it.
 fn opened(format: &Path, directory: &Path) -> Node {
     let unpacked = Command::new("tar")
         .arg("-xJf")
@@ -40,7 +40,6 @@ fn opened(format: &Path, directory: &Path) -> Node {
     node
 }
 
-/// Returns the URL path of an instance.
 fn path(address: &str) -> String {
     let (name, key) = address.split_once('/').unwrap();
     format!("/v1/workers/{name}/instances/{key}")

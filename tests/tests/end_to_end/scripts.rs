@@ -1,6 +1,6 @@
 //! Scripts shared by several tests, each as file name and source.
 
-/// Keeps a sum per name, and emits it for any other message. A negative amount throws.
+/// Keeps one sum per `name`: `add` messages add to it, and any other message emits it. A negative amount throws.
 pub(crate) const COUNTER: (&str, &str) = (
     "counter.js",
     r#"

@@ -1,5 +1,5 @@
-//! Tests the `subscribe` option: each subject message is delivered through one node, and each JetStream message is
-//! processed once across node failures.
+//! Tests the `subscribe` worker option: a message on a NATS subject is delivered through only one node, and a JetStream
+//! message is processed exactly once across node failures.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
@@ -27,7 +27,7 @@ fn received(node: &HttpClient, customer: &str) -> Vec<Value> {
     state.cloned().unwrap_or_default()
 }
 
-/// Publishes until a message arrives. Subjects are not persistent, and the leader subscribes shortly after the deploy.
+/// Publishes probes until one arrives, because NATS drops messages published before the leader has subscribed.
 fn await_listener(client: &mut NatsClient, node: &HttpClient, subject: &str) {
     until("the subscription to start", TIMEOUT, || {
         client.publish(subject, None, r#"{"customer":"probe","number":0}"#);
@@ -58,7 +58,7 @@ fn a_subject_message_reaches_the_instance_of_its_key_once() {
     let expected: Vec<Value> = (1..=50).map(Value::from).collect();
     assert_eq!(received(&node, "ann"), expected);
     assert_eq!(received(&node, "unknown"), ["no JSON"]);
-    // A publisher cannot be notified that `key` failed, so the message becomes a dead letter.
+    // The worker's `key` function throws on `null`. The publisher cannot be told, so the message becomes a dead letter.
     client.publish("orders.none", None, "null");
     let letter = assert_eventually(
         "a dead letter for the message without a key",
@@ -118,7 +118,7 @@ fn a_stream_is_processed_once_across_the_failure_of_each_node() {
         numbers.sort_unstable();
         numbers
     };
-    // One of the three nodes is the consumer when it is killed, and has unacknowledged messages.
+    // Kill each node in turn, so that one kill hits the consuming node while it has unacknowledged messages.
     for killed in 0..3 {
         let before = killed * 200;
         publish(&mut client, before + 1..=before + 200);
@@ -136,7 +136,6 @@ fn a_stream_is_processed_once_across_the_failure_of_each_node() {
     assert_eq!(numbers, (1..=600).collect::<Vec<u64>>());
 }
 
-/// Calls the JetStream API.
 fn jetstream(client: &mut NatsClient, call: &str, body: &Value) -> Value {
     let body = if body.is_null() {
         String::new()
@@ -217,7 +216,7 @@ fn a_recreated_stream_is_consumed_from_its_start() {
             .then_some(())
     });
     make_stream(&mut client);
-    // The first message is identical to the first of the old stream, and the others reuse its sequence numbers.
+    // Order 1 repeats the old stream's first message exactly; orders 7 and 8 reuse its other sequence numbers.
     order(&mut client, &[1, 7, 8, 9]);
     await_orders(&node, &[1, 2, 3, 1, 7, 8, 9]);
     assert_eq!(node.get("/readyz").body["unheard"], Value::Null);

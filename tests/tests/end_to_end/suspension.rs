@@ -1,5 +1,5 @@
-//! Tests a leader that is suspended (`SIGSTOP`) for longer than its lease. After it resumes, it serves no stale reads,
-//! and messages sent to it are applied at most once.
+//! Tests a leader that is suspended (`SIGSTOP`) for longer than its read lease. After it resumes, it must serve no
+//! stale reads, and messages sent to it must be applied at most once.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tests::wait::{TIMEOUT, until};
 use crate::reserve_machine;
 use crate::scripts::COUNTER;
 
-/// Longer than a lease and an election.
+/// How long the leader is suspended: long enough for its read lease to expire and a new leader to be elected.
 const PAUSE: Duration = Duration::from_secs(2);
 const CLIENTS: usize = 10;
 const PATH: &str = "/v1/workers/Counter/instances/a";

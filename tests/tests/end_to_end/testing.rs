@@ -622,7 +622,7 @@ fn the_sums_in_json_are_those_of_the_tests() {
     assert_eq!(report["not_run"], 2);
 }
 
-/// A counter for each name.
+/// A worker with one counter instance per message `name`.
 const KEYED: (&str, &str) = (
     "keyed.js",
     "export const Keyed = act(() => withState(() => 0, n => whileLoop(() =>

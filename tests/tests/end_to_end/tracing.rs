@@ -10,10 +10,9 @@ use tests::wait::{TIMEOUT, assert_eventually, until};
 
 use crate::share_machine;
 
-/// How long spans may take to arrive.
 const ARRIVAL: Duration = Duration::from_secs(20);
 
-/// Waits between two sends, long enough for a leader to be killed in between.
+/// `Patient` waits four seconds between two sends, so that a test can kill the shard leader in between.
 const PATIENT: (&str, &str) = (
     "patient.js",
     r#"
@@ -31,8 +30,8 @@ export const Echo = act(() =>
 "#,
 );
 
-/// A story with every kind of hop besides a turn: a retried service, a built-in service, a bus subscription, a delay,
-/// the outbox, and a source with its reader.
+/// Workers whose trace covers a retried external service, a built-in service, a bus subscription, a delay, the outbox,
+/// and a worker that waits on another worker's state.
 const AROUND: (&str, &str) = (
     "around.js",
     r#"
@@ -136,7 +135,7 @@ fn a_transfer_is_one_trace_over_workers_and_nodes() {
         );
         let id = sent["trace"].as_str().unwrap();
         let trace = jaeger.wait_for_trace(id, ARRIVAL, |trace| {
-            // Two turns of the ledger: of the payer and of the payee.
+            // Expect two `LedgerService` turns: one for the payer and one for the payee.
             workers(trace) == expected && ledger_turns(trace) >= 2 && orphans(trace).is_empty()
         });
         for hop in ["door", "commit", "turn"] {
@@ -190,7 +189,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
     let order = json!({ "item": "lamp" });
     let sent = node.post("/v1/workers/Shop/messages?wait=turn", &order);
     let id = sent.expect(200).body["trace"].as_str().unwrap().to_owned();
-    // The service has not subscribed yet, so the request is queued in the name's home shard.
+    // The service has not subscribed yet, so the request is queued in the shard that owns the service's name.
     let waits = |trace: &Trace| !trace.named("deliver").is_empty();
     jaeger.wait_for_trace(&id, ARRIVAL, waits);
     let mut service = NatsClient::connect(cluster.bus().port());
@@ -204,7 +203,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
     };
     let trace = jaeger.wait_for_trace(&id, TIMEOUT, complete);
     print(&trace);
-    // The service's own spans would have a parent that exists.
+    // The `traceparent` sent to the service must name an exported span, or the service's spans would be orphans.
     let parent = request.header("traceparent").unwrap();
     let parent = parent.split('-').nth(2).unwrap();
     assert!(trace.spans.iter().any(|span| span.id == parent), "{parent}");
@@ -240,7 +239,7 @@ fn a_trace_of_a_client_is_continued() {
         r#"{"name":"a"}"#,
     );
     assert_eq!(sent.expect(200).body["trace"], trace);
-    // The gateway's node and the leader's node export their spans separately.
+    // The node that received the request and the shard leader export their spans separately, so wait for both.
     let found = jaeger.wait_for_trace(trace, ARRIVAL, |trace| {
         !trace.named("door").is_empty() && !trace.named("turn").is_empty()
     });
@@ -269,7 +268,7 @@ fn a_trace_continues_after_its_leader_is_killed() {
         .expect(200)
         .body;
     let id = sent["trace"].as_str().unwrap().to_owned();
-    // A killed node loses the spans that it has not exported.
+    // Wait for the spans before the kill, because a killed node loses the spans that it has not exported.
     jaeger.wait_for_trace(&id, ARRIVAL, |trace| {
         workers(trace) == ["Echo", "Patient"] && orphans(trace).is_empty()
     });
@@ -291,7 +290,7 @@ fn a_trace_continues_after_its_leader_is_killed() {
             .into_iter()
             .filter(|turn| turn.instance != killed)
             .count();
-        // An export that is retried duplicates spans, so check their workers instead of their number.
+        // A retried export duplicates spans, so check which workers appear instead of counting spans exactly.
         let turns = trace.named("turn");
         let mut workers = turns.iter().filter_map(|turn| turn.tag("troupe.worker"));
         after >= 2 && workers.any(|worker| worker == "Echo/second") && orphans(trace).is_empty()
@@ -314,7 +313,7 @@ fn a_trace_continues_after_its_leader_is_killed() {
     );
 }
 
-/// Sends thousands of messages in each of two rounds, and then one that matches no wait.
+/// `Burst` sends thousands of messages per round, then messages itself to start the next. It ignores `rounds: 0`.
 const BURST: (&str, &str) = (
     "burst.js",
     r#"

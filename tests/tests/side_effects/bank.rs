@@ -11,7 +11,7 @@ use vm::{Data, StepKey};
 
 pub(crate) struct Bank {
     random: Random,
-    /// The ledger: the keys of the requests that were performed.
+    /// The idempotency keys of the requests that were performed.
     pub performed: BTreeSet<StepKey>,
     /// Replies that have not been delivered.
     pub answers: Vec<(MessageId, RequestEvent)>,

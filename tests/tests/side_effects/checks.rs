@@ -1,4 +1,4 @@
-//! The guarantees, checked against the trace of a case and the ledger of its service.
+//! Checks the side-effect guarantees against a test case's trace and the requests that the mock service performed.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +32,7 @@ pub(crate) fn check(trace: &Trace, found: &mut Violations) {
     }
 }
 
-/// Compares a performed step with the next request for the same step.
+/// Checks that a repeat of a performed step reuses its idempotency key, unless the step was undone in between.
 fn repeats(trace: &Trace, at: usize, step: Id, key: StepKey) -> Option<Violation> {
     let first = &trace.entries[at];
     let location = trace.location(first.version, step)?;
@@ -42,7 +42,7 @@ fn repeats(trace: &Trace, at: usize, step: Id, key: StepKey) -> Option<Violation
         match later.action {
             Action::Undo(other, _) => {
                 is_undone |= is_same(other);
-                // A saga that is repeated after its undos is a new transaction.
+                // A saga that is retried after compensating is a new transaction, so its steps may use new keys.
                 let undone = trace.location(later.version, other)?;
                 let now = trace.location(later.version, step).unwrap_or(location);
                 is_new_step |= undone.sagas().next_back().is_some_and(|saga| {
@@ -74,13 +74,13 @@ fn is_undone_twice(trace: &Trace, undo: &Entry, step: Id) -> bool {
             _ => false,
         };
     }
-    // If an edit replaced a pending call, the run treats the old call's reply as that of the new one.
+    // If a migration replaced a pending call, the old call's reply completes the new step, which then has no request.
     !done.is_empty()
         && undone.intersection(&trace.performed).count()
             > done.intersection(&trace.performed).count()
 }
 
-/// Whether a performed step has an undo, and was neither committed, nor undone, nor reported.
+/// Whether a performed saga step has an undo that never ran, although no commit or note in history accounts for it.
 fn is_left_undone(trace: &Trace, at: usize, step: Id) -> bool {
     let done = &trace.entries[at];
     let Some(location) = trace.location(done.version, step) else {
@@ -100,7 +100,7 @@ fn is_left_undone(trace: &Trace, at: usize, step: Id) -> bool {
             {
                 return false;
             }
-            // The undos of the new version apply to a saga that is open.
+            // After a migration, a saga that is still in progress uses the undos of the new script version.
             Action::Move(line) => {
                 let now = trace
                     .location(later.version, step)
@@ -133,7 +133,7 @@ fn is_left_undone(trace: &Trace, at: usize, step: Id) -> bool {
     has_undo && !reports.any(|word| lines.iter().any(|line| line == word))
 }
 
-/// Whether a parent did something that follows a `spawn` before the child had sent its last undo.
+/// Whether a parent ran a command that comes after a `spawn` before the child had sent its last undo request.
 fn is_overtaken(trace: &Trace, at: usize) -> bool {
     let spawn = &trace.entries[at];
     let Action::Spawn(id, child) = &spawn.action else {

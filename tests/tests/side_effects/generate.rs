@@ -22,7 +22,7 @@ const OPTIONS: [&str; 6] = [
     ", idle: 1500",
     ", limit: { runs: 1 }, idle: 1500",
 ];
-/// Few names and values, so that unrelated requests resemble each other.
+/// Request fields. There are only a few names and values, so that unrelated requests resemble each other.
 const FIELDS: [&str; 3] = ["cents", "currency", "capture"];
 const VALUES: [&str; 4] = ["5", "6", "true", "\"EUR\""];
 
@@ -114,7 +114,7 @@ impl Generator {
         }
     }
 
-    /// The script after one to four edits.
+    /// Returns the script after one to four random edits.
     pub(crate) fn edited(&mut self, script: &Script) -> Script {
         let mut script = script.clone();
         for _ in 0..=self.random.below(4) {
@@ -137,7 +137,7 @@ impl Generator {
                 list.insert(at.min(other), Node::Block(self.id(), Block::Retry, wrapped));
             }
             (7 | 8, Some(Node::Step(step))) => {
-                // The step moves and may change; another one may take its place.
+                // Move the step, possibly changing its request and putting a new step in its old position.
                 let mut moved = step.clone();
                 if self.random.below(2) == 0 {
                     self.change_request(&mut moved);
@@ -153,7 +153,7 @@ impl Generator {
         }
     }
 
-    /// One of the sequences of a script.
+    /// Picks a random command sequence at any depth of the script.
     fn list<'a>(&mut self, nodes: &'a mut Vec<Node>) -> &'a mut Vec<Node> {
         let is_block = |at: &usize| matches!(nodes[*at], Node::Block(..));
         let blocks: Vec<usize> = (0..nodes.len()).filter(is_block).collect();

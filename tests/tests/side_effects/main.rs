@@ -1,5 +1,5 @@
 //! A seeded property test of side effects. Each case generates a script, runs it in the sandbox against a mock service
-//! under faults and migrations, and checks the service's ledger. [`trace::Violation`] lists the guarantees.
+//! under faults and migrations, and checks the requests performed. [`trace::Violation`] lists the guarantees.
 //!
 //! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of cases.
 #![allow(clippy::unwrap_used)]
@@ -91,7 +91,7 @@ fn no_case_violates_a_guarantee() {
     assert!(failed.is_empty(), "{}", example.unwrap_or_default());
 }
 
-/// Rare situations that only a long run reaches. A change to the generator needs new seeds.
+/// Replays seeds of rare situations that a short run would miss. If the generator changes, find new seeds for them.
 #[test]
 fn rare_cases_violate_no_guarantee() {
     for (seed, situation) in [
@@ -114,7 +114,7 @@ fn rare_cases_violate_no_guarantee() {
     }
 }
 
-/// Runs cases until each of the violations has occurred.
+/// Runs cases until each violation in `missing` has been detected. Panics if one never is.
 fn assert_found(semantics: u32, accepted: AcceptedRisks, mut missing: Vec<Violation>) {
     for seed in 0..3_000 {
         let found = run(seed, semantics, accepted).violations;

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// Identifies a node across all versions of a script.
+/// Identifies a command of a generated script across all versions of that script.
 pub(crate) type Id = u32;
 
 /// A request to the service `Bank`.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
     pub id: Id,
-    /// A `call` with these options; none for a `send`.
+    /// The options of the `call`, or `None` if the step is a `send`.
     pub call: Option<&'static str>,
-    /// Fields of the request that do not identify the step.
+    /// Extra request fields, which edits may change without making it a different step.
     pub fields: Vec<(&'static str, &'static str)>,
-    /// Whether it has an undo when it is inside a saga.
+    /// Whether the step gets a compensating request when it is inside a saga.
     pub has_undo: bool,
 }
 
@@ -43,27 +43,28 @@ pub(crate) enum Node {
     Block(Id, Block, Vec<Node>),
 }
 
-/// The worker `Root`.
+/// The definition of the generated worker `Root`.
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
     pub body: Vec<Node>,
     pub options: &'static str,
 }
 
-/// The location of a node in one version.
+/// The position of a command in one version of the script.
 #[derive(Clone, Debug)]
 pub(crate) struct Location {
     pub line: usize,
-    /// The enclosing blocks of its worker, outermost first.
+    /// The blocks that enclose the command, outermost first.
     pub blocks: Vec<(Id, Block)>,
-    /// Whether it belongs to `Root` and not to a child.
+    /// Whether the command belongs to the worker `Root` rather than to a child worker.
     pub is_in_root: bool,
     pub has_undo: bool,
-    /// Whether a retry takes a new message before it, which makes it a new step.
+    /// Whether a `waitFor` precedes the command in a retried block. Each retry then counts as a new step with a new
+    /// key.
     pub follows_retried_wait: bool,
 }
 
-/// One version as JavaScript.
+/// One version of a generated script: its JavaScript source and the positions of its commands.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Text {
     pub source: String,
@@ -80,7 +81,7 @@ impl Location {
         sagas.map(|(id, _)| *id)
     }
 
-    /// How many loops enclose a block that encloses it.
+    /// Returns the number of loops around `block`, which must be one of the enclosing blocks.
     pub(crate) fn loops_around(&self, block: Id) -> usize {
         let outer = self.blocks.iter().take_while(|(id, _)| *id != block);
         outer
@@ -231,7 +232,7 @@ impl Printer {
             Block::Parallel => ("parallel([".to_owned(), "]),".to_owned()),
             Block::Branch => ("sequence([".to_owned(), "]),".to_owned()),
         };
-        // The second round of a loop follows the waits of the first.
+        // From the second iteration on, even the first command of a loop body runs after the body's `waitFor`.
         self.follows_retried_wait |=
             matches!(kind, Block::Each(..)) && self.is_inside(Block::Retry) && has_wait(body);
         self.line(&open);

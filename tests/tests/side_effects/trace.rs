@@ -1,4 +1,4 @@
-//! The record of one case, which the checks read.
+//! The events recorded during one test case, and the violations that the checks can find in them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use vm::{Data, StepKey};
 
 use crate::script::{Id, Location, Text};
 
-/// An instance, and how often an operator had restarted it.
+/// Identifies a run by its instance and the number of times that an operator had restarted the instance.
 pub(crate) type Run = (Address, u32);
 
 #[derive(Clone, Debug, PartialEq)]
@@ -17,7 +17,7 @@ pub(crate) enum Action {
     /// A saga has ended without a failure.
     Commit(Id),
     Spawn(Id, Address),
-    /// The run migrated to this entry's version, and waits at this line.
+    /// The run migrated to the script version of this trace entry, and is waiting at this source line.
     Move(usize),
     /// An operator killed or restarted the run.
     Kill,
@@ -26,9 +26,9 @@ pub(crate) enum Action {
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub run: Run,
-    /// The version of the script that the run had.
+    /// The script version that the run was using.
     pub version: usize,
-    /// The items of the enclosing loops.
+    /// The current item of each enclosing loop.
     pub items: Vec<Data>,
     pub action: Action,
 }
@@ -37,13 +37,13 @@ pub(crate) struct Entry {
 pub(crate) struct Trace {
     pub versions: Vec<Text>,
     pub entries: Vec<Entry>,
-    /// The keys of the requests that the service performed.
+    /// The idempotency keys of the requests that the service performed.
     pub performed: BTreeSet<StepKey>,
-    /// The notes in the history of each instance.
+    /// The console lines in each instance's history, which include reports of steps that were not undone.
     pub notes: BTreeMap<Address, Vec<String>>,
-    /// The runs that reached the end of their script, with the versions that they had.
+    /// The runs that reached the end of their script, with the script versions that each one used.
     pub completed: BTreeMap<Run, BTreeSet<usize>>,
-    /// The instances that still ran at the end.
+    /// The instances that were still running when the test case ended.
     pub unfinished: BTreeSet<Address>,
 }
 
@@ -52,7 +52,7 @@ impl Trace {
         self.versions[version].steps.get(&step)
     }
 
-    /// The entries of the same run after the one at `at`.
+    /// Returns the entries after index `at` that belong to the same run.
     pub(crate) fn after(&self, at: usize) -> impl Iterator<Item = &Entry> + Clone {
         let run = &self.entries[at].run;
         self.entries[at + 1..]
@@ -64,21 +64,21 @@ impl Trace {
 /// A broken guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Violation {
-    /// One logical step was performed under two keys.
+    /// One logical step was performed twice, under different idempotency keys.
     TwoKeys,
-    /// A step that had been undone was repeated under its old key, so the service ignored it.
+    /// An undone step was repeated under its old idempotency key, so the service ignored it.
     KeyReusedAfterUndo,
     /// A step was undone more often than it was performed.
     UndoneTwice,
-    /// A request was sent for the first time after its call had ended.
+    /// A request was first sent after the script had stopped waiting for that call.
     SentAfterEnd,
-    /// A performed step was neither undone nor reported.
+    /// A performed step of a failed saga was neither undone nor reported as not undone.
     NotUndone,
-    /// A parent continued while its child was undoing.
+    /// A parent continued while its child was still running compensations.
     ParentOvertook,
-    /// A run completed without a step that all of its versions require.
+    /// A run completed without executing a step that every script version it used requires.
     Skipped,
-    /// `idle` completed a run that waited for a slot or a call.
+    /// The `idle` timeout ended a run that was waiting for a concurrency slot or for the reply to a call.
     CompletedWhileBusy,
     /// A run did not end although every request was answered and every message sent.
     Stuck,

@@ -1,5 +1,5 @@
-//! Runs one case: two instances of a generated script under random answers, timeouts, operator actions, leader changes
-//! and migrations, and then without faults until they end.
+//! Runs one test case: two instances of a generated script run under random service replies, timeouts, operator
+//! actions, leader changes and migrations, and then without faults until they end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ const FAULT_STEPS_MAX: usize = 50;
 const DRAIN_STEPS_MAX: usize = 3_000;
 const VERSIONS_MAX: usize = 3;
 
-/// The rules under which a case runs.
+/// The semantics version of a test case, and the migration risks that it accepts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub semantics: u32,
@@ -36,7 +36,7 @@ pub(crate) struct World {
     programs: Vec<Program>,
     roots: Vec<Address>,
     restarts: BTreeMap<Address, u32>,
-    /// The calls that started before the current step.
+    /// The calls that started before the current simulation step.
     calls: BTreeSet<CallId>,
     now_ms: u64,
     pub trace: Trace,
@@ -132,7 +132,8 @@ impl World {
         if at < self.sandbox.services().answers.len() {
             let (request, event) = self.sandbox.services_mut().answers.remove(at);
             self.sandbox.report(request, event).unwrap();
-            // An answer frees its slot before it reaches the worker, so these dispatches precede any end that it causes.
+            // A reply releases queued requests before the worker sees it, so they are not late even if it ends their
+            // calls.
             self.sandbox.services_mut().first_dispatches.clear();
             self.observe();
         }
@@ -172,7 +173,8 @@ impl World {
         }
     }
 
-    /// Applies an operator's command to a running instance. `new_runs` is given if the command kills the run.
+    /// Applies an operator command to a running instance. `new_runs` is `Some(0)` for a kill and `Some(1)` for a
+    /// restart.
     fn operate(
         &mut self,
         root: &Address,
@@ -221,7 +223,7 @@ impl World {
             } else if self.running().is_empty() {
                 return;
             } else {
-                // Longer than a debounce, so that the messages do not extend it for ever.
+                // Wait longer than the scripts' `debounce`, or repeated messages would postpone it forever.
                 self.pass(250);
                 for root in self.roots.clone() {
                     self.send_messages(&root);
@@ -304,7 +306,7 @@ impl World {
         self.trace.entries.push(entry);
     }
 
-    /// Completes the trace from the stored state.
+    /// Adds each instance's console lines and final status to the trace.
     fn finish(&mut self) {
         self.trace.performed = std::mem::take(&mut self.sandbox.services_mut().performed);
         for view in self.instances() {

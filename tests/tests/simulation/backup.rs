@@ -1,7 +1,7 @@
 //! Takes backups at random times during faults, then restores and checks each one.
 //!
-//! As in a real restore, a shard's state is rebuilt from a replica's earlier state and the log up to the cut. The
-//! backup file format is not covered.
+//! As in a real restore, a shard is rebuilt from a replica's earlier state plus its log up to the cut, the log position
+//! that the backup captures. The backup file format is not covered.
 
 use std::collections::BTreeSet;
 
@@ -27,12 +27,11 @@ const NEW_INCARNATION: Incarnation = Incarnation(2);
 /// The maximum number of rounds for a restored cluster to become idle.
 const ROUNDS: usize = 10_000;
 
-/// A started backup.
 pub(crate) struct Backup {
     number: u64,
-    /// A state of each shard from before the cut: its applied index and its contents.
+    /// Each shard's applied log index and store contents when the backup started.
     views: Vec<(usize, Vec<Pair>)>,
-    /// The transfers that were acknowledged before it started.
+    /// The tags of the transfers that were acknowledged before the backup started.
     done: BTreeSet<String>,
 }
 
@@ -54,7 +53,7 @@ impl World {
         let finished = self.clients.iter().flat_map(|client| &client.finished);
         let done = finished.filter(|(_, verdict)| *verdict == Verdict::Done);
         self.backups.push(Backup {
-            // Each backup needs its own number, because the cut of another may predate its start.
+            // Never reuse a number: an earlier backup's cut (its log position) may miss transfers in `done`.
             number: self.backups.len() as u64 + 1,
             views,
             done: done.map(|(transfer, _)| transfer.tag.clone()).collect(),
@@ -63,7 +62,8 @@ impl World {
         self.request_cuts();
     }
 
-    /// Requests the latest cut from some of the shards that lack it. The others learn of it through their channels.
+    /// Asks a random subset of shards to mark the latest backup's cut. The rest learn of it from shard-to-shard
+    /// traffic.
     pub(crate) fn request_cuts(&mut self) {
         let Some(number) = self.backups.last().map(|backup| backup.number) else {
             return;
@@ -113,7 +113,7 @@ impl Backup {
         }
     }
 
-    /// Returns a shard as of the cut, in its next incarnation, with its applied index.
+    /// Rebuilds shard `at` as of the backup's cut, as part of a new cluster. Also returns its applied log index.
     fn restored(&self, world: &World, at: usize) -> (Shard, u64) {
         let group = &world.groups[at];
         let (held, content) = &self.views[at];

@@ -1,4 +1,4 @@
-//! A model bus that loses, duplicates, delays and reorders packets. After healing it loses none.
+//! A model bus that loses, duplicates, delays and reorders packets. It loses none once the faults have ended.
 
 use cluster::Command;
 use cluster::outcome::Outcome;
@@ -13,7 +13,7 @@ pub(crate) enum ReplyTo {
         client: usize,
         request: transport::MessageId,
     },
-    /// A channel's pump.
+    /// The leader (on `node`) of shard `source`, which is sending a batch of messages to shard `target`.
     Channel {
         source: u32,
         node: usize,
@@ -25,7 +25,7 @@ pub(crate) enum ReplyTo {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Packet {
-    /// Commands for a shard, sent to a node that may be its leader. The response is the outcome of the last one.
+    /// Commands for a shard, sent to a node that may be its leader. The response is the last command's outcome.
     Request {
         shard: u32,
         node: usize,

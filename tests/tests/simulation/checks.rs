@@ -1,4 +1,4 @@
-//! The invariants of a healed, idle world, checked against the shards' history: exactly-once processing, ordering
+//! The invariants that must hold once faults have ended and the cluster is idle: exactly-once processing, message order
 //! between each pair of instances, conservation of money, and equal replicas.
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use crate::client::{BARE, Verdict};
 use crate::world::World;
 use crate::{past, scripts};
 
-/// One message of a transfer that was applied.
+/// A record that an instance processed one message of a transfer.
 pub(crate) struct Arrival {
     at: Address,
     from: Option<Address>,
@@ -21,7 +21,7 @@ pub(crate) struct Arrival {
     took_effect: bool,
 }
 
-/// The applied messages, by tag.
+/// The processed messages, by the unique tag that each message carries.
 type Arrivals = BTreeMap<String, Vec<Arrival>>;
 
 /// Checks all invariants. Returns the number of past states that were replayed.
@@ -54,7 +54,7 @@ pub(crate) fn count(seen: &Arrivals, tag: &str) -> usize {
     seen.get(tag).map_or(0, Vec::len)
 }
 
-/// Checks that only messages that request a failure became dead letters.
+/// Checks that the only dead letters are messages that were designed to make their worker fail.
 fn no_dead_letters(shards: &[&Shard]) {
     for shard in shards {
         for (number, letter) in query::dead_letters(shard.store(), 0, 1000).unwrap() {
@@ -65,7 +65,7 @@ fn no_dead_letters(shards: &[&Shard]) {
     }
 }
 
-/// Returns the tag and sender of a message. A model message's tag is its last key.
+/// Returns a message's unique tag and its sender. For a model worker, the tag is the message's last `Do::Key`.
 fn tag(record: &HistoryRecord, is_script: bool) -> Option<(String, Option<Address>)> {
     let TurnInput::Message { from, body, .. } = &record.input else {
         return None;
@@ -124,7 +124,7 @@ fn exactly_once(world: &World, seen: &Arrivals) {
     }
 }
 
-/// Checks that each transfer was applied at most once, and that its message arrived exactly if it was sent.
+/// Checks that each debit was applied at most once, and that the credit arrived if and only if the debit took effect.
 fn sent_once(world: &World, seen: &Arrivals) {
     let transfers = world.clients.iter().flat_map(|client| &client.finished);
     for tag in transfers.map(|(transfer, _)| &transfer.tag) {
@@ -148,7 +148,7 @@ fn order(seen: &Arrivals) {
         let Some(sender) = tag.strip_suffix('>') else {
             continue;
         };
-        // Messages to a bare name go through the name's home shard, so they are not ordered with direct ones.
+        // Messages sent without an instance key pass through another shard, so check their order separately.
         for arrival in arrivals {
             let Some(from) = &arrival.from else { continue };
             let sent = seen.get(sender).and_then(|seen| seen.first());
@@ -188,7 +188,7 @@ fn conservation(shards: &[&Shard]) {
     assert_eq!(sum, 0, "the balances must sum to zero");
 }
 
-/// Checks that each `Mirror` equals its till, and that `Total` equals their sum.
+/// Checks that each `Mirror` reactive function equals the balance of its `Till`, and that `Total` equals their sum.
 fn functions_are_up_to_date(shards: &[&Shard]) {
     let mut tills: BTreeMap<String, i64> = BTreeMap::new();
     let mut mirrors: BTreeMap<String, i64> = BTreeMap::new();
@@ -226,7 +226,7 @@ fn functions_are_up_to_date(shards: &[&Shard]) {
     }
 }
 
-/// Checks that each till is found by its current labels, and by no stale ones.
+/// Checks that a label query finds each `Till` instance by its current labels and not by stale ones.
 fn labels_are_up_to_date(shards: &[&Shard]) {
     let namespace = Namespace::default();
     let found = |shard: &Shard, name: &str, value: String| {

@@ -15,21 +15,19 @@ use crate::{CLUSTER, SHARDS, scripts};
 
 pub(crate) const ACCOUNTS: u64 = 6;
 
-/// The suffix of the tag of a transfer whose target is a bare name.
+/// The tag suffix of a transfer whose credit is addressed to the worker name, without an instance key.
 pub(crate) const BARE: char = 'b';
 
 /// The outcome of a transfer, as the client knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// It was acknowledged.
     Done,
-    /// It was rejected, so it must not have been applied.
+    /// The transfer was rejected, so it must not have been applied.
     Rejected,
     /// The request timed out.
     Unknown,
 }
 
-/// One transfer.
 #[derive(Clone, Debug)]
 pub(crate) struct Transfer {
     pub(crate) tag: String,
@@ -53,11 +51,11 @@ pub(crate) struct Request {
     pub(crate) request: MessageId,
     pub(crate) deadline_ms: u64,
     pub(crate) retry_ms: u64,
-    /// The remaining attempts through other gateways. They need an idempotency key.
+    /// How many more gateways the client may try. Only transfers with an idempotency key are retried this way.
     gateways_left: u64,
 }
 
-/// A gateway's counters. The sequence restarts with each incarnation.
+/// A gateway's restart count (`incarnation`) and its request sequence number, which resets on each restart.
 #[derive(Clone, Debug)]
 pub(crate) struct Gateway {
     pub(crate) incarnation: u32,
@@ -161,7 +159,7 @@ impl Client {
 
     fn finish(&mut self, verdict: Verdict) {
         if let Some(current) = self.current.take() {
-            // With a key, an earlier attempt may have been applied although the last one was rejected.
+            // With an idempotency key, an earlier attempt may have been applied although the last one was rejected.
             let unsure = current.transfer.with_key && current.gateways_left < 2;
             let verdict = match verdict {
                 Verdict::Rejected if unsure => Verdict::Unknown,
@@ -234,7 +232,7 @@ fn transfer(random: &mut Random, mut tag: String) -> Transfer {
     }
 }
 
-/// Generates a transfer for model workers, sometimes with an extra action.
+/// Generates the instructions of a transfer between model workers, sometimes adding a failure, delay or other action.
 fn steps(random: &mut Random, accounts: (&str, &str, Option<String>), tag: &str) -> Vec<Do> {
     let (from, to, target) = accounts;
     let key = |key: &str| Do::Key(key.to_owned());

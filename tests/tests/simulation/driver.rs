@@ -1,5 +1,5 @@
-//! A model of the leader's driver, which performs the actions of committed entries. It may be discarded and rebuilt
-//! from state at any time, which also resends lost packets.
+//! A model of a shard leader's driver, which sends messages, sets timers and calls services for committed entries. It
+//! may be rebuilt from the shard's state at any time, which also resends lost packets.
 
 use cluster::Command;
 use cluster::action::{Action, ChannelBatch};
@@ -23,7 +23,6 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    /// Queues actions.
     pub(crate) fn take(&mut self, actions: Vec<Action>) {
         for action in actions {
             match action {
@@ -31,7 +30,8 @@ impl Driver {
                 Action::Timer { at_ms } => self.timer_ms = Some(at_ms),
                 Action::Dispatch(call) => self.calls.push(call),
                 Action::Continue => self.continues = true,
-                // These occur only under old semantics versions, or need no model.
+                // `Perform` occurs only under old semantics versions, and the model has no in-flight request to
+                // abandon.
                 Action::Perform(_) | Action::AbandonRequest(_) => {}
                 Action::Output(_)
                 | Action::Turn(_)
@@ -113,7 +113,7 @@ impl Driver {
     }
 }
 
-/// Converts a batch to the command for its target shard.
+/// Converts a batch of shard-to-shard messages to the `Deliver` command for the target shard.
 pub(crate) fn deliver(
     source: u32,
     source_incarnation: Incarnation,
@@ -128,7 +128,7 @@ pub(crate) fn deliver(
     })
 }
 
-/// Builds the acknowledgement from the next number that the target expects.
+/// Builds the command that acknowledges all messages to shard `target` with a sequence number below `expects`.
 pub(crate) fn acked(target: u32, target_incarnation: Incarnation, expects: u64) -> Command {
     Command::ChannelAcked(ChannelAcked {
         target: transport::ShardId(target),

@@ -31,7 +31,7 @@ impl Case {
             leader: 0,
             now_ms: 0,
         };
-        // Later than what the world stamped.
+        // Start after the timestamps of the entries that `World::new` appended.
         case.now_ms = case.world.now_ms + 10_000;
         case.settle();
         case
@@ -69,7 +69,7 @@ impl Case {
         self.settle();
     }
 
-    /// Sends a message that delays the till, and makes it fail if the time is before `until_ms`.
+    /// Sends a message that makes the `Till` worker wait `delay_ms`, then fail if the time is before `until_ms`.
     fn send(&mut self, tag: &str, delay_ms: u64, until_ms: u64) {
         let message = json!({
             "to": "a0", "tag": tag, "amount": 1, "rest": delay_ms, "bare": false, "pay": null, "until": until_ms,
@@ -89,7 +89,7 @@ impl Case {
         }));
     }
 
-    /// Crashes the leader and elects `next`. Returns when its timer is due.
+    /// Crashes the leader and elects node `next`. Returns the due time of the timer that the new leader rebuilds.
     fn fail_over(&mut self, next: usize) -> u64 {
         let (lost, stamp) = (self.leader, self.stamp());
         let group = self.group();

@@ -16,7 +16,6 @@ use crate::driver::Driver;
 use crate::random::Random;
 use crate::scripts::engine;
 
-/// One entry of a replica's log.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Logged {
     pub(crate) term: u64,
@@ -29,13 +28,13 @@ pub(crate) struct Leader {
     pub(crate) term: u64,
     pub(crate) pending: Vec<(Command, ReplyTo)>,
     pub(crate) waiting: BTreeMap<u64, Vec<ReplyTo>>,
-    /// The first entry of its term. Once that is applied, the leader can rebuild its pending actions.
+    /// The index of this leader's first entry. Once that is applied, the leader can rebuild its pending actions.
     pub(crate) first_index: u64,
     pub(crate) driver: Option<Driver>,
 }
 
 impl Leader {
-    /// Proposes commands in order. The response is the outcome of the last one.
+    /// Queues commands in order. `reply_to` receives the outcome of the last command.
     pub(crate) fn propose(&mut self, commands: Vec<Command>, reply_to: ReplyTo) {
         let unanswered = commands.into_iter().map(|one| (one, ReplyTo::None));
         self.pending.extend(unanswered);
@@ -48,7 +47,7 @@ impl Leader {
 pub(crate) struct Replica {
     pub(crate) shard: Option<Shard>,
     pub(crate) log: Vec<Logged>,
-    /// Entries that a crash does not lose.
+    /// The number of log entries that are flushed and so survive a crash.
     pub(crate) flushed: usize,
     pub(crate) committed: usize,
     pub(crate) applied: usize,
@@ -85,7 +84,7 @@ impl Replica {
         let unflushed = (self.log.len() - self.flushed) as u64;
         let mut kept = self.flushed + random.below(unflushed + 1) as usize;
         if lies {
-            // The seeded bug: the last flushes had no effect.
+            // `Bug::LyingDisk`: also lose up to three flushed entries.
             kept = kept.saturating_sub(random.below(4) as usize);
         }
         self.log.truncate(kept);
@@ -202,7 +201,7 @@ impl Group {
             return;
         }
         if self.replicas[to].promised > term {
-            // It learns that it was deposed.
+            // The follower has seen a later term, so the leader steps down.
             self.replicas[from].leader = None;
             return;
         }
@@ -238,7 +237,8 @@ impl Group {
         target.committed = target.committed.max(committed.min(matching));
     }
 
-    /// Durably installs a snapshot and the matching log from a more advanced replica on a stopped one.
+    /// Installs a snapshot and its log on the stopped replica `at`, copied from a running replica that is further
+    /// ahead.
     pub(crate) fn install_snapshot(&mut self, at: usize, stores: &MemoryStores) {
         let further = |from: &&Replica| from.is_alive() && from.applied > self.replicas[at].flushed;
         let Some(from) = self.replicas.iter().find(further) else {

@@ -1,8 +1,8 @@
 //! Seeded simulation of the deterministic core: real shards on a model log, bus and store.
 //!
 //! The bus loses, duplicates and reorders packets. Leaders crash, or are deposed and keep sending. Logs and stores lose
-//! unflushed data. The checks cover exactly-once processing, ordering, conservation, equal replicas after every entry,
-//! liveness after healing, and restored backups.
+//! unflushed data. The checks cover exactly-once processing, ordering, conservation of money, equal replicas after
+//! every entry, progress once faults end, and restored backups.
 //!
 //! Seeds are tried for a time budget. `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_TEST_SEED=S` runs one, and
 //! `TROUPE_SIMULATION_TRACE=1` prints its events.
@@ -35,19 +35,18 @@ pub(crate) const CLIENTS: usize = 4;
 pub(crate) const TRANSFERS: u64 = 8;
 pub(crate) const CLUSTER: ClusterId = ClusterId([9; 16]);
 
-/// The number of events with faults, and the maximum number after them until the world is idle.
+/// The number of events in the phase with faults. The cluster must then become idle within `HEALED_EVENTS`.
 const FAULTY_EVENTS: u64 = 4_000;
 const HEALED_EVENTS: u64 = 100_000;
-/// How long seeds are tried.
+/// The default time budget for trying seeds.
 const SECONDS: u64 = 20;
-/// Each seeded bug must be detected within this many seeds.
+/// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 100;
 
 pub(crate) fn node_id(node: usize) -> NodeId {
     NodeId(node as u64 + 1)
 }
 
-/// The statistics of a run.
 #[derive(Debug, PartialEq, Eq)]
 struct Report {
     trace: blake3::Hash,
@@ -55,9 +54,9 @@ struct Report {
     applied: u64,
     done: usize,
     unknown: usize,
-    /// Migrated instances.
+    /// The number of instances migrated to another script version.
     moved: u64,
-    /// Replayed past states.
+    /// The number of past states that were checked by replaying history.
     past: u64,
 }
 

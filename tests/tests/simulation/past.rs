@@ -11,7 +11,7 @@ use transport::{Address, Namespace};
 
 use crate::scripts::{COURIER, engine};
 
-/// One instance is sampled after every this many entries.
+/// The number of log entries between two samples.
 const EVERY: u64 = 5;
 /// The maximum number of instances in a shard.
 const INSTANCES: usize = 100;
@@ -20,7 +20,7 @@ const INSTANCES: usize = 100;
 #[derive(Default)]
 pub(crate) struct Past(BTreeMap<(usize, Address, u64), Bytes>);
 
-/// Checks that every turn is ordered after its cause, so that the states at any point in time are consistent.
+/// Checks that every turn is ordered after the turn that caused it, so that point-in-time views are consistent.
 pub(crate) fn causes_come_first(shards: &[&Shard]) {
     let mut taken = BTreeMap::new();
     let mut effects = Vec::new();
@@ -38,9 +38,9 @@ pub(crate) fn causes_come_first(shards: &[&Shard]) {
                     "{} must have reached step {step} by then",
                     view.address
                 );
-                // If a message is redelivered, its first turn counts.
+                // If a message is processed more than once, use its first turn.
                 taken.entry(record.stamp.id).or_insert(at);
-                // The cause of a start is the message that the run processes next.
+                // Skip start steps: a message that starts a run is processed after the start that it caused.
                 if !matches!(record.input, TurnInput::Start { .. }) {
                     effects.extend(record.stamp.cause.map(|cause| (cause, at)));
                 }
@@ -79,7 +79,7 @@ impl Past {
         let mut replays = BTreeMap::new();
         for ((number, address, step), seen) in &self.0 {
             let store = shards[*number].store();
-            // Couriers have a short retention.
+            // A completed `Courier` instance is deleted after one second, along with its history.
             if address.name() == COURIER && query::instance(store, address).unwrap().is_none() {
                 continue;
             }

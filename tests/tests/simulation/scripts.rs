@@ -1,5 +1,5 @@
-//! Real scripts that run alongside the model workers: tills that pay each other, and that delay, fail or throw on
-//! request.
+//! Real scripts that run alongside the model workers. `Till` instances hold a balance and pay each other; a message can
+//! also make them wait, fail or throw.
 //!
 //! Payments are tagged like the messages of model workers, so the same checks apply to both.
 
@@ -21,10 +21,9 @@ use vm::migration::{AcceptedRisks, Plan};
 use crate::client::{ACCOUNTS, account};
 use crate::random::Random;
 
-/// The worker's name.
 pub(crate) const TILL: &str = "Till";
 
-/// A payment that calls `fail` has the amount 0, because `fail` does not roll back the turn's state changes.
+/// The script. Payments that trigger `fail` have the amount 0, because `fail` does not roll back state changes.
 const SCRIPT: &str = r#"
 const Courier = act((self, { config, complete }) =>
   sequence(() => [delay(readState(config, pay => pay.takes)), complete(config)]), { retention: "1s", limit: { runs: 2, starts: 5, every: 500 } });
@@ -48,16 +47,15 @@ export const Auditor = act(() => waitForValue(Total(), total => false),
   { daemon: true, restart: { policy: "on-failure", backoff: 40, attempts: 1000 } });
 "#;
 
-/// The reactive functions over the tills, and the daemon that reads them.
+/// The reactive functions derived from the `Till` balances, and the daemon that keeps them active by reading them.
 const READERS: [&str; 3] = ["Mirror", "Total", "Auditor"];
 
-/// A child that holds a payment for a while. The till pays when it completes.
+/// A child worker that holds a payment for a while. Its parent `Till` sends the payment when the child completes.
 pub(crate) const COURIER: &str = "Courier";
 
 /// Runs model programs and scripts.
 struct BothEngines;
 
-/// Returns the engine of the simulation.
 pub(crate) fn engine() -> Arc<dyn Engine> {
     Arc::new(BothEngines)
 }
@@ -70,10 +68,10 @@ impl Engine for BothEngines {
     }
 }
 
-/// The version of the first activation.
+/// The deployment version number under which the script is first activated.
 pub(crate) const FIRST: u64 = 2;
 
-/// Both versions of the script. The second has an extra step without effect.
+/// Two versions of the script to migrate between. The second has an extra step that has no effect.
 static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     let keys: Vec<String> = (0..ACCOUNTS)
         .map(|at| format!("{:?}", account(at)))
@@ -92,7 +90,7 @@ fn id(program: &vm::Program) -> ProgramId {
     ProgramId(program.hash().0)
 }
 
-/// Returns the program of this activation and the other one.
+/// Returns the program that is active in deployment version `number`, followed by the inactive one.
 fn versions(number: u64) -> (&'static vm::Program, &'static vm::Program) {
     let [even, odd] = &*PROGRAMS;
     match number.is_multiple_of(2) {
@@ -123,7 +121,7 @@ fn activate(number: u64) -> Command {
     })
 }
 
-/// Returns the commands that migrate running tills to the other version.
+/// Returns the commands that activate deployment version `number` and migrate running `Till` instances to it.
 pub(crate) fn migrate(number: u64) -> [Command; 2] {
     let (new, old) = versions(number);
     let plan = Plan::new(old, new, TILL, AcceptedRisks::default()).expect("both have tills");
@@ -144,7 +142,7 @@ pub(crate) fn moved(outcome: &Outcome) -> u64 {
     }
 }
 
-/// Generates a payment between tills. With `bare`, it is routed to the payee by key.
+/// Generates a payment between `Till` instances. With `bare`, the credit is sent to the worker name and routed by key.
 pub(crate) fn payment(random: &mut Random, from: &str, to: &str, tag: &str, bare: bool) -> Body {
     let (end, rest, takes) = match random.below(8) {
         0 => ("fail", 0, 0),
@@ -163,7 +161,6 @@ pub(crate) fn payment(random: &mut Random, from: &str, to: &str, tag: &str, bare
     }))
 }
 
-/// Converts JSON to a message body.
 pub(crate) fn message(message: &Value) -> Body {
     let data = vm::Data::from_json(&message.to_string(), &vm::Limits::default());
     Body::from_data(data.expect("a payment is small"))
@@ -179,12 +176,12 @@ pub(crate) fn tag(body: &Body) -> Option<String> {
     json["tag"].as_str().map(str::to_owned)
 }
 
-/// Returns whether a message requests a failure or a thrown error.
+/// Returns whether a message instructs `Till` to call `fail` or to throw.
 pub(crate) fn requests_failure(body: &Body) -> bool {
     json_of(body).is_some_and(|json| matches!(json["end"].as_str(), Some("fail" | "trap")))
 }
 
-/// Returns whether an instance has no balance: a reader or a courier.
+/// Returns whether an instance holds no balance, because it is a `Courier` or one of `READERS`.
 pub(crate) fn is_reader(view: &InstanceView) -> bool {
     view.worker == COURIER || READERS.contains(&view.worker.as_str())
 }

@@ -20,17 +20,17 @@ use crate::past::Past;
 use crate::random::Random;
 use crate::{CLIENTS, CLUSTER, NODES, SHARDS, TRANSFERS, scripts};
 
-/// A seeded bug.
+/// A deliberately injected bug, which the checks must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     None,
-    /// In the core.
+    /// A bug in the shard state machine.
     Core(Mutant),
     /// Disks lose flushed entries.
     LyingDisk,
-    /// Parcels do not carry the cut of their source shard.
+    /// Shard-to-shard messages omit the sender's latest backup marker (cut), which makes backups inconsistent.
     UnmarkedParcels,
-    /// Acknowledgements do not carry the cut of their shard.
+    /// Shard-to-shard acknowledgements omit the sender's latest backup marker (cut).
     UnmarkedAcknowledgements,
 }
 
@@ -46,12 +46,12 @@ pub(crate) struct World {
     pub(crate) trace: blake3::Hasher,
     pub(crate) lines: u64,
     pub(crate) bug: Bug,
-    /// The result from the first replica that applied each entry.
+    /// The first result seen for each (shard, log index). Every other replica must produce the same result.
     pub(crate) agreed: BTreeMap<(u32, u64), (StateHash, Vec<Outcome>)>,
     pub(crate) applied: u64,
     pub(crate) backups: Vec<Backup>,
     pub(crate) past: Past,
-    /// Migrated instances.
+    /// The number of instances migrated to another script version.
     pub(crate) moved: u64,
     /// The active version of the scripts.
     version: u64,
@@ -151,7 +151,7 @@ impl World {
         }
     }
 
-    /// Migrates the running tills to the other version of their script.
+    /// Migrates the running `Till` instances to the other version of their script.
     fn migrate(&mut self) {
         self.version += 1;
         self.record(&format!("migrate {}", self.version));
@@ -190,7 +190,7 @@ impl World {
             let (identity, replica) = (group.identity, &mut group.replicas[node]);
             replica.start(identity, &self.stores[node]);
             if let Some(shard) = &mut replica.shard {
-                // Enough for only a few instances.
+                // A cache that holds only a few instances, so that evictions happen.
                 shard.set_cache_budget(8 << 10);
                 seed_bug(shard, self.bug, node);
             }
@@ -210,7 +210,7 @@ impl World {
             group.replicas[node].crash(&mut self.random, lies);
         }
         self.stores[node].crash(seed);
-        // The requests in its gateway are lost.
+        // The crash loses the requests in flight at this node's gateway.
         for client in &mut self.clients {
             if client.gateway == node && client.current.is_some() {
                 client.abandon(&mut self.random, &mut self.gateways, self.now_ms);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::imports::{Import, imports};
 use crate::sources::{report, rust};
 
-/// The imports between pairs of siblings, with the imported names by file.
+/// For each (importer, imported) pair of sibling modules, the imported names grouped by file.
 type Edges = BTreeMap<(String, String), BTreeMap<String, Vec<String>>>;
 
 #[test]
@@ -35,7 +35,7 @@ fn sibling_modules_have_no_import_cycles() {
     );
 }
 
-/// Groups imports by the directory in which their two ends are siblings.
+/// Groups imports by the directory in which the importing and imported modules, or their ancestors, are siblings.
 fn edges_by_directory(root: &str, imports: &[Import]) -> BTreeMap<String, Edges> {
     let mut found: BTreeMap<String, Edges> = BTreeMap::new();
     for import in imports {

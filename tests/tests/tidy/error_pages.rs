@@ -73,7 +73,7 @@ fn codes() -> BTreeMap<String, String> {
     let mut codes = BTreeMap::new();
     for source in rust().iter().filter(|source| !is_test(&source.path)) {
         for (line, text) in scan(&source.text).strings {
-            // A code is a whole literal, or precedes the colon of a message.
+            // An error code is either the whole string literal or the prefix of a `CODE: message` literal.
             let code = text.split(": ").next().unwrap_or(&text);
             if is_code(code) {
                 codes

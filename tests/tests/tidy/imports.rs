@@ -80,7 +80,7 @@ fn module_of(directory: &str, path: &str) -> Option<Module> {
     (module.first().is_none_or(|first| first != "bin")).then_some(module)
 }
 
-/// Splits blanked code into words and punctuation. `::` is one token.
+/// Splits code, with comments and literals already removed, into words and punctuation. `::` is one token.
 fn tokens(code: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     let mut chars = code.chars().peekable();

@@ -1,8 +1,7 @@
 //! A minimal, infallible Rust lexer that separates code from comments and literals.
 
-/// Lexed Rust source.
 pub(crate) struct Scanned {
-    /// The source with comments and literals blanked. Line breaks are preserved.
+    /// The source with comments and literals replaced by spaces. Line breaks are preserved.
     pub(crate) code: String,
     /// Each string literal with its first line number, starting at 1.
     pub(crate) strings: Vec<(usize, String)>,

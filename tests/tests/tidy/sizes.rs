@@ -7,7 +7,7 @@ use crate::sources::{report, rust};
 
 const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
-/// The limit for a crate's `src` directory, which should give an overview at a glance.
+/// The maximum number of files directly in a crate's `src` directory. It is low to keep the top level easy to scan.
 const ROOT_FILES_MAX: usize = 20;
 const DIRECTORY_FILES_MAX: usize = 40;
 
@@ -71,7 +71,7 @@ struct Function {
     lines: usize,
 }
 
-/// Returns every function in blanked code, including nested ones.
+/// Returns every function, including nested ones, in code whose comments and literals `scan` has removed.
 fn functions(code: &str) -> Vec<Function> {
     let mut found = Vec::new();
     let mut line = 1;

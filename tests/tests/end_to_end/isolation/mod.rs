@@ -1,4 +1,4 @@
-//! Runaway workers across shards: `doctor` names them, quotas and `--all` stop them, and neighbours keep running.
+//! Tests runaway workers: `troupe doctor` reports them, quotas and `--all` stop them, and other workers keep running.
 
 mod slow_readers;
 
@@ -41,7 +41,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     };
     cluster.deploy(&[SCRIPT]);
     let http = cluster.any().http();
-    // Keeps the tree small on any machine.
+    // `Tree` spawns children without bound, so throttle it to keep the instance count small on any machine.
     let quota = ["quota", "set", "--turns-per-second", "2"];
     run(&cluster, &quota).expect_code(0);
     run(&cluster, &["start", "Tree"]).expect_code(0);
@@ -61,7 +61,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     echo.expect(200);
     let killed = run(&cluster, &["kill", "--all", "Tree", "-o", "json"]).expect_code(0);
     assert!(killed.json()["queued"].as_u64().unwrap() > 0);
-    // A start that survived would multiply again, and its queue would never be empty.
+    // If any queued child had survived the kill, it would spawn more and the queue would never empty.
     assert_eventually("the queue of children to empty", TIMEOUT, || {
         backlog_of_tree(&http).filter(Value::is_null)
     });

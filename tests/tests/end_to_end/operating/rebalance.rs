@@ -1,4 +1,5 @@
-//! Tests leadership transfers under load. A requested leader persists, even across an outage, until a rebalance.
+//! Tests leadership transfers under load. A leader chosen by an operator stays, even across an outage, until a
+//! rebalance.
 
 use std::time::Duration;
 
@@ -8,11 +9,11 @@ use tests::wait::{TIMEOUT, until};
 
 use crate::share_machine;
 
-/// Adds that show that the cluster works.
+/// The number of acknowledged requests that shows that the cluster is making progress.
 const PROGRESS: u64 = 100;
 /// The timeout for shard moves and for progress during them.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
-/// The number of shards to transfer: more than one node's share of sixteen.
+/// The number of shards to transfer to one node: more than its even share of the sixteen shards.
 const TRANSFERRED: u32 = 9;
 
 #[test]

@@ -71,7 +71,7 @@ fn queued_and_undeliverable_messages_are_reported() {
             .filter(|one| one.contains("waits for a free slot"));
         (queued.count() == 1).then_some(())
     });
-    // Their keys are in several shards.
+    // Try several keys, so that the instances fall on different shards.
     for id in ["k1", "k2", "k3", "k4"] {
         let message = format!(r#"{{ "id": "{id}" }}"#);
         let sent = run(&["send", "Free", &message, "--existing"]).expect_code(1);

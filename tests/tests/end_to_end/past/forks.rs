@@ -1,5 +1,5 @@
-//! Tests forks. An unchanged fork matches history from any step, and a changed one differs only in the effects of the
-//! change.
+//! Tests forks, which re-run recorded history from a chosen step. A fork without changes must match the history, and a
+//! fork with a change must differ only in the effects of that change.
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
@@ -34,7 +34,7 @@ fn fork(cluster: &Cluster, instance: &str, request: &Value) -> Value {
     cluster.any().http().post(&path, request).expect(200).body
 }
 
-/// Returns the total balance on one side of a fork.
+/// Returns the total balance in a fork response. `side` is `then` for the real history or `now` for the fork.
 fn sum(forked: &Value, side: &str) -> i64 {
     let instances = forked["instances"].as_array().unwrap().iter();
     let balances = instances.map(|one| one[side][0]["balance"].as_i64().unwrap_or(0));
@@ -52,7 +52,7 @@ fn an_unchanged_fork_matches_history_from_every_step() {
         let path = format!("/v1/workers/Transfer/messages?wait={wait}");
         node.post(&path, &message)
     };
-    // Sequential, because history does not determine the order of simultaneous messages.
+    // Run the transfers one at a time, because history does not record the order of simultaneous messages.
     for (from, to, amount) in [("ann", "bob", 10), ("bob", "carl", 20), ("carl", "ann", 5)] {
         transfer(from, to, amount, "outcome").expect(200);
     }
@@ -84,7 +84,7 @@ fn an_unchanged_fork_matches_history_from_every_step() {
     let forked = fork(&cluster, &last, &request);
     assert_eq!(sum(&forked, "then"), sum(&forked, "now"), "{forked:#}");
     assert_eq!(forked["now"][0]["message"]["amount"], 1, "{forked:#}");
-    // The account that really got the money is part of the comparison, although the fork never reaches it.
+    // The fork pays bob instead of carl. The comparison must still include carl, whom only the real history paid.
     let request = json!({ "at": "1", "for_ms": 60_000, "replace": { "2": { "from": "ann", "to": "bob", "amount": 40 } } });
     let forked = fork(&cluster, &last, &request);
     assert_eq!(

@@ -9,7 +9,7 @@ use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 
 use crate::share_machine;
 
-/// An account that allows an overdraft.
+/// An account worker with a bug: it allows an overdraft.
 const BANK: &str = "
 export const Account = act((self, { config }) => withState(() => ({ balance: 100 }), account =>
   whileLoop(() => waitFor(m => m.type === 'pay', m => sequence(() => [

@@ -1,10 +1,10 @@
-//! Tests that the recordings of the examples pass with their scripts, and fail for each bug seeded in them.
+//! Tests that the examples' recorded regression tests pass, and that they fail when a bug is injected into a script.
 
 use std::process::Command;
 
 use tests::cluster::{CommandOutput, repository, run, troupe_binary};
 
-/// A recording, a script, a correct fragment of it, and the faulty replacement.
+/// A recorded test file, the script that it tests, a fragment of that script, and the fragment's buggy replacement.
 type Bug = (&'static str, &'static str, &'static str, &'static str);
 
 const TRANSFERS: &str = "transfer/two-transfers.test.js";
@@ -83,7 +83,6 @@ fn test(directory: &std::path::Path, file: &str) -> CommandOutput {
         .args(["test", file]))
 }
 
-/// Copies the examples to a temporary directory.
 fn examples() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let examples = repository().join("examples");

@@ -66,7 +66,7 @@ fn every_route_rejects_unauthorized_clients() {
         );
     }
     for (path, item) in paths {
-        // None of these exist, so permitted requests change nothing.
+        // Fill the path parameters with resources that do not exist, so that even permitted requests change nothing.
         let path = path
             .replace("{namespace}", "shop")
             .replace("{shard}", "0")
@@ -85,7 +85,7 @@ fn every_route_rejects_unauthorized_clients() {
             let expected = match path.as_str() {
                 path if PUBLIC.contains(&path) => (200, 200),
                 "/v1/whoami" => (401, 200),
-                // A webhook address is its own credential, and this one is invalid.
+                // This route is authorized by the token in its path rather than by a header, and this token is invalid.
                 "/v1/answers/{answer}" => (404, 404),
                 _ => (401, 403),
             };

@@ -10,7 +10,7 @@ use tests::wait::{TIMEOUT, assert_eventually, until};
 use super::access::{start_secured, token};
 use crate::share_machine;
 
-/// Appears in the state and in the replies of `Account/private`, and in the state of `Audit`.
+/// A value that must not leak. It appears in the state and replies of `Account/private`, and in the state of `Audit`.
 const SECRET: &str = "CH93-PRIVATE";
 
 const BANK: &str = "
@@ -142,7 +142,7 @@ fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
             .contains("read default/Account"),
         "{forked:#}"
     );
-    // A cursor is a position in the store, and the instances of `Account` lie between this one and those of `Payment`.
+    // A cursor is a store key. Listing `Payment` from this forged one would include `Account`, so it must be rejected.
     support
         .get("/v1/workers/Payment/instances?cursor=0:A")
         .expect_problem(400, "E-bad-request");

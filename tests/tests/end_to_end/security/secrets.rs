@@ -1,4 +1,5 @@
-//! Tests that a script's secret reaches its server, but appears in no state, log, backup or data file.
+//! Tests that a secret used in an HTTP call reaches the target server, but appears in no state, log, backup or data
+//! file.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! Tests a bus with the permissions from `access.toml`: nodes, a service and a client work, and none of the latter can
-//! read or publish cluster traffic.
+//! Tests NATS with the permissions from `access.toml`. Nodes, a service and a client all work, but the service and the
+//! client can neither read nor publish traffic between nodes.
 
 use std::path::Path;
 use std::process::Command;

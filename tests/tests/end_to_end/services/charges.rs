@@ -30,15 +30,15 @@ export const Order = act((self, { complete }) => waitFor(m => m.order, m =>
 "#,
 );
 
-/// The provider's records.
+/// The mock payment provider's records.
 #[derive(Default)]
 struct Books {
     requests: usize,
-    /// Whether connections break after each charge.
+    /// Whether the provider drops the connection after charging, instead of responding.
     breaks: bool,
-    /// The number of the charge, by idempotency key.
+    /// The id of the charge made for each idempotency key.
     charges: BTreeMap<String, usize>,
-    /// The charges of each order.
+    /// The ids of the charges made for each order.
     orders: BTreeMap<u64, Vec<usize>>,
 }
 

@@ -1,4 +1,4 @@
-//! An operator sees why a call is stuck, and retries, answers or fails it.
+//! Tests that an operator can see why a service call is stuck, and can retry it, supply its reply, or fail it.
 
 use super::*;
 
