@@ -79,7 +79,7 @@ fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
         assert_eq!(number(row, "/failed"), 0.0, "{row:#}");
         assert!(number(row, "/waits_ms/p50") > 0.0, "{row:#}");
     }
-    assert!(figure(&results, "timer late by its shard's time, the latest") >= 0.0);
+    assert!(figure(&results, "timer delay in shard time, maximum") >= 0.0);
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn adds_are_measured_beside_backups_queries_and_large_values() {
     for description in slow {
         assert!(figure(&results, &format!("{description}, beside adds: done")) > 0.0);
     }
-    assert!(figure(&results, "a query over all workers, beside adds: one takes") > 0.0);
+    assert!(figure(&results, "a query over all workers, beside adds: duration") > 0.0);
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn running_workers_take_a_new_program_beside_adds() {
         let description = format!("new code for 20 running workers: {name}");
         figure(&results, &description)
     };
-    let (took, rate) = (figure("until all have it"), figure("moved"));
+    let (took, rate) = (figure("duration"), figure("moved"));
     assert!(
         (took * rate - 20.0).abs() < 0.01,
         "{took} s, {rate} a second"
@@ -267,13 +267,8 @@ fn overload_reports_sent_and_completed_requests() {
     let _guard = reserve_machine();
     let results = bench(&["overload"], &["--clients", "8", "--shards", "2"]);
     assert!(figure(&results, "overload: sent") > 0.0);
-    assert!(
-        figure(
-            &results,
-            "overload: done, as part of what is done without overload"
-        ) > 0.0
-    );
-    assert!(figure(&results, "overload: wait of what was done, 99 in 100") > 0.0);
+    assert!(figure(&results, "overload: throughput, relative to no overload") > 0.0);
+    assert!(figure(&results, "overload: latency of completed requests, p99") > 0.0);
 }
 
 #[test]

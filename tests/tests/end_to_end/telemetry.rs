@@ -103,8 +103,8 @@ fn assert_snapshots_are_traced(jaeger: &Jaeger, cluster: &mut Cluster, leader: u
         http.post_with("/v1/workers/Counter/messages", &[], &large)
             .expect(202);
     }
-    until("the log to be purged", TIMEOUT, || {
-        (sample(&http.get("/metrics").text, "troupe_payloads_removed_total")? > 0.0).then_some(())
+    until("the first attempt to send a snapshot", TIMEOUT, || {
+        jaeger.find_named("troupe", "snapshot.send").pop()
     });
     assert_eq!(
         operation(jaeger, "snapshot.build").1.tag("troupe.shard"),
@@ -174,7 +174,6 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
     let variables = [
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*jaeger.otlp_http_url()),
         ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf"),
-        ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
         ("OTEL_SERVICE_NAME", "checkout"),
         ("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=pod-7"),
         ("OTEL_TRACES_SAMPLER", "parentbased_always_off"),

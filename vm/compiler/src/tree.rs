@@ -35,10 +35,17 @@ pub(crate) enum CommandKind {
         body: Vec<Command>,
     },
     /// Exits the labelled sequence or loop.
-    Break { label: Label },
+    Break {
+        label: Label,
+    },
     /// Starts the next iteration of the labelled loop.
-    Continue { label: Label },
-    Send { target: Operand, message: Operand },
+    Continue {
+        label: Label,
+    },
+    Send {
+        target: Operand,
+        message: Operand,
+    },
     /// Consumes messages until one matches.
     WaitFor(WaitFor),
     /// Sends a message and waits for the reply.
@@ -46,9 +53,14 @@ pub(crate) enum CommandKind {
     /// Waits until the value of a source matches.
     WaitForValue(WaitForValue),
     /// Reruns a function whenever a value that it read changes. This is the whole body of a reactive function.
-    React { function: FunctionId },
+    React {
+        function: FunctionId,
+    },
     /// Replies to the sender of a message.
-    Reply { handle: Handle, message: Operand },
+    Reply {
+        handle: Handle,
+        message: Operand,
+    },
     /// Consumes one message and runs one of two branches.
     When(When),
     /// Branches on whether a value is truthy.
@@ -72,12 +84,21 @@ pub(crate) enum CommandKind {
         message: Option<Handle>,
     },
     /// Overwrites the message in `handle` with the newer message in `by`. Debouncing uses this to keep the latest.
-    Replace { handle: Handle, by: Handle },
-    While { label: Label, body: Box<Command> },
+    Replace {
+        handle: Handle,
+        by: Handle,
+    },
+    While {
+        label: Label,
+        body: Box<Command>,
+    },
     /// Runs the body, and retries it or runs `otherwise` if it fails.
     Attempt(Attempt),
     /// Runs branches concurrently until all have finished, or until the first has if `race` is set.
-    Parallel { race: bool, branches: Vec<Command> },
+    Parallel {
+        race: bool,
+        branches: Vec<Command>,
+    },
     /// Runs the body for each item of an array, bound to `handle`.
     ForEach {
         items: Operand,
@@ -87,9 +108,15 @@ pub(crate) enum CommandKind {
     /// Runs a command for each item of an array, with concurrency or results.
     ConcurrentEach(ConcurrentEach),
     /// Finishes the current item of the `forEach` with this label, and sets that item's result.
-    ItemDone { label: Label, result: Operand },
+    ItemDone {
+        label: Label,
+        result: Operand,
+    },
     /// Runs the body. If it fails, runs the undo commands that its completed `Compensate` steps registered.
-    Saga { handle: Handle, body: Box<Command> },
+    Saga {
+        handle: Handle,
+        body: Box<Command>,
+    },
     /// Runs the body, then registers an undo command that runs if the enclosing saga fails.
     Compensate {
         body: Box<Command>,
@@ -98,18 +125,26 @@ pub(crate) enum CommandKind {
     /// Starts a child, then runs the continuation with its address.
     Spawn(Spawn),
     /// Terminates a worker.
-    Kill { target: Operand },
+    Kill {
+        target: Operand,
+    },
     /// Terminates a worker after its open sagas have been undone.
     Cancel {
         target: Operand,
         within: Option<Operand>,
     },
     /// Waits for a duration.
-    Delay { milliseconds: Operand },
+    Delay {
+        milliseconds: Operand,
+    },
     /// Ends this run with a result.
-    Complete { result: Operand },
+    Complete {
+        result: Operand,
+    },
     /// Ends this run with an error.
-    Fail { error: Operand },
+    Fail {
+        error: Operand,
+    },
 }
 
 /// The command to run next, and the handle through which it reads a value such as the received message.
@@ -267,7 +302,10 @@ pub(crate) enum Operand {
     /// The sender of a message.
     Sender(Handle),
     /// The address of an instance whose key is evaluated when the command runs.
-    Keyed { name: String, key: Box<Operand> },
+    Keyed {
+        name: String,
+        key: Box<Operand>,
+    },
     /// The value of a state or a message.
     Handle(Handle),
     /// The config that the run was started with.
@@ -294,7 +332,10 @@ pub(crate) enum Operand {
         key: Box<Operand>,
     },
     /// A message paired with the `as` option of `call` or `send`, which names the command for migrations.
-    Named { message: Box<Operand>, name: String },
+    Named {
+        message: Box<Operand>,
+        name: String,
+    },
 }
 
 /// The version of a state, used when migrating instances from another script.

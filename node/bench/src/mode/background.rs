@@ -91,7 +91,7 @@ pub(crate) async fn beside(
     };
     let figures = match work {
         Work::Query => vec![
-            figure("one takes", "s", seconds / done)?,
+            figure("duration", "s", seconds / done)?,
             figure("workers", "a second", bytes / seconds)?,
         ],
         _ => vec![

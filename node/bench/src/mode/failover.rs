@@ -220,7 +220,7 @@ fn figures(
         )?);
         let caption = format!("{manner}, longest wait after the return");
         figures.push(Figure::of(caption, nodes, "ms", &after_return)?);
-        let caption = format!("{manner}, fewest answers in half a second after the return");
+        let caption = format!("{manner}, fewest responses in 500 ms after recovery");
         figures.push(Figure::of(caption, nodes, "a second", &dips)?);
     }
     figures.push(Figure::of(

@@ -49,8 +49,8 @@ fn injections(arguments: &BenchArguments) -> (&'static [Injection], &'static str
         Fault::Pause => (&[Injection::Pause], "pause"),
         Fault::Both => (&[Injection::Kill, Injection::Pause], "kill -9 or pause"),
         Fault::Partition => (&[PARTITION], "partition"),
-        Fault::Mute => (&[MUTE], "partition, only what it sends"),
-        Fault::Deaf => (&[DEAF], "partition, only what is sent to it"),
+        Fault::Mute => (&[MUTE], "partition, outbound only"),
+        Fault::Deaf => (&[DEAF], "partition, inbound only"),
         Fault::Bus => (&[Injection::Bus], "bus away for 1 s"),
         Fault::All => (
             &[

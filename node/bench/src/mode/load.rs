@@ -64,8 +64,8 @@ pub(crate) async fn timers(
     let nodes = servers.settings.nodes;
     let figure = |label: &str, ms: u64| Figure::of(label, nodes, "ms", &[ms as f64]);
     let figures = vec![
-        figure("timer late by its shard's time, 99 in 100", p99)?,
-        figure("timer late by its shard's time, the latest", max)?,
+        figure("timer delay in shard time, p99", p99)?,
+        figure("timer delay in shard time, maximum", max)?,
     ];
     Ok((vec![row], figures))
 }

@@ -107,17 +107,17 @@ impl Migration {
             Figure::of(label, servers.settings.nodes, unit, &[value])
         };
         Ok(vec![
-            figure("until all have it", "s", seconds)?,
+            figure("duration", "s", seconds)?,
             figure("moved", "a second", self.moved as f64 / seconds)?,
             figure("stayed", "workers", self.stayed as f64)?,
             figure("acknowledged meanwhile", "adds", acknowledged as f64)?,
             figure(
-                "p50 of adds, against before",
+                "p50 of adds, relative to baseline",
                 "times",
                 beside.p50 / before.p50,
             )?,
             figure(
-                "p99 of adds, against before",
+                "p99 of adds, relative to baseline",
                 "times",
                 beside.p99 / before.p99,
             )?,

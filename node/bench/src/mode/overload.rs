@@ -70,18 +70,18 @@ pub(crate) async fn overload(
     let figures = vec![
         figure("sent", "a second", sent / seconds)?,
         figure(
-            "done, as part of what is done without overload",
+            "throughput, relative to no overload",
             "times",
             over.per_second / capacity.per_second,
         )?,
         figure(
-            "refused with a time to come back",
+            "rejected with Retry-After",
             "a second",
             refused as f64 / seconds,
         )?,
-        figure("wait of what was done, median", "ms", done.p50)?,
-        figure("wait of what was done, 99 in 100", "ms", done.p99)?,
-        figure("wait for a refusal, 99 in 100", "ms", refusals.p99)?,
+        figure("latency of completed requests, p50", "ms", done.p50)?,
+        figure("latency of completed requests, p99", "ms", done.p99)?,
+        figure("latency of rejected requests, p99", "ms", refusals.p99)?,
     ];
     Ok((vec![capacity, over], figures))
 }

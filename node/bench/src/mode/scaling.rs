@@ -90,7 +90,7 @@ async fn idle_figures(
     Ok(vec![
         figure("resident memory of a node", "MiB", mib(resident_after))?,
         figure(
-            "what it grew by, for each",
+            "memory growth per instance",
             "bytes",
             each(grown) / count as f64,
         )?,

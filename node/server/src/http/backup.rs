@@ -38,7 +38,11 @@ pub(super) async fn make(
             return Err(GatewayError::BadRequest(reason.to_owned()));
         }
     };
-    tracing::info!(cut = backup.head().cut, ?resume, "backup download started");
+    tracing::info!(
+        cut = backup.head().cut,
+        offset = resume.from,
+        "backup download started"
+    );
     let kind = [(header::CONTENT_TYPE, "application/octet-stream")];
     let body = Body::from_stream(futures::stream::try_unfold(backup, next));
     Ok((kind, body).into_response())

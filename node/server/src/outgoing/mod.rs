@@ -216,9 +216,8 @@ fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)
     let mut headers = Vec::with_capacity(request.headers.len());
     for (name, value) in &request.headers {
         let named = header_name(name)?;
-        let value = HeaderValue::from_str(value).map_err(|_| {
-            HttpError::Request(format!("invalid value for the header `{name}`"))
-        })?;
+        let value = HeaderValue::from_str(value)
+            .map_err(|_| HttpError::Request(format!("invalid value for the header `{name}`")))?;
         headers.push((named, value));
     }
     Ok((method, headers))

@@ -92,7 +92,8 @@ pub(super) fn next(from: &Url, response: &Response<Incoming>) -> Result<Option<U
     let Some(location) = response.headers().get("location") else {
         return Ok(None);
     };
-    let bad = |why: String| HttpError::Redirect(format!("{from} returned an invalid redirect: {why}"));
+    let bad =
+        |why: String| HttpError::Redirect(format!("{from} returned an invalid redirect: {why}"));
     let text = location.to_str().map_err(|error| bad(error.to_string()))?;
     let url = from.join(text).map_err(|error| bad(error.to_string()))?;
     usable(url).map(Some).map_err(bad)

@@ -3,7 +3,7 @@ import createClient from "openapi-fetch";
 import type { components, paths } from "./api.mjs";
 import { source, url } from "./settings.mjs";
 
-const troupe = createClient<paths>({ baseUrl: url });
+const troupe = createClient<paths, `application/${string}json`>({ baseUrl: url });
 const worker = { namespace: "shop", name: "Counter" };
 const instance = { ...worker, key: "a b" };
 

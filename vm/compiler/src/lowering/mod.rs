@@ -30,20 +30,13 @@ pub(crate) enum LowerError {
     HandleOutside { span: Span, handle: Handle },
     /// `done()`, `loop.break()` or `loop.continue()` outside its sequence or loop.
     #[error("the command refers to a sequence or loop that does not enclose it")]
-    LabelOutside {
-        span: Span,
-        label: Label,
-    },
+    LabelOutside { span: Span, label: Label },
     /// `compensate` outside a saga.
     #[error("`compensate` is used outside a saga")]
-    SagaOutside {
-        span: Span,
-    },
+    SagaOutside { span: Span },
     /// The undo command of a saga step jumps to a sequence or loop outside that undo command.
     #[error("an undo cannot jump to an enclosing sequence or loop")]
-    LeavesUndo {
-        span: Span,
-    },
+    LeavesUndo { span: Span },
 }
 
 /// Lowers a worker's root command. `functions` are those of its module, and `span` is the worker's declaration.
