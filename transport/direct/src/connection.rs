@@ -185,7 +185,7 @@ impl Connection {
             match Frame::read(bytes.freeze()).map_err(io::Error::other)? {
                 Frame::Reply(number, content) => self.complete(number, Ok(content)),
                 Frame::NoResponders(number) => {
-                    self.complete(number, Err(RequestError::NoResponders))
+                    self.complete(number, Err(RequestError::NoResponders));
                 }
                 other => on_frame(other),
             }

@@ -215,7 +215,7 @@ impl Restorer<'_> {
         let identity = ShardIdentity {
             cluster: self.head.cluster,
             shard,
-            incarnation: incarnation,
+            incarnation,
             shard_count: self.head.shard_count,
         };
         let engine = Arc::clone(&self.ports.engine);

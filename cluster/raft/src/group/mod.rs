@@ -439,10 +439,10 @@ impl Group {
         match flushed.await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
-                tracing::warn!(group = %self.id(), %error, "failed to flush the state store")
+                tracing::warn!(group = %self.id(), %error, "failed to flush the state store");
             }
             Err(error) => {
-                tracing::warn!(group = %self.id(), %error, "failed to flush the state store")
+                tracing::warn!(group = %self.id(), %error, "failed to flush the state store");
             }
         }
     }

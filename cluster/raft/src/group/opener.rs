@@ -100,7 +100,7 @@ impl Opener {
         let vote = log.read_vote().await.map_err(failed)?;
         let repairs = &self.network.repairs;
         repairs
-            .begin_rebuild(address, (last, vote), cause)
+            .begin_rebuild(address, (last, vote), &cause)
             .map_err(failed)
     }
 

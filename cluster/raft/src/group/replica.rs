@@ -110,6 +110,7 @@ impl LocalShard {
     }
 }
 
+/// The shard replicas that are open on this node.
 #[derive(Default)]
 pub struct OpenReplicas {
     system: RwLock<Option<LocalSystem>>,

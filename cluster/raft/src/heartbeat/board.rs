@@ -122,10 +122,10 @@ impl HeartbeatBoard {
                 state.reports.insert(message.node, Received { message, at });
             }
             Heartbeat::Report(message) if self.is_duplicate(&message) => {
-                state.duplicate = Some(message)
+                state.duplicate = Some(message);
             }
             Heartbeat::Removal(message) if message.node == self.local => {
-                state.removal = Some(message)
+                state.removal = Some(message);
             }
             _ => return,
         }

@@ -44,7 +44,7 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
             }
             Ok(_) => {}
             Err(error) => {
-                tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size")
+                tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size");
             }
         }
     }

@@ -30,7 +30,7 @@ pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantic
                 "the update of this node's member record was rejected"
             ),
             Err(error) => {
-                tracing::debug!(%error, "failed to update this node's member record; retrying")
+                tracing::debug!(%error, "failed to update this node's member record; retrying");
             }
         }
         tokio::time::sleep(RETRY_INTERVAL).await;

@@ -191,7 +191,7 @@ impl Repairs {
         &self,
         replica: ReplicaAddress,
         (last, vote): (Option<LogId>, Option<Vote>),
-        cause: String,
+        cause: &str,
     ) -> io::Result<()> {
         let (mut state, group) = (self.state(), replica.group());
         let known = state.of(replica);
@@ -205,7 +205,7 @@ impl Repairs {
             discard: Some(Discard {
                 vote: vote.map(Into::into),
             }),
-            cause: cause.clone(),
+            cause: cause.to_owned(),
         };
         self.save(&mut state, group, Some(repair))?;
         state.rebuilds += 1;
@@ -417,13 +417,11 @@ mod tests {
         let vote = Vote::new(4, 2.into());
         let repairs_before_crash = open(&disk, 7).unwrap();
         repairs_before_crash
-            .begin_rebuild(REPLICA, (entry(2, 40), Some(vote)), String::new())
+            .begin_rebuild(REPLICA, (entry(2, 40), Some(vote)), "")
             .unwrap();
         let disk = disk.crash(1);
         let repairs = open(&disk, 7).unwrap();
-        repairs
-            .begin_rebuild(REPLICA, (None, None), String::new())
-            .unwrap();
+        repairs.begin_rebuild(REPLICA, (None, None), "").unwrap();
         let kept = repairs.pending_discard(REPLICA).unwrap().vote;
         assert_eq!(kept, Some(vote.into()));
         assert!(!repairs.allows_vote(REPLICA, entry(2, 39)));

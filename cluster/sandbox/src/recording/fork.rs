@@ -355,7 +355,7 @@ impl ForkSetup {
             names,
             runs,
             programs: programs.collect(),
-            replies: replies,
+            replies,
             due: Vec::new(),
             open: Vec::new(),
             unanswered: Vec::new(),

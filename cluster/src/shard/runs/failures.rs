@@ -73,7 +73,7 @@ impl Workers {
         match trigger.input {
             TurnInput::Timer { timer } => record.retry_timers.push(timer),
             TurnInput::Reply { .. } | TurnInput::SourceUpdate { .. } => {
-                Workers::hold_reply(record, trigger)
+                Workers::hold_reply(record, trigger);
             }
             // The new run does not receive this message again, so the failure does not count as consecutive.
             TurnInput::Message { .. } if restarts_from_start => record.failures = 0,

@@ -307,7 +307,7 @@ impl Records {
             cluster: self.identity.cluster,
             shard: self.identity.shard,
             incarnation: self.identity.incarnation,
-            run_number: run_number,
+            run_number,
             run_ordinal: 0,
         }
     }

@@ -19,6 +19,7 @@ pub struct FixedFile {
     pub applied: Vec<AppliedFix>,
 }
 
+/// A fix that was applied to a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedFix {
     /// The code of the fixed diagnostic.

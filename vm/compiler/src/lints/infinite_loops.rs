@@ -83,7 +83,7 @@ fn loops_with_exit(file: &File<'_, '_>) -> BTreeSet<NodeId> {
             | AstKind::ContinueStatement(_)
             | AstKind::ReturnStatement(_)
             | AstKind::ThrowStatement(_) => {
-                loops_with_exit.extend(ancestors_in_function(file, node.id()).filter(is_loop))
+                loops_with_exit.extend(ancestors_in_function(file, node.id()).filter(is_loop));
             }
             _ => {}
         }

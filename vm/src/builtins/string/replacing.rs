@@ -168,7 +168,7 @@ fn replaced<'p>(
                 builder.push_text(machine, &result)?;
             }
             Replacement::Text(template) => {
-                expand(machine, &mut builder, template, (text, occurrence))?
+                expand(machine, &mut builder, template, (text, occurrence))?;
             }
         }
     }

@@ -42,7 +42,7 @@ impl Workers {
             // The run is already queued, and its worker now has a different limit.
             (Intent::Tell, Some(_)) => self.apply_rule(&at, &mut limiter, rule),
             (Intent::Withdraw(call), _) => {
-                self.outbox.records.remove_run(&at, &mut limiter, call)?
+                self.outbox.records.remove_run(&at, &mut limiter, call)?;
             }
             _ => {
                 let reason = format!("{} takes no messages", message.to);
