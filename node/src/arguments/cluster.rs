@@ -25,7 +25,7 @@ pub enum ClusterCommand {
     Remove(NodeNameArguments),
     /// Show the semantics version, which fixes how scripts behave on all nodes, or raise it after upgrading every node
     Semantics(SemanticsArguments),
-    /// Recover shards from one node's data, after most of their replicas are permanently lost or all disagree
+    /// Recover shards from one node's data, if most of their replicas are lost for good or no two replicas agree
     Recover(RecoverArguments),
 }
 

@@ -47,7 +47,7 @@ pub enum Blocker {
     Failed(String),
     /// A state was converted for a later version of the script.
     #[error(
-        "{0} has a later version than this script declares; add a `migrate` function that handles that version"
+        "{0} has a later version than its `version` option in this script; add a `migrate` function that handles that version"
     )]
     LaterVersion(String),
     /// A step moved into or out of a loop, a branch, an undo or another worker.

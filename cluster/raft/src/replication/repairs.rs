@@ -145,7 +145,7 @@ impl Repairs {
         state.of(replica).is_none_or(|one| last >= one.through())
     }
 
-    /// Records that the replica lacks the entry `acknowledged`, which it had confirmed to its leader.
+    /// Records that the replica has lost log entries up to `acknowledged`, which it had confirmed to its leader.
     pub(super) fn begin_after_reversion(
         &self,
         replica: ReplicaAddress,

@@ -9,7 +9,7 @@ pub struct Problem {
     pub kind: String,
     /// A description of the problem.
     pub message: String,
-    /// Whether the affected part still works, or works again.
+    /// True if the affected component works despite the problem; false if it is failing.
     pub is_warning: bool,
 }
 

@@ -1,7 +1,7 @@
-//! `Handshake` and `HandshakeAck`: a shard announces its new incarnation to another shard, and they exchange their
-//! positions in the old channels.
+//! `Handshake` and `HandshakeAck`: a shard announces its new incarnation to another shard, and they exchange the
+//! last sequence number that each received from the other.
 //!
-//! Both channels then restart at number 1. Both commands are idempotent.
+//! Numbering then restarts at 1 in both directions. Both commands are idempotent.
 
 use crate::entries::command::{Handshake, HandshakeAck};
 use crate::entries::outcome::Outcome;

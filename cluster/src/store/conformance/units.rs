@@ -130,13 +130,13 @@ pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
     let mut reopened = subject.stores().open(GROUP).unwrap();
     drop(store);
     assert_eq!((reopened.committed(), content(&*reopened)), (0, vec![]));
-    put(&mut *reopened, "anew", "1");
+    put(&mut *reopened, "new", "1");
     reopened.commit(1).unwrap();
     reopened.flush().unwrap();
-    assert_eq!(content(&*reopened), vec![pair("anew", "1")]);
+    assert_eq!(content(&*reopened), vec![pair("new", "1")]);
     subject.crash(vec![reopened, other], 0);
     let reopened = subject.stores().open(GROUP).unwrap();
-    assert_eq!(content(&*reopened), vec![pair("anew", "1")]);
+    assert_eq!(content(&*reopened), vec![pair("new", "1")]);
     drop(reopened);
     subject.stores().remove(GROUP).unwrap();
     subject.stores().remove(GROUP).unwrap();
@@ -160,7 +160,7 @@ pub fn set_aside_content_is_retained_and_read_only(subject: &mut impl Subject) {
         let closed = Err(StoreError::Closed { group: GROUP });
         assert_eq!(store.commit(round + 2), closed);
         let mut reopened = subject.stores().open(GROUP).unwrap();
-        put(&mut *reopened, "anew", &value);
+        put(&mut *reopened, "new", &value);
         reopened.commit(1).unwrap();
         reopened.flush().unwrap();
         subject.crash(vec![store, reopened], 0);
@@ -176,7 +176,7 @@ pub fn set_aside_content_is_retained_and_read_only(subject: &mut impl Subject) {
         assert_eq!(kept.replace(9, &mut source(&[])), rejected);
         drop(kept);
         let reopened = subject.stores().open(GROUP).unwrap();
-        assert_eq!(content(&*reopened), vec![pair("anew", &value)]);
+        assert_eq!(content(&*reopened), vec![pair("new", &value)]);
         drop(reopened);
         subject.stores().remove(GROUP).unwrap();
     }

@@ -179,7 +179,7 @@ impl Config {
         }
         if bus == EMBEDDED && expect > 1 {
             bail!(
-                "expect = {expect}: the embedded bus supports only one node; pass --bus nats://…"
+                "expect = {expect} asks for several nodes, but the embedded bus supports only one node; pass --bus nats://…"
             );
         }
         if !matches!(expect, 1 | 3 | 5) {

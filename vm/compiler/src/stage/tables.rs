@@ -1,6 +1,6 @@
 //! The tables of commands, refs, addresses, workers and labels that a script creates when evaluated at deploy time.
 //!
-//! The script's values are indices into these tables. Callbacks that return commands are stored for `expand` to call.
+//! The script refers to each of them by its index. Callbacks that return commands are stored for `expand` to call.
 
 use vm::commands::instruction::Handle;
 use vm::commands::options::WorkerOptions;

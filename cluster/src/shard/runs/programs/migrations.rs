@@ -92,7 +92,7 @@ impl Workers {
             .outbox
             .program_of(&instance)?
             .worker(&instance.record.worker);
-        // Skip an instance that will restart from the beginning after its backoff: it has no wait to migrate.
+        // Skip an instance that will restart from the beginning after its backoff: it has no position to migrate.
         let restarts_from_start = instance.record.backoff_until_ms.is_some()
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = match restarts_from_start {
