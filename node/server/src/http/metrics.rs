@@ -25,6 +25,7 @@ use super::health::readiness;
 use crate::gateway::Gateway;
 use crate::subscriptions::Subscriptions;
 pub use latencies::RequestLatencies;
+pub(super) use latencies::{RouteLatency, Timed};
 
 /// `GET /metrics`
 pub(super) async fn show(State(context): State<Context>) -> Response {

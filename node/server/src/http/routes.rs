@@ -3,8 +3,7 @@
 //! Every route must state its permission and description. Query parameters and the response type come from the
 //! handler's signature; the `[…]` list after a route adds other OpenAPI details, such as the request body.
 
-use std::sync::LazyLock;
-use std::time::Instant;
+use std::sync::{Arc, LazyLock};
 
 use api::{
     BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest, HistoryPage,
@@ -12,13 +11,13 @@ use api::{
     ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest, SemanticsRequest,
     StartRequest, TransferRequest,
 };
-use axum::extract::Request;
 use axum::http::header;
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::{Extension, Router};
 
+use super::metrics::{RouteLatency, Timed};
 use super::openapi::describe::{
     Recording, also, binary, body, component, idempotent, message, optional_body, returns,
     signature, status, streams, text, traced,
@@ -32,7 +31,8 @@ use super::{
 };
 use crate::access::Permission;
 
-type Route = (Operation, MethodRouter<Context>);
+/// An operation, and a function that builds its handler.
+type Route = (Operation, fn(Arc<RouteLatency>) -> MethodRouter<Context>);
 
 macro_rules! routes {
     ($($tag:literal {
@@ -48,7 +48,7 @@ macro_rules! routes {
                 summary: $summary,
                 details: vec![signature(&$handler), $($($more),*)?],
             },
-            axum::routing::$method($handler),
+            (|latency| axum::routing::$method(Timed { handler: $handler, latency })) as _,
         ),)*)*]
     };
 }
@@ -280,23 +280,12 @@ fn mount(
         handler,
     ) in routes
     {
-        let latency = context.request_latencies.route(method, prefix, path);
-        let handler = match context.access {
-            Some(_) => handler.layer(from_fn(move |request, next| {
-                authorization::check(need, request, next)
-            })),
-            None => handler,
+        let handler = handler(context.request_latencies.route(method, prefix, path));
+        let check = from_fn(move |request, next| authorization::check(need, request, next));
+        router = match context.access {
+            Some(_) => router.route(path, handler.layer(check)),
+            None => router.route(path, handler),
         };
-        let measure = move |request: Request, next: Next| {
-            let latency = latency.clone();
-            async move {
-                let start = Instant::now();
-                let response = next.run(request).await;
-                latency.observe(start.elapsed());
-                response
-            }
-        };
-        router = router.route(path, handler.layer(from_fn(measure)));
     }
     router
 }

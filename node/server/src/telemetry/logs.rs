@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal, Write};
 
 use serde::{Deserialize, Serialize};
 use tracing_subscriber::Layer;
-use tracing_subscriber::filter::{FilterExt, Targets, filter_fn};
+use tracing_subscriber::filter::{FilterExt, LevelFilter, Targets, filter_fn};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -44,7 +44,9 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
         LogFormat::Json => records.json().flatten_event(true).boxed(),
     };
     // Hide spans from the log. `EscapingWriter` adds the current trace id to each record instead.
-    let filter = filter.and(filter_fn(|metadata| metadata.is_event()));
+    let events = filter_fn(|metadata| metadata.is_event());
+    // Without a hint, `tracing` could not skip the disabled levels by one comparison.
+    let filter = filter.and(events.with_max_level_hint(LevelFilter::TRACE));
     let layers = tracing_subscriber::registry()
         .with(records.with_filter(filter))
         .with(operations::layer());

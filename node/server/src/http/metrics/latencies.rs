@@ -2,9 +2,13 @@
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::Instant;
 
+use axum::extract::Request;
+use axum::handler::Handler;
+use axum::response::Response;
 use cluster_raft::latencies::{HistogramFamily, Latencies, histogram};
+use futures::future::BoxFuture;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::histogram::Histogram;
 
@@ -43,17 +47,33 @@ impl RequestLatencies {
     }
 
     pub(super) fn encode(&self, out: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Time from the head of an HTTP request to the head of its response";
+        let help = "Time from authorizing an HTTP request to the head of its response";
         metric(out, "troupe_http_request_duration_seconds", help, &self.0)
     }
 }
 
-impl RouteLatency {
-    pub(in crate::http) fn observe(&self, elapsed: Duration) {
-        let create = || self.family.get_or_create_owned(&self.labels);
-        self.histogram
-            .get_or_init(create)
-            .observe(elapsed.as_secs_f64());
+/// A handler that records its latency. As a middleware layer, this would cost each request several more allocations.
+#[derive(Clone)]
+pub(in crate::http) struct Timed<H> {
+    pub(in crate::http) handler: H,
+    pub(in crate::http) latency: Arc<RouteLatency>,
+}
+
+impl<H: Handler<T, S>, T, S> Handler<T, S> for Timed<H> {
+    type Future = BoxFuture<'static, Response>;
+
+    fn call(self, request: Request, state: S) -> Self::Future {
+        let start = Instant::now();
+        let (response, route) = (self.handler.call(request, state), self.latency);
+        Box::pin(async move {
+            let response = response.await;
+            let create = || route.family.get_or_create_owned(&route.labels);
+            route
+                .histogram
+                .get_or_init(create)
+                .observe(start.elapsed().as_secs_f64());
+            response
+        })
     }
 }
 
