@@ -198,7 +198,7 @@ pub enum Mutant {
     SkipChannelDedup,
     /// Accepts duplicate gateway requests.
     SkipGatewayDedup,
-    /// Drops the rest of the run queue at the end of an entry.
+    /// Drops the jobs that a command leaves for later, in the run queue or in a lane.
     DropQueue,
     /// Mixes a replica-specific value into the entropy.
     ForeignEntropy(u8),

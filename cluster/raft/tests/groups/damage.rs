@@ -86,7 +86,8 @@ async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_leaders_step_down_and_are_rebuilt_from_a_snapshot() {
     let (machines, nodes) = three(short_log).await;
-    for number in 0..400 {
+    // Logs are purged in the background, in batches of 256. Several batches ensure that every node has purged one.
+    for number in 0..900 {
         write(&nodes[0], 0, number).await;
     }
     let at = nodes.iter().position(Groups::leads_system).unwrap_or(0);

@@ -31,6 +31,10 @@ impl Outbox {
     }
 
     pub(in crate::shard) fn push_to_lane(&mut self, lane: &Lane, job: &Job) {
+        #[cfg(feature = "mutants")]
+        if self.records.is_mutant(crate::shard::Mutant::DropQueue) {
+            return;
+        }
         let (bytes, is_worker) = (keys::encode_record(job), !self.is_for_service(job));
         let length = bytes.len() as u64;
         let record = self.open_lane(lane);
