@@ -84,6 +84,8 @@ codes! {
     SOURCE_FAILED = "E0343" "source of `waitForValue` has an error";
     UNREADABLE = "E0344" "source is not a reactive function";
 
+    STUCK = "E0350" "worker can never continue";
+    NO_HANDLER = "E0351" "unknown handler";
     LIMIT_INSTRUCTIONS = "E0401" "instruction limit exceeded";
     LIMIT_MEMORY = "E0402" "memory limit exceeded";
     LIMIT_CALL_DEPTH = "E0403" "call depth limit exceeded";
@@ -96,6 +98,7 @@ codes! {
     LIMIT_SENDS = "E0410" "too many messages, spawns and kills in one turn";
     LIMIT_COMMANDS = "E0411" "command tree too large or too deep";
     LIMIT_REGEX = "E0412" "regular expression step limit exceeded";
+    LIMIT_WAITS = "E0413" "too many open waits";
     LIMIT_MODULES = "E0420" "too many files in one program";
     LIMIT_ALL_SOURCES = "E0421" "program source too large";
 

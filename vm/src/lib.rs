@@ -16,6 +16,7 @@ pub mod commands;
 pub mod data;
 pub mod error;
 pub mod heap;
+pub mod image;
 mod legacy_messages;
 pub mod limits;
 pub mod machine;

@@ -107,5 +107,7 @@ predicates! {
         schedules_fairly,
         /// Error messages that are stored in history use the current wording.
         uses_revised_messages,
+        /// Programs can use standard JavaScript, and with it async and class workers.
+        runs_standard_programs,
     }
 }

@@ -1,10 +1,13 @@
 //! Links verified code against this binary's built-ins, so that a missing built-in is an error at load time.
 
-use super::{NATIVES, REMOVE_PROTOTYPE, math};
+use std::sync::Arc;
+
+use super::{NATIVES, REMOVE_PROTOTYPE, math, standard};
 use crate::bytecode::Code;
 use crate::bytecode::steps;
 use crate::bytecode::verify;
-use crate::data::{FunctionIndex, PositionCache};
+use crate::data::{DecodeError, FunctionIndex, PositionCache};
+use crate::image::{Base, Key};
 
 impl Code {
     /// Returns whether the keys are distinct and not array indices, so that an object literal preserves their order.
@@ -21,7 +24,7 @@ impl Code {
         let natives = self
             .natives
             .iter()
-            .map(|name| NATIVES.find(name).ok_or_else(|| name.clone()));
+            .map(|name| self.built_ins().find(name).ok_or_else(|| name.clone()));
         self.links.natives = natives.collect::<Result<_, _>>()?;
         let mut names = self.natives.iter();
         self.links.has_bare_objects = names.any(|name| name == REMOVE_PROTOTYPE);
@@ -30,7 +33,15 @@ impl Code {
         self.links.numeric = numeric.collect();
         let plain = self.templates.iter().map(|keys| self.is_plain(keys));
         self.links.plain_templates = plain.collect();
-        self.links.methods = self.keys.iter().map(|name| NATIVES.methods(name)).collect();
+        // A standard program looks methods up in prototypes, which it can modify.
+        let methods = |name| {
+            if self.standard.is_some() {
+                Default::default()
+            } else {
+                NATIVES.methods(name)
+            }
+        };
+        self.links.methods = self.keys.iter().map(methods).collect();
         let names = self.keys.iter().cloned();
         self.links.names = names.map(|name| (name, PositionCache::default())).collect();
         let length = self.keys.iter().position(|key| *key == *"length");
@@ -41,6 +52,21 @@ impl Code {
             steps::translate(self, FunctionIndex(index), &heights)
         });
         self.links.steps = steps.collect();
+        self.links.lines.take();
+        Ok(())
+    }
+
+    /// Decodes the base of a standard program, or creates the one on which its modules are evaluated.
+    pub fn link_base(&mut self) -> Result<(), DecodeError> {
+        let Some(standard) = &self.standard else {
+            return Ok(());
+        };
+        let base = match standard.base.is_empty() {
+            true => Base::initial(&standard::REALM, standard.variables.len()),
+            false => Base::decode(&standard.base, self.image_context())?,
+        };
+        self.links.base = Some(Arc::new(base));
+        self.links.property_keys = self.keys.iter().cloned().map(Key::from).collect();
         Ok(())
     }
 }

@@ -18,6 +18,7 @@ mod math;
 mod number;
 mod object;
 mod regexp;
+pub mod standard;
 mod string;
 mod support;
 mod uri;
@@ -56,9 +57,28 @@ static FAMILIES: &[&[&Family]] = &[
     ],
 ];
 
-/// Every built-in.
+/// Every built-in of the restricted object model.
 pub static NATIVES: LazyLock<Natives> =
     LazyLock::new(|| Natives::of(FAMILIES.iter().copied().flatten().copied()));
+
+impl Code {
+    /// Returns the built-ins of the code's object model.
+    #[inline]
+    pub fn built_ins(&self) -> &'static Natives {
+        match self.standard {
+            Some(_) => &standard::NATIVES,
+            None => &NATIVES,
+        }
+    }
+
+    /// Returns the context in which the nodes of a standard program are encoded.
+    pub fn image_context(&self) -> crate::image::Context<'static> {
+        crate::image::Context {
+            natives: &*standard::NATIVES,
+            functions: self.functions.len(),
+        }
+    }
+}
 
 impl<'p> Machine<'p> {
     /// Creates an interpreter with all built-ins and the latest semantics.
@@ -69,6 +89,13 @@ impl<'p> Machine<'p> {
         limits: &'p Limits,
         memory: &'p Memory,
     ) -> Machine<'p> {
-        Machine::with(&NATIVES, code, host, limits, memory, semantics::LATEST)
+        Machine::with(
+            code.built_ins(),
+            code,
+            host,
+            limits,
+            memory,
+            semantics::LATEST,
+        )
     }
 }

@@ -4,16 +4,22 @@
 //! binary's numbering.
 
 pub mod prototypes;
+pub mod standard;
 pub(crate) mod steps;
 pub mod verify;
+
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
 use crate::data::value::{NativeIndex, Value};
 use crate::data::{Data, FunctionIndex, PositionCache, PropertyTable};
+use crate::image::{Base, Key};
+use crate::source::lines::Lines;
 use crate::source::{Sources, Span};
 use crate::text::Text;
 use prototypes::Methods;
+use standard::{Details, Standard};
 use steps::Steps;
 
 /// The functions of a program and their tables.
@@ -35,6 +41,9 @@ pub struct Code {
     pub templates: Vec<Vec<u32>>,
     /// The values captured by run-stage functions. The build stage fills this table, and `Capture::Cell` indexes it.
     pub cells: Vec<Data>,
+    /// Present if the code uses standard JavaScript. A program encodes it after its other content.
+    #[serde(skip)]
+    pub standard: Option<Box<Standard>>,
     /// The lookup tables and executable code that `link` derives from the other fields.
     #[serde(skip)]
     pub links: Links,
@@ -62,6 +71,12 @@ pub struct Links {
     pub(crate) steps: Vec<Steps>,
     /// Whether the `groups` objects of matches have no prototype.
     pub(crate) has_bare_objects: bool,
+    /// For a standard program, each entry of `keys` as a property key.
+    pub(crate) property_keys: Vec<Key>,
+    /// For a standard program, the nodes that its instances share.
+    pub(crate) base: Option<Arc<Base>>,
+    /// The line index for stack traces, built on first use.
+    pub(crate) lines: OnceLock<Lines>,
 }
 
 /// A compiled function.
@@ -382,9 +397,58 @@ pub enum Instruction {
     PushHandler(u32),
     /// Ends the innermost handler.
     PopHandler,
+
+    // Standard programs only. Their rarer operations are built-ins whose names start with `#`.
+    /// `→ this new.target`; the first instruction of a function that uses either.
+    Receiver,
+    /// `→ value` of a property of the global object; throws if there is none.
+    GetGlobal(u32),
+    /// `→ value` of a module variable; throws if it is uninitialised.
+    GetModule(u32),
+    /// `a →` into a module variable; throws if it is uninitialised.
+    SetModule(u32),
+    /// `a →` into a module variable, initialising it.
+    InitModule(u32),
+    /// `constructor new.target arguments… → this result`
+    Construct(u16),
+    /// `constructor new.target array → this result`
+    ConstructSpread,
+    /// `this result → object`
+    FinishConstruct,
+    /// `result coroutine → result`; saves the frame in the coroutine. The next instruction returns the result. The frame
+    /// resumes at the target, with a value in place of the result.
+    Suspend {
+        /// The number of slots that are in scope.
+        slots: u16,
+        /// The instruction at which the frame resumes.
+        target: u32,
+    },
 }
 
 impl Code {
+    /// Returns the details of a function of a standard program.
+    #[inline]
+    pub fn details(&self, index: FunctionIndex) -> Option<&Details> {
+        self.standard.as_ref()?.functions.get(index.0 as usize)
+    }
+
+    /// Returns the nodes that the instances of a standard program share.
+    pub fn base(&self) -> Option<&Base> {
+        self.links.base.as_deref()
+    }
+
+    /// Returns the name of a module variable.
+    pub fn variable_name(&self, index: u32) -> Text {
+        let variable = self
+            .standard
+            .as_ref()
+            .and_then(|standard| standard.variables.get(index as usize));
+        variable
+            .and_then(|variable| self.keys.get(variable.name as usize))
+            .cloned()
+            .unwrap_or_default()
+    }
+
     /// Returns whether a call can use the fast path for built-ins that map one number to another.
     pub(crate) fn is_numeric_call(&self, native: u32, arguments: u16) -> bool {
         let known = self.links.numeric.get(native as usize);
@@ -414,6 +478,16 @@ impl Code {
 }
 
 impl Instruction {
+    /// Returns the module variable that the instruction reads or writes.
+    pub fn module_variable(self) -> Option<u32> {
+        match self {
+            Instruction::GetModule(index)
+            | Instruction::SetModule(index)
+            | Instruction::InitModule(index) => Some(index),
+            _ => None,
+        }
+    }
+
     /// Returns the source form of an operator.
     pub(crate) fn symbol(self) -> &'static str {
         match self {
@@ -461,7 +535,8 @@ impl Instruction {
             | Instruction::JumpIfDefinedKeep(target)
             | Instruction::JumpIfNullish(target)
             | Instruction::PushHandler(target)
-            | Instruction::IterateNext { target, .. } => Some(*target),
+            | Instruction::IterateNext { target, .. }
+            | Instruction::Suspend { target, .. } => Some(*target),
             _ => None,
         }
     }
@@ -478,7 +553,8 @@ impl Instruction {
             | Instruction::JumpIfDefinedKeep(target)
             | Instruction::JumpIfNullish(target)
             | Instruction::PushHandler(target)
-            | Instruction::IterateNext { target, .. } => *target = to,
+            | Instruction::IterateNext { target, .. }
+            | Instruction::Suspend { target, .. } => *target = to,
             _ => {}
         }
     }

@@ -49,14 +49,20 @@ pub enum VerifyError {
 
 /// The stack heights before an instruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Heights {
-    operands: i64,
+pub(crate) struct Heights {
+    pub(crate) operands: i64,
     handlers: i64,
+    /// The `PushHandler` instruction of the innermost open `try` block.
+    pub(crate) handler: Option<u32>,
 }
 
 /// Checks all functions and fills in their `stack_max`.
 pub fn verify(code: &mut Code) -> Result<(), VerifyError> {
-    if code.functions.is_empty() {
+    let details = code
+        .standard
+        .as_ref()
+        .map(|standard| standard.functions.len());
+    if code.functions.is_empty() || details.is_some_and(|count| count != code.functions.len()) {
         return Err(VerifyError::Function { function: 0 });
     }
     let keys = code.keys.len();
@@ -78,14 +84,9 @@ pub fn verify(code: &mut Code) -> Result<(), VerifyError> {
     Ok(())
 }
 
-/// Returns the operand stack height before each instruction of a function, or `None` for an unreachable one.
-pub(crate) fn heights(code: &Code, index: u32) -> Result<Vec<Option<u32>>, VerifyError> {
-    let (_, heights) = verify_function(code, index)?;
-    let operands = |height: Heights| height.operands as u32;
-    Ok(heights
-        .into_iter()
-        .map(|known| known.map(operands))
-        .collect())
+/// Returns the stack heights before each instruction of a function, or `None` for an unreachable one.
+pub(crate) fn heights(code: &Code, index: u32) -> Result<Vec<Option<Heights>>, VerifyError> {
+    verify_function(code, index).map(|(_, heights)| heights)
 }
 
 /// Checks that a value refers only to existing functions and cells, and that each function has the right number of
@@ -122,6 +123,10 @@ pub fn verify_data(code: &Code, data: &Data) -> Result<(), VerifyError> {
                 .functions
                 .get(function.function.0 as usize)
                 .ok_or(VerifyError::Constant)?;
+            if code.standard.is_some() {
+                // The function is a root of the base, which is looked up with a check.
+                return Ok(());
+            }
             if known.captures.len() != function.captures.len() {
                 return Err(VerifyError::Constant);
             }
@@ -152,6 +157,7 @@ fn verify_function(code: &Code, index: u32) -> Result<(u16, Vec<Option<Heights>>
         Heights {
             operands: 0,
             handlers: 0,
+            handler: None,
         },
     )];
     let mut highest = 0;
@@ -189,9 +195,16 @@ fn verify_function(code: &Code, index: u32) -> Result<(u16, Vec<Option<Heights>>
         }
         match instruction {
             Instruction::Return | Instruction::Throw | Instruction::Jump(_) => continue,
-            Instruction::PushHandler(_) => next.handlers += 1,
-            Instruction::PopHandler if height.handlers == 0 => return Err(stack_error),
-            Instruction::PopHandler => next.handlers -= 1,
+            Instruction::PushHandler(_) => {
+                (next.handlers, next.handler) = (next.handlers + 1, Some(at as u32))
+            }
+            Instruction::PopHandler => {
+                let outer = height
+                    .handler
+                    .and_then(|at| heights[at as usize])
+                    .ok_or(stack_error)?;
+                (next.handlers, next.handler) = (outer.handlers, outer.handler);
+            }
             _ => {}
         }
         open.push((at + 1, next));
@@ -207,7 +220,8 @@ fn at_target(instruction: Instruction, before: Heights) -> Heights {
     let change = match instruction {
         Instruction::JumpIfFalse(_)
         | Instruction::JumpIfTrue(_)
-        | Instruction::JumpIfNullish(_) => -1,
+        | Instruction::JumpIfNullish(_)
+        | Instruction::Suspend { .. } => -1,
         // The thrown value is pushed.
         Instruction::PushHandler(_) => 1,
         _ => 0,
@@ -233,6 +247,12 @@ pub(crate) fn effect(code: &Code, instruction: Instruction) -> (i64, i64) {
         CallWithReceiver(arguments) => (i64::from(arguments) + 2, 1),
         CallNative { arguments, .. } => (i64::from(arguments), 1),
         Duplicate | GetMethod(_) => (1, 2),
+        Receiver => (0, 2),
+        Construct(arguments) => (i64::from(arguments) + 2, 2),
+        ConstructSpread => (3, 2),
+        FinishConstruct | Suspend { .. } => (2, 1),
+        GetGlobal(_) | GetModule(_) => (0, 1),
+        SetModule(_) | InitModule(_) => (1, 0),
         DuplicatePair => (2, 4),
         Swap | GetElementMethod => (2, 2),
         SetElement | DefineElement | CallWithReceiverSpread => (3, 1),
@@ -383,7 +403,26 @@ fn indices_fit(code: &Code, function: &Function, instruction: Instruction) -> bo
         }),
         _ => true,
     };
-    own && target_fits
+    own && target_fits && fits_format(code, function, instruction)
+}
+
+/// Returns whether an instruction exists in the program's format, and checks the indices of the standard ones.
+fn fits_format(code: &Code, function: &Function, instruction: Instruction) -> bool {
+    use Instruction::*;
+    let variables = code
+        .standard
+        .as_ref()
+        .map(|standard| standard.variables.len());
+    match instruction {
+        Receiver | Construct(_) | ConstructSpread | FinishConstruct => variables.is_some(),
+        GetGlobal(key) => variables.is_some() && (key as usize) < code.keys.len(),
+        GetModule(index) | SetModule(index) | InitModule(index) => {
+            variables.is_some_and(|count| (index as usize) < count)
+        }
+        Suspend { slots, .. } => variables.is_some() && slots <= function.slots,
+        Native(_) | InstanceOf(_) => variables.is_none(),
+        _ => true,
+    }
 }
 
 #[cfg(test)]

@@ -75,14 +75,11 @@ impl Data {
     pub fn decode(bytes: &[u8]) -> Result<Data, DecodeError> {
         let mut reader = Reader { rest: bytes };
         let data = reader.data(0)?;
-        match reader.rest.is_empty() {
-            true => Ok(data),
-            false => Err(DecodeError::Trailing),
-        }
+        reader.finish().map(|()| data)
     }
 }
 
-fn write_count(count: usize, out: &mut Vec<u8>) {
+pub(crate) fn write_count(count: usize, out: &mut Vec<u8>) {
     let mut rest = count as u64;
     while rest >= 0x80 {
         out.push(rest as u8 | 0x80);
@@ -91,7 +88,7 @@ fn write_count(count: usize, out: &mut Vec<u8>) {
     out.push(rest as u8);
 }
 
-fn write_text(text: &Text, out: &mut Vec<u8>) {
+pub(crate) fn write_text(text: &Text, out: &mut Vec<u8>) {
     // The lowest bit of the length distinguishes ASCII bytes from UTF-16 units.
     match text.units() {
         Units::Ascii(ascii) => {
@@ -242,13 +239,25 @@ fn write_capture(capture: &Capture, out: &mut Out) {
     }
 }
 
-struct Reader<'a> {
+pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> Reader<'a> {
+    pub(crate) fn new(bytes: &'a [u8]) -> Reader<'a> {
+        Reader { rest: bytes }
+    }
+
+    /// Fails unless all bytes have been read.
+    pub(crate) fn finish(&self) -> Result<(), DecodeError> {
+        match self.rest.is_empty() {
+            true => Ok(()),
+            false => Err(DecodeError::Trailing),
+        }
+    }
+
     #[inline]
-    fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
+    pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], DecodeError> {
         let split = self.rest.split_at_checked(count);
         let (taken, rest) = split.ok_or(DecodeError::Truncated)?;
         self.rest = rest;
@@ -256,14 +265,14 @@ impl<'a> Reader<'a> {
     }
 
     #[inline]
-    fn byte(&mut self) -> Result<u8, DecodeError> {
+    pub(crate) fn byte(&mut self) -> Result<u8, DecodeError> {
         let (byte, rest) = self.rest.split_first().ok_or(DecodeError::Truncated)?;
         self.rest = rest;
         Ok(*byte)
     }
 
     #[inline]
-    fn count(&mut self) -> Result<usize, DecodeError> {
+    pub(crate) fn count(&mut self) -> Result<usize, DecodeError> {
         match *self.rest {
             [byte, ref rest @ ..] if byte < 0x80 => {
                 self.rest = rest;
@@ -290,7 +299,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a count of elements that take at least one byte each, so that allocation is bounded by the input size.
-    fn length(&mut self) -> Result<usize, DecodeError> {
+    pub(crate) fn length(&mut self) -> Result<usize, DecodeError> {
         let count = self.count()?;
         if count > self.rest.len() {
             Err(DecodeError::Truncated)
@@ -299,11 +308,11 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn index(&mut self) -> Result<u32, DecodeError> {
+    pub(crate) fn index(&mut self) -> Result<u32, DecodeError> {
         u32::try_from(self.count()?).map_err(|_| DecodeError::Malformed)
     }
 
-    fn double(&mut self) -> Result<f64, DecodeError> {
+    pub(crate) fn double(&mut self) -> Result<f64, DecodeError> {
         let bytes = self
             .take(8)?
             .try_into()
@@ -312,7 +321,7 @@ impl<'a> Reader<'a> {
         Ok(if number.is_nan() { f64::NAN } else { number })
     }
 
-    fn text(&mut self) -> Result<Text, DecodeError> {
+    pub(crate) fn text(&mut self) -> Result<Text, DecodeError> {
         let count = self.count()?;
         if count & 1 == 0 {
             let ascii = Text::from_ascii(self.take(count >> 1)?);

@@ -89,7 +89,12 @@ impl MapKey {
                 MapKey::Identity(6, u64::from(host.kind()) << 32 | u64::from(host.index()))
             }
             Value::Cell(id) => MapKey::Identity(7, id.0),
-            Value::Uninitialised => MapKey::Scalar(5, 0),
+            // The maps of standard programs have their own keys.
+            Value::Uninitialised
+            | Value::Node(_)
+            | Value::Symbol(_)
+            | Value::BigInt(_)
+            | Value::Variable(_) => MapKey::Scalar(5, 0),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! checked on construction, which bounds all recursion over it, including `Drop`.
 
 mod bytes;
-mod codec;
+pub(crate) mod codec;
 mod describe;
 mod equality;
 pub(crate) mod index;

@@ -3,6 +3,10 @@
 //! A value is 16 bytes and `Copy`, without reference counts. It borrows frozen data instead of copying it. Its ids are
 //! valid only for one `Heap`, which lives for one turn or for the build stage.
 
+use std::sync::Arc;
+
+use num_bigint::BigInt;
+
 use crate::data::Data;
 use crate::text::Text;
 
@@ -37,6 +41,72 @@ pub enum Value<'p> {
     Cell(CellId),
     /// A `let`, `const` or parameter whose declaration has not run. Scripts never see it.
     Uninitialised,
+    /// An object of standard JavaScript. A standard program uses it instead of the five kinds of heap values above.
+    Node(NodeId),
+    /// A symbol, or a private name.
+    Symbol(NodeId),
+    /// A BigInt.
+    BigInt(&'p Arc<BigInt>),
+    /// The counterpart of `Cell` in a standard program.
+    Variable(NodeId),
+}
+
+/// A reference to a node of the [image](crate::image): its index, a mark and a hash.
+///
+/// The mark is set for a callable object and for a private name. The hash stays the same when the collector changes the
+/// index, so tables need no rehashing. It is not stored, and scripts cannot observe it.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeId(u64);
+
+impl NodeId {
+    const MARK: u64 = 1 << 63;
+
+    /// Creates a reference. All references to one node must be copies of the same one, or have the same `index` here.
+    #[inline(always)]
+    pub const fn new(index: u32, is_marked: bool) -> NodeId {
+        NodeId((is_marked as u64) << 63 | ((index as u64) << 32) & !NodeId::MARK | index as u64)
+    }
+
+    /// Returns the node's position in the base and the image.
+    #[inline(always)]
+    pub const fn index(self) -> u32 {
+        self.0 as u32
+    }
+
+    /// Returns whether the node is callable, or for a symbol, whether it is a private name.
+    #[inline(always)]
+    pub const fn is_marked(self) -> bool {
+        self.0 & NodeId::MARK != 0
+    }
+
+    pub(crate) const fn identity_hash(self) -> u32 {
+        ((self.0 & !NodeId::MARK) >> 32) as u32
+    }
+
+    pub(crate) const fn moved_to(self, index: u32) -> NodeId {
+        NodeId(self.0 >> 32 << 32 | index as u64)
+    }
+}
+
+impl PartialEq for NodeId {
+    #[inline(always)]
+    fn eq(&self, other: &NodeId) -> bool {
+        self.index() == other.index()
+    }
+}
+
+impl Eq for NodeId {}
+
+impl serde::Serialize for NodeId {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u64(u64::from(self.index()) << 1 | u64::from(self.is_marked()))
+    }
+}
+
+impl<'de> serde::Deserialize<'de> for NodeId {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<NodeId, D::Error> {
+        u64::deserialize(deserializer).map(|word| NodeId::new((word >> 1) as u32, word & 1 == 1))
+    }
 }
 
 /// A double, stored as its bits. This makes every payload of a `Value` an integer word, so the Rust compiler can pass a
@@ -93,6 +163,9 @@ impl Flag {
 }
 
 impl HostRef {
+    /// Stands for any build-stage value that a running worker reads from the base.
+    pub const EXPIRED: HostRef = HostRef::new(u8::MAX, 0);
+
     /// Creates a reference.
     pub const fn new(kind: u8, index: u32) -> HostRef {
         HostRef((kind as u64) << 32 | index as u64)
@@ -209,7 +282,13 @@ impl<'p> Value<'p> {
     pub fn is_primitive(&self) -> bool {
         matches!(
             self,
-            Value::Undefined | Value::Null | Value::Boolean(_) | Value::Number(_) | Value::Text(_)
+            Value::Undefined
+                | Value::Null
+                | Value::Boolean(_)
+                | Value::Number(_)
+                | Value::Text(_)
+                | Value::Symbol(_)
+                | Value::BigInt(_)
         )
     }
 
@@ -223,10 +302,20 @@ impl<'p> Value<'p> {
 
     /// Returns whether it is a function.
     pub fn is_function(&self) -> bool {
-        matches!(
-            self,
-            Value::Closure(_) | Value::Native(_) | Value::Frozen(Data::Function(_))
-        )
+        match self {
+            Value::Closure(_) | Value::Native(_) | Value::Frozen(Data::Function(_)) => true,
+            Value::Node(id) => id.is_marked(),
+            _ => false,
+        }
+    }
+
+    /// Returns the node if this is an object of standard JavaScript.
+    #[inline(always)]
+    pub fn as_node(&self) -> Option<NodeId> {
+        match self {
+            Value::Node(id) => Some(*id),
+            _ => None,
+        }
     }
 }
 
@@ -245,6 +334,10 @@ pub fn strict_equal<'p>(left: &Value<'p>, right: &Value<'p>) -> bool {
         (Value::Native(left), Value::Native(right)) => left == right,
         (Value::Iterator(left), Value::Iterator(right)) => left == right,
         (Value::Host(left), Value::Host(right)) => left == right,
+        (Value::Node(left), Value::Node(right)) | (Value::Symbol(left), Value::Symbol(right)) => {
+            left == right
+        }
+        (Value::BigInt(left), Value::BigInt(right)) => left == right,
         _ => false,
     }
 }

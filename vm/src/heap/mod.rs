@@ -18,6 +18,8 @@ pub use keyed::KeyedEntries;
 /// The mutable values of one turn.
 #[derive(Debug, Default)]
 pub struct Heap<'p> {
+    /// The objects of a standard program, which uses none of the other fields while a worker runs.
+    pub nodes: crate::image::Nodes<'p>,
     objects: Vec<HeapObject<'p>>,
     arrays: Vec<Vec<Value<'p>>>,
     closures: Vec<Closure<'p>>,

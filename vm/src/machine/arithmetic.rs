@@ -66,7 +66,15 @@ impl<'p> Machine<'p> {
         to: usize,
         from: usize,
     ) -> Result<(), Trap> {
-        let operand = self.stack[from];
+        let mut operand = self.stack[from];
+        if matches!(operand, Value::Node(_) | Value::BigInt(_)) && operator != Instruction::ToNumber
+        {
+            operand = self.to_numeric(&operand)?;
+            if let Value::BigInt(integer) = operand {
+                self.stack[to] = self.bigint_unary(operator, integer)?;
+                return Ok(());
+            }
+        }
         let result = self.unary_number(operator, &operand)?;
         self.stack[to] = Value::number(result);
         Ok(())
@@ -93,6 +101,9 @@ impl<'p> Machine<'p> {
                     .host
                     .misuse(self, *host, Misuse::Operator(instruction.symbol())));
             }
+        }
+        if self.is_standard() {
+            return self.standard_binary(instruction, left, right);
         }
         if instruction == Instruction::Add {
             return self.add(left, right);

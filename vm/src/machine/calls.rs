@@ -8,7 +8,7 @@ use super::frames::Captured;
 use crate::bytecode::steps::Steps;
 use crate::codes;
 use crate::data::Data;
-use crate::data::value::{NativeIndex, Value};
+use crate::data::value::{HostRef, NativeIndex, Value};
 use crate::error::Trap;
 use crate::limits::Limit;
 use crate::machine::host::Misuse;
@@ -50,10 +50,17 @@ impl<'p> Machine<'p> {
         function: &Value<'p>,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
+        let is_frozen = |value: &Value<'p>| matches!(value, Value::Frozen(_));
+        if self.is_standard()
+            && (is_frozen(function) || arguments.iter().any(is_frozen))
+            && !matches!(function, Value::Host(_) | Value::Frozen(Data::Address(_)))
+        {
+            return self.call_adopted(*function, arguments);
+        }
         self.call_with_receiver(function, &Value::Undefined, arguments)
     }
 
-    /// Calls a function with a receiver. Only built-ins can access the receiver.
+    /// Calls a function with a receiver. In a restricted program, only built-ins can access it.
     pub fn call_with_receiver(
         &mut self,
         function: &Value<'p>,
@@ -64,7 +71,8 @@ impl<'p> Machine<'p> {
             Value::Closure(_) | Value::Frozen(Data::Function(_)) => {
                 self.call_script(*function, arguments)
             }
-            Value::Host(host) => self.host.call(self, host, arguments),
+            Value::Node(id) => self.call_node(id, *receiver, arguments),
+            Value::Host(host) => self.call_host(host, arguments),
             Value::Native(native) => {
                 self.enter_native()?;
                 let result = self.call_native(native, receiver, arguments);
@@ -86,7 +94,7 @@ impl<'p> Machine<'p> {
     }
 
     #[inline]
-    fn call_script(
+    pub(super) fn call_script(
         &mut self,
         function: Value<'p>,
         arguments: &[Value<'p>],
@@ -158,6 +166,7 @@ impl<'p> Machine<'p> {
     pub(super) fn script_function(&self, function: Value<'p>) -> Option<(&'p Steps, Captured<'p>)> {
         match function {
             Value::Closure(id) => Some((self.heap.closure(id).steps, Captured::Closure(id))),
+            Value::Node(id) => self.closure_of(id),
             Value::Frozen(Data::Function(function)) => {
                 let code = self.code;
                 let steps = &code.links.steps[function.function.0 as usize];
@@ -178,10 +187,14 @@ impl<'p> Machine<'p> {
         let function = self.stack[at].by_words();
         match self.script_function(function) {
             Some(called) => {
+                self.pass_receiver(called.0, receiver, Value::Undefined);
                 let waiting = self.suspended(self.frame.counted());
                 let call = self.open(called, at, arguments, waiting)?;
                 self.set_current(&call);
                 Ok(Flow::Call)
+            }
+            None if function.as_node().is_some_and(|id| self.forwards(id)) => {
+                self.start_forwarded(at, arguments, receiver)
             }
             None => self.call_non_script(function, (at, arguments), receiver),
         }
@@ -236,12 +249,21 @@ impl<'p> Machine<'p> {
     ) -> Result<Value<'p>, Trap> {
         match function {
             Value::Native(native) => self.call_native(native, &receiver, arguments),
-            Value::Host(host) => self.host.call(self, host, arguments),
+            Value::Node(id) => self.call_built_in(id, receiver, arguments),
+            Value::Host(host) => self.call_host(host, arguments),
             Value::Frozen(Data::Address(address)) => {
                 self.host.call_address(self, address, arguments)
             }
             other => Err(self.not_a_function(&other, None)),
         }
+    }
+
+    fn call_host(&mut self, function: HostRef, arguments: &[Value<'p>]) -> Result<Value<'p>, Trap> {
+        if function == HostRef::EXPIRED {
+            return Err(self.host.misuse(self, function, Misuse::Call));
+        }
+        let result = self.host.call(self, function, arguments)?;
+        self.adopt(result)
     }
 
     /// Calls a built-in with the arguments at stack position `at`, and stores the result there.
@@ -258,7 +280,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    fn call_native(
+    pub(super) fn call_native(
         &mut self,
         native: NativeIndex,
         receiver: &Value<'p>,
@@ -266,7 +288,7 @@ impl<'p> Machine<'p> {
     ) -> Result<Value<'p>, Trap> {
         self.spend(NATIVE_INSTRUCTIONS)?;
         let native = self.natives.get(native);
-        if !native.takes_host {
+        if !native.takes_host && !self.is_standard() {
             for value in [receiver].into_iter().chain(arguments) {
                 if let Value::Host(host) = value {
                     return Err(self.host.misuse(self, *host, Misuse::Argument(native.name)));
@@ -333,7 +355,13 @@ impl<'p> Machine<'p> {
 
     /// Replaces the array on top of the stack with its items, and returns their number.
     pub(super) fn spread_arguments(&mut self) -> Result<usize, Trap> {
-        let Value::Array(id) = self.stack.pop() else {
+        let array = self.stack.pop();
+        if let Value::Node(id) = array {
+            let arguments = self.fields(id, 0)?;
+            self.stack.extend_from_slice(&arguments);
+            return Ok(arguments.len());
+        }
+        let Value::Array(id) = array else {
             return Err(self.type_error("the arguments are not an array"));
         };
         let count = self.heap.array(id).len();

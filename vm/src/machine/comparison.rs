@@ -44,7 +44,11 @@ pub(super) fn truth(value: Value<'_>) -> Option<bool> {
         Value::Undefined | Value::Null => Some(false),
         Value::Number(number) => Some(is_true(number.get())),
         Value::Text(text) => Some(!text.is_empty()),
-        Value::Frozen(_) | Value::Object(_) | Value::Array(_) | Value::Closure(_) => Some(true),
+        Value::Frozen(_)
+        | Value::Object(_)
+        | Value::Array(_)
+        | Value::Closure(_)
+        | Value::Node(_) => Some(true),
         _ => None,
     }
 }
@@ -178,6 +182,9 @@ impl<'p> Machine<'p> {
                     .misuse(self, *host, Misuse::Operator(instruction.symbol())));
             }
         }
+        if self.is_standard() {
+            return self.standard_comparison(instruction, left, right);
+        }
         match instruction {
             Instruction::StrictEqual => self.strict_equal_counted(left, right),
             Instruction::StrictNotEqual => Ok(!self.strict_equal_counted(left, right)?),
@@ -260,6 +267,9 @@ impl<'p> Machine<'p> {
             Value::Boolean(_) => "boolean",
             Value::Number(_) => "number",
             Value::Text(_) => "string",
+            Value::Symbol(_) => "symbol",
+            Value::BigInt(_) => "bigint",
+            Value::Host(_) if self.is_standard() => "object",
             Value::Host(host) => {
                 return Err(self.host.misuse(self, *host, Misuse::Operator("typeof")));
             }

@@ -36,6 +36,7 @@ pub fn is_truthy<'p>(value: &Value<'p>) -> bool {
         Value::Boolean(boolean) => boolean.get(),
         Value::Number(number) => is_true(number.get()),
         Value::Text(text) => !text.is_empty(),
+        Value::BigInt(integer) => integer.bits() > 0,
         _ => true,
     }
 }
@@ -55,6 +56,9 @@ impl<'p> Machine<'p> {
     pub fn to_primitive(&mut self, value: &Value<'p>, preferred: Preferred) -> Result<Data, Trap> {
         match value {
             Value::Frozen(Data::Date(time)) => Ok(date_primitive(*time, preferred)),
+            Value::Node(_) | Value::Symbol(_) | Value::BigInt(_) => {
+                self.to_primitive_data(value, preferred)
+            }
             Value::Object(id) => match self.heap.object(*id).kind {
                 ObjectKind::Date(time) => Ok(date_primitive(time, preferred)),
                 _ => self.object_to_primitive(value, preferred),

@@ -232,7 +232,13 @@ impl<'p> Machine<'p> {
     #[inline(never)]
     fn stack_step(&mut self, instruction: Instruction) -> Result<Flow, Trap> {
         use Instruction::*;
+        let standard = if self.is_standard() {
+            self.standard_step(instruction)?
+        } else {
+            None
+        };
         let flow = match instruction {
+            _ if let Some(flow) = standard => flow,
             CallSpread => {
                 let arguments = self.spread_arguments()?;
                 self.call_from_stack(arguments)?

@@ -4,19 +4,26 @@
 
 use super::Machine;
 use crate::bytecode::Code;
+use crate::bytecode::standard::FileOrigin;
 use crate::codes::{self, ErrorCode};
 use crate::data::value::Value;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::{CallSites, ScriptError, StackFrame, Trap, TrapKind};
 use crate::heap::{HeapObject, ObjectKind};
+use crate::image::Class;
 use crate::legacy_messages::revised;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
+use crate::source::lines::Lines;
 use crate::text::Text;
 
 impl<'p> Machine<'p> {
     /// Returns a trap that throws a new error, like `throw new TypeError(message)`.
     pub fn error(&mut self, kind: ErrorKind, message: impl Into<String>) -> Trap {
+        if self.is_standard() {
+            let error = self.new_error(kind, message.into());
+            return self.throw(Value::Node(error));
+        }
         let mut properties = PropertyTable::with_capacity(1);
         properties.insert(Text::from("message"), self.text(message.into()));
         let object = HeapObject {
@@ -40,10 +47,19 @@ impl<'p> Machine<'p> {
 
     /// Returns a trap for an attempt to modify a frozen value. `hint` shows how to make a modified copy.
     pub fn frozen_error(&mut self, description: &str, hint: &str) -> Trap {
-        let mut trap = self.type_error(format!(
-            "cannot {description}: the value is frozen; write {hint}"
-        ));
-        trap.0.code = Some(codes::FROZEN);
+        self.coded_error(
+            codes::FROZEN,
+            format!("cannot {description}: the value is frozen; write {hint}"),
+        )
+    }
+
+    /// Returns a trap that throws a `TypeError`, which fails the turn under `code` if no handler catches it.
+    pub fn coded_error(&mut self, code: ErrorCode, message: impl Into<String>) -> Trap {
+        let mut trap = self.type_error(message);
+        trap.0.code = Some(code);
+        if let Value::Node(error) = self.thrown {
+            self.set_error_code(error, code.code);
+        }
         trap
     }
 
@@ -88,6 +104,10 @@ impl<'p> Machine<'p> {
             Value::Frozen(Data::Symbolic(_)) => "an address".into(),
             Value::Host(_) => "a command".into(),
             Value::Iterator(_) => "an iterator".into(),
+            Value::Symbol(_) => "a symbol".into(),
+            Value::BigInt(_) => "a BigInt".into(),
+            _ if self.node_of(value, Class::Array).is_some() => "an array".into(),
+            _ if self.node_of(value, Class::Promise).is_some() => "a promise".into(),
             _ if value.is_function() => "a function".into(),
             _ => "an object".into(),
         }
@@ -110,6 +130,16 @@ impl<'p> Machine<'p> {
                 stack,
                 value: None,
             },
+            TrapKind::Throw if self.is_standard() => {
+                let mut error = self.uncaught(&self.thrown);
+                if let Some(code) = data.code {
+                    error.code = code.code.into();
+                }
+                if error.stack.is_empty() {
+                    error.stack = stack;
+                }
+                error
+            }
             TrapKind::Throw => {
                 let value = self.thrown;
                 let code = data.code.unwrap_or(codes::THROWN);
@@ -159,7 +189,16 @@ impl<'p> Machine<'p> {
 pub(super) fn script_stack(code: &Code, sites: &CallSites) -> Vec<StackFrame> {
     let frames = sites.iter().filter_map(|(index, instruction)| {
         let function = code.functions.get(index.0 as usize)?;
-        let (source, position) = code.sources.locate(function.span_of(*instruction).start)?;
+        let offset = function.span_of(*instruction).start;
+        let (source, position) = match code.details(*index) {
+            Some(details) if details.origin == FileOrigin::Runtime => return None,
+            Some(_) => code
+                .links
+                .lines
+                .get_or_init(|| Lines::of(&code.sources))
+                .locate(&code.sources, offset)?,
+            None => code.sources.locate(offset)?,
+        };
         let name = if index.0 == 0 {
             "(module)".to_owned()
         } else if function.name.is_empty() {

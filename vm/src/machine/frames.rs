@@ -8,7 +8,7 @@ use super::stack::Stack;
 use crate::bytecode::steps::Steps;
 use crate::codes;
 use crate::data::FunctionData;
-use crate::data::value::{ClosureId, Value};
+use crate::data::value::{ClosureId, NodeId, Value};
 use crate::error::{Trap, TrapKind};
 use crate::heap::emptied;
 use crate::limits::Limit;
@@ -47,6 +47,8 @@ pub(super) enum Captured<'p> {
     Closure(ClosureId),
     /// In a frozen function.
     Frozen(&'p FunctionData),
+    /// In a closure of a standard program.
+    Node(NodeId),
     Nothing,
 }
 

@@ -49,6 +49,25 @@ pub trait Host<'p> {
         ))
     }
 
+    /// Calls a function of the script API from a standard program.
+    fn api(
+        &self,
+        machine: &mut Machine<'p>,
+        name: &Text,
+        arguments: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
+        let function = self.ambient(machine, name)?;
+        machine.call(&function, arguments)
+    }
+
+    /// Fills a buffer with unpredictable bytes that the turn's history determines. Fails outside a turn.
+    fn secure_bytes(&self, _: &mut [u8]) -> Result<(), Trap> {
+        Err(Trap::fatal(
+            codes::STAGE,
+            "`crypto` gives random values only in a running worker",
+        ))
+    }
+
     /// Returns the value of an undeclared identifier that ends in `Handle`.
     fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
         Err(Trap::fatal(

@@ -89,6 +89,7 @@ impl<'p> Machine<'p> {
     pub(super) fn next_of_slot(&mut self, slot: u16) -> Result<Option<Value<'p>>, Trap> {
         match self.slot(slot) {
             Value::Iterator(id) => self.iterator_next(id),
+            Value::Node(cursor) => self.next_value(cursor),
             _ => Err(self.type_error("the iterator is gone")),
         }
     }
@@ -126,7 +127,7 @@ impl<'p> Machine<'p> {
         })))
     }
 
-    fn not_iterable(&mut self, source: &Value<'p>) -> Trap {
+    pub(super) fn not_iterable(&mut self, source: &Value<'p>) -> Trap {
         let description = self.describe(source);
         let hint = if description == "an object" {
             "; write `Object.values(object)` or `Object.entries(object)`"

@@ -5,8 +5,9 @@
 
 use std::cell::{Cell, OnceCell};
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use num_bigint::BigInt;
 use smallvec::SmallVec;
 
 use crate::data::Data;
@@ -29,6 +30,7 @@ const CHUNKS: usize = 28;
 pub struct Memory {
     data: Arena<Data>,
     texts: Arena<Text>,
+    bigints: OnceCell<Box<Arena<Arc<BigInt>>>>,
     buffers: Cell<Option<Box<Buffers>>>,
 }
 
@@ -89,10 +91,16 @@ impl Memory {
         self.texts.keep(text)
     }
 
+    /// Stores a BigInt until the arena is cleared.
+    pub fn keep_bigint(&self, integer: Arc<BigInt>) -> &Arc<BigInt> {
+        self.bigints.get_or_init(Box::default).keep(integer)
+    }
+
     /// Drops all stored values, and keeps the allocations for the next turn.
     pub fn clear(&mut self) {
         self.data.clear();
         self.texts.clear();
+        self.bigints.take();
     }
 
     /// Takes the buffers that the previous interpreter left.

@@ -23,6 +23,7 @@ mod properties;
 mod regexp_properties;
 mod run;
 mod stack;
+pub mod standard;
 mod variables;
 
 use crate::bytecode::Code;
@@ -96,6 +97,8 @@ pub struct Machine<'p> {
     pub(crate) cells: crate::machine::freeze::CapturedCells<'p>,
     /// The value in flight between a `throw` and its handler.
     thrown: Value<'p>,
+    /// The state that only standard programs use.
+    pub(crate) state: standard::State<'p>,
 }
 
 impl<'p> Machine<'p> {
@@ -110,7 +113,7 @@ impl<'p> Machine<'p> {
         semantics: u32,
     ) -> Machine<'p> {
         let mut buffers = memory.take_buffers();
-        let (heap, scratch, calls) = match &mut buffers {
+        let (mut heap, scratch, calls): (Heap<'p>, _, _) = match &mut buffers {
             Some(buffers) => (
                 std::mem::take(&mut buffers.heap),
                 std::mem::take(&mut buffers.scratch),
@@ -118,6 +121,9 @@ impl<'p> Machine<'p> {
             ),
             None => Default::default(),
         };
+        if let Some(base) = code.base() {
+            heap.nodes = crate::image::Nodes::of_base(base);
+        }
         Machine {
             natives,
             buffers,
@@ -141,6 +147,7 @@ impl<'p> Machine<'p> {
             scratch,
             cells: crate::machine::freeze::CapturedCells::default(),
             thrown: Value::Undefined,
+            state: standard::State::new(),
         }
     }
 
@@ -188,12 +195,18 @@ impl<'p> Machine<'p> {
 
     /// Allocates an array and charges for it.
     pub fn new_array(&mut self, items: Vec<Value<'p>>) -> Result<Value<'p>, Trap> {
+        if self.is_standard() {
+            return self.standard_array(items);
+        }
         self.charge(32 + items.len() * 16)?;
         Ok(Value::Array(self.heap.add_array(items)))
     }
 
     /// Allocates a plain object and charges for it.
     pub fn new_object(&mut self, properties: PropertyTable<Value<'p>>) -> Result<Value<'p>, Trap> {
+        if self.is_standard() {
+            return self.standard_object(&properties);
+        }
         self.charge(64 + properties.len() * 40)?;
         Ok(Value::Object(
             self.heap.add_object(HeapObject::plain(properties)),
@@ -233,7 +246,10 @@ impl<'p> Machine<'p> {
 
     /// Returns a trap that throws a value.
     pub fn throw(&mut self, value: Value<'p>) -> Trap {
-        self.thrown = value;
+        match self.adopt(value) {
+            Ok(value) => self.thrown = value,
+            Err(trap) => return trap,
+        }
         Trap::thrown()
     }
 }

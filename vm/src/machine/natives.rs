@@ -28,6 +28,34 @@ pub struct Native {
     pub takes_host: bool,
 }
 
+impl Native {
+    /// Returns the `name` property of the function: `get size` for `get Map.prototype.size`, `[Symbol.split]` for
+    /// `RegExp.prototype[@@split]`, and an empty string for an internal function.
+    pub fn function_name(&self) -> Text {
+        let (prefix, path) = match self.name.split_once(' ') {
+            Some((kind, path)) => (format!("{kind} "), path),
+            None => (String::new(), self.name),
+        };
+        Text::from(match path.split_once("[@@") {
+            _ if path.starts_with('#') => String::new(),
+            Some((_, symbol)) => format!("{prefix}[Symbol.{symbol}"),
+            None => prefix + path.rsplit('.').next().unwrap_or(path),
+        })
+    }
+}
+
+impl crate::image::NativeNames for Natives {
+    fn name(&self, index: u32) -> &str {
+        self.natives
+            .get(index as usize)
+            .map_or("", |native| native.name)
+    }
+
+    fn index(&self, name: &str) -> Option<u32> {
+        self.find(name).map(|index| index.0 as u32)
+    }
+}
+
 /// A constant of a namespace, for example `Math.PI`.
 #[derive(Debug)]
 pub struct Constant {
@@ -55,6 +83,8 @@ pub struct Natives {
     constants: Vec<&'static Constant>,
     /// For each method name, its implementation in each prototype.
     methods: BTreeMap<&'static str, Methods>,
+    /// For each built-in, the one that implements `new` for it.
+    constructors: Vec<Option<NativeIndex>>,
 }
 
 impl Natives {
@@ -65,12 +95,24 @@ impl Natives {
         let mut by_name: Vec<u16> = (0..natives.len() as u16).collect();
         by_name.sort_by_key(|at| natives[*at as usize].name);
         let constants = families.flat_map(|family| family.constants).collect();
-        Natives {
+        let mut table = Natives {
             methods: methods(&natives),
             natives,
             by_name,
             constants,
-        }
+            constructors: Vec::new(),
+        };
+        table.constructors = table
+            .natives
+            .iter()
+            .map(|native| table.find(&format!("new {}", native.name)))
+            .collect();
+        table
+    }
+
+    /// Returns the built-in that implements `new` for another, if that is a constructor.
+    pub fn constructor(&self, index: NativeIndex) -> Option<NativeIndex> {
+        *self.constructors.get(index.0 as usize)?
     }
 
     /// Finds a built-in by its stable name.

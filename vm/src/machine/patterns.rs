@@ -21,8 +21,13 @@ pub(super) type LastIndices<'p> = BTreeMap<(Text, Flags), Value<'p>>;
 const SEARCH_INSTRUCTIONS: u64 = 4;
 
 impl<'p> Machine<'p> {
-    /// Resets the `lastIndex` of all frozen regular expressions. Call this before a command calls a script function.
-    pub fn reset_last_indices(&mut self) {
+    /// Prepares a call from a command or an option, which must not see earlier calls: resets the `lastIndex` of frozen
+    /// regular expressions, and all changes to module state.
+    pub fn begin_isolated_call(&mut self) {
+        if self.is_standard() {
+            self.heap.nodes.discard_writes();
+            self.state.protects_modules = true;
+        }
         if !self.last_indices.is_empty() {
             self.last_indices.clear();
         }

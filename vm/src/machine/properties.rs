@@ -30,6 +30,7 @@ pub(super) fn own_property<'p>(
             code.property(object.properties(), key).map(Value::of)
         }
         Value::Object(id) => code.property(&heap.object(id).properties, key).copied(),
+        Value::Node(id) => heap.peek_property(id, code, key),
         value if code.links.length == Some(key) => length_of(value, heap),
         _ => None,
     }
@@ -149,6 +150,7 @@ pub(super) fn get_element<'p>(
     let found = match window[object] {
         Value::Array(id) => heap.array(id).get(at).copied(),
         Value::Frozen(Data::Array(array)) => array.items().get(at).map(Value::of),
+        Value::Node(id) => heap.peek_element(id, at),
         _ => None,
     };
     match found {
@@ -243,7 +245,7 @@ impl<'p> Machine<'p> {
             Value::Array(_) => Prototype::Array,
             Value::Closure(_) | Value::Native(_) => Prototype::Function,
             Value::Iterator(_) => Prototype::Iterator,
-            Value::Host(_) | Value::Cell(_) | Value::Uninitialised => return None,
+            _ => return None,
         })
     }
 
@@ -315,6 +317,9 @@ impl<'p> Machine<'p> {
         key: u32,
     ) -> Result<Value<'p>, Trap> {
         let code = self.code;
+        if let Some(key) = code.links.property_keys.get(key as usize) {
+            return self.read_member(object, key);
+        }
         let name = &code.keys[key as usize];
         match object {
             Value::Object(id) => {
@@ -493,6 +498,10 @@ impl<'p> Machine<'p> {
 
     /// Reads an element by a computed key.
     pub fn element(&mut self, object: &Value<'p>, key: &Value<'p>) -> Result<Value<'p>, Trap> {
+        if self.is_standard() {
+            let key = self.member_key(object, key)?;
+            return self.read_member(object, &key);
+        }
         if let Some(at) = key.as_index() {
             match object {
                 Value::Array(_) | Value::Frozen(Data::Array(_)) => {

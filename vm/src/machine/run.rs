@@ -58,6 +58,24 @@ impl<'p> Machine<'p> {
         result
     }
 
+    /// Runs the current frame, which `resume_frame` has restored, starting with an optional throw.
+    pub(super) fn run_current(
+        &mut self,
+        mut trap: Option<Trap>,
+        floor: usize,
+        handler_floor: usize,
+    ) -> Result<Value<'p>, Trap> {
+        loop {
+            if let Some(trap) = trap {
+                self.unwind(trap, floor, handler_floor)?;
+            }
+            match self.run_calls(&self.suspended(0), None, floor) {
+                Ok(result) => return Ok(result),
+                Err(next) => trap = Some(next),
+            }
+        }
+    }
+
     /// Runs from `call` until the number of frames is back at `floor`.
     ///
     /// This is a separate function so that its state stays in CPU registers. `self.frame` is updated only for the slow
@@ -171,6 +189,11 @@ impl<'p> Machine<'p> {
             return opened;
         }
         self.set_current(&call);
+        if let Value::Node(_) = function {
+            // A bound function may continue in a new frame.
+            self.start_call(at, arguments, Value::Undefined)?;
+            return Ok(self.suspended(0));
+        }
         self.call_non_script(function, (at, arguments), Value::Undefined)?;
         Ok(call)
     }

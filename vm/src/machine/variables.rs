@@ -10,9 +10,10 @@ use crate::bytecode::steps::Register;
 use crate::bytecode::{CaptureSource, Code};
 use crate::codes;
 use crate::data::value::Value;
-use crate::data::{Capture, Data, ErrorKind};
+use crate::data::{Capture, Data};
 use crate::error::Trap;
 use crate::heap::{Closure, Heap};
+use crate::image::{Class, Node, Slot};
 
 impl<'p> Captured<'p> {
     /// Reads a captured variable into a register. Returns false if it is uninitialised or contains symbolic addresses.
@@ -50,6 +51,9 @@ impl<'p> Captured<'p> {
                 };
                 !data.has_symbolic() && window.set(to, Value::of(data))
             }
+            Captured::Node(id) => heap
+                .peek_capture(id, at)
+                .is_some_and(|value| window.set(to, value)),
             Captured::Nothing => false,
         }
     }
@@ -65,6 +69,9 @@ pub(super) fn get_cell<'p>(
 ) -> bool {
     match window[slot] {
         Value::Cell(cell) => window.set_declared(to, *heap.cell(cell)),
+        Value::Variable(id) => heap
+            .peek_variable(id)
+            .is_some_and(|value| window.set(to, value)),
         value => window.set_declared(to, value),
     }
 }
@@ -103,58 +110,76 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
+    /// Returns the value of a shared variable, or `None` if `variable` is a plain value.
+    #[inline]
+    fn shared_value(&self, variable: Value<'p>) -> Option<Value<'p>> {
+        match variable {
+            Value::Cell(id) => Some(*self.heap.cell(id)),
+            Value::Variable(id) => Some(self.field(id, 0)),
+            _ => None,
+        }
+    }
+
+    /// Sets a shared variable. Returns false if `variable` is a plain value.
+    #[inline]
+    fn set_shared(&mut self, variable: Value<'p>, value: Value<'p>) -> bool {
+        match variable {
+            Value::Cell(id) => self.heap.set_cell(id, value),
+            Value::Variable(id) => self.set_field(id, 0, value),
+            _ => return false,
+        }
+        true
+    }
+
     pub(super) fn make_cell(&mut self, slot: u16, value: Value<'p>) -> Result<(), Trap> {
-        self.charge(16)?;
-        let cell = self.heap.add_cell(value);
-        self.set_slot(slot, Value::Cell(cell));
+        let cell = if self.is_standard() {
+            Value::Variable(self.allocate(Node::internal(Class::Variable, [value.into()]))?)
+        } else {
+            self.charge(16)?;
+            Value::Cell(self.heap.add_cell(value))
+        };
+        self.set_slot(slot, cell);
         Ok(())
     }
 
     pub(super) fn renew_cell(&mut self, slot: u16) -> Result<(), Trap> {
-        let value = match self.slot(slot) {
-            Value::Cell(id) => *self.heap.cell(id),
-            value => value,
-        };
-        self.make_cell(slot, value)
+        let variable = self.slot(slot);
+        self.make_cell(slot, self.shared_value(variable).unwrap_or(variable))
     }
 
     /// Reads a slot, which holds a cell or a value, into stack position `to`.
     #[inline]
     pub(super) fn get_cell(&mut self, to: usize, slot: u16, name: u32) -> Result<(), Trap> {
-        let value = match self.slot(slot) {
-            Value::Cell(id) => *self.heap.cell(id),
-            _ => return self.get_slot_checked(to, slot, name),
-        };
-        if matches!(value, Value::Uninitialised) {
-            return Err(self.not_initialised(name));
+        match self.shared_value(self.slot(slot)) {
+            None => return self.get_slot_checked(to, slot, name),
+            Some(Value::Uninitialised) => return Err(self.not_initialised(name)),
+            Some(value) => self.stack[to] = value,
         }
-        self.stack[to] = value;
         Ok(())
     }
 
     pub(super) fn set_cell(&mut self, slot: u16, name: u32, value: Value<'p>) -> Result<(), Trap> {
-        let Value::Cell(id) = self.slot(slot) else {
-            return self.set_slot_checked(slot, name, value);
+        let variable = self.slot(slot);
+        match self.shared_value(variable) {
+            None => return self.set_slot_checked(slot, name, value),
+            Some(Value::Uninitialised) => return Err(self.not_initialised(name)),
+            Some(_) => self.set_shared(variable, value),
         };
-        if matches!(self.heap.cell(id), Value::Uninitialised) {
-            return Err(self.not_initialised(name));
-        }
-        self.heap.set_cell(id, value);
         Ok(())
     }
 
     pub(super) fn init_cell(&mut self, slot: u16, value: Value<'p>) -> Result<(), Trap> {
-        match self.slot(slot) {
-            Value::Cell(id) => self.heap.set_cell(id, value),
-            _ => self.make_cell(slot, value)?,
+        match self.set_shared(self.slot(slot), value) {
+            true => Ok(()),
+            false => self.make_cell(slot, value),
         }
-        Ok(())
     }
 
     /// Slow path for reading a captured variable.
     pub(super) fn get_capture(&mut self, to: usize, capture: u16, name: u32) -> Result<(), Trap> {
         let value = match self.raw_capture(usize::from(capture)) {
             Value::Cell(cell) => *self.heap.cell(cell),
+            Value::Variable(id) => self.field(id, 0),
             Value::Uninitialised => return Err(self.not_initialised(name)),
             Value::Frozen(data) => self.resolved(data)?,
             value => value,
@@ -185,25 +210,18 @@ impl<'p> Machine<'p> {
         name: u32,
         value: Value<'p>,
     ) -> Result<(), Trap> {
-        let at = usize::from(capture);
-        let cell = match self.frame.captured {
-            Captured::Closure(id) => match self.heap.closure(id).captures.get(at) {
-                Some(Value::Cell(cell)) => Some(*cell),
-                _ => None,
-            },
-            _ => None,
-        };
-        let Some(cell) = cell else {
+        let variable = self.raw_capture(usize::from(capture));
+        let Some(old) = self.shared_value(variable) else {
             let name = &self.code.keys[name as usize];
             let message = format!(
                 "`{name}` was captured from the build stage and cannot be assigned; keep it in state"
             );
             return Err(Trap::fatal(codes::CAPTURE_ASSIGNED, message));
         };
-        if matches!(self.heap.cell(cell), Value::Uninitialised) {
+        if matches!(old, Value::Uninitialised) {
             return Err(self.not_initialised(name));
         }
-        self.heap.set_cell(cell, value);
+        self.set_shared(variable, value);
         Ok(())
     }
 
@@ -215,6 +233,10 @@ impl<'p> Machine<'p> {
             CaptureSource::Slot(slot) => self.slot(*slot),
             CaptureSource::Capture(capture) => self.raw_capture(usize::from(*capture)),
         });
+        if self.is_standard() {
+            let captures = captures.map(Slot::from).collect();
+            return self.new_closure(index, captures);
+        }
         let captures = captures.collect();
         Ok(Value::Closure(self.heap.add_closure(Closure {
             steps: &code.links.steps[index as usize],
@@ -240,16 +262,14 @@ impl<'p> Machine<'p> {
                 }
                 None => Value::Undefined,
             },
+            Captured::Node(id) => self.field(id, at),
             Captured::Nothing => Value::Undefined,
         }
     }
 
     #[cold]
     fn not_initialised(&mut self, name: u32) -> Trap {
-        let name = self.code.keys[name as usize].clone();
-        self.error(
-            ErrorKind::ReferenceError,
-            format!("cannot access '{name}' before initialization"),
-        )
+        let code = self.code;
+        self.uninitialised(&code.keys[name as usize])
     }
 }

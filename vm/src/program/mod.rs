@@ -5,6 +5,7 @@
 pub(crate) mod disassemble;
 
 use crate::bytecode::Code;
+use crate::bytecode::standard::Standard;
 use crate::bytecode::verify::VerifyError;
 use crate::commands::code::{ControlCode, Layout};
 use crate::commands::instruction::{BlockIndex, Handle, Instruction, Operand, WorkerIndex};
@@ -18,6 +19,9 @@ use serde::{Deserialize, Serialize};
 
 /// The format version, which is the first byte of an encoded program.
 pub const PROGRAM_VERSION: u8 = 3;
+
+/// The version of a program that uses standard JavaScript. Its [`Standard`] tables follow the content.
+pub const STANDARD_PROGRAM_VERSION: u8 = 4;
 
 /// The identity of a program: the BLAKE3 hash of its encoding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -89,7 +93,9 @@ pub enum ProgramError {
     #[error("the program is too large: {0}")]
     TooLarge(String),
     /// The program has an unsupported format version.
-    #[error("unsupported program format {found}; this version reads format {PROGRAM_VERSION}")]
+    #[error(
+        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} and {STANDARD_PROGRAM_VERSION}"
+    )]
     Version {
         /// The version found.
         found: u8,
@@ -164,6 +170,19 @@ impl Program {
         }
         crate::bytecode::verify::verify(&mut content.code)?;
         content.code.link().map_err(ProgramError::UnknownBuiltIn)?;
+        if content
+            .code
+            .standard
+            .as_ref()
+            .is_some_and(|standard| standard.base.is_empty())
+        {
+            return Err(ProgramError::Malformed("it has no base".to_owned()));
+        }
+        content.code.link_base().map_err(|error| {
+            ProgramError::Malformed(format!(
+                "its base is invalid or uses a built-in that this version does not have: {error}"
+            ))
+        })?;
         for constant in content.workers.iter().flat_map(constants) {
             crate::bytecode::verify::verify_data(&content.code, constant)?;
         }
@@ -172,6 +191,11 @@ impl Program {
             hash: ProgramHash(*blake3::hash(bytes).as_bytes()),
             pool: MemoryPool::default(),
         })
+    }
+
+    /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
+    pub fn is_standard(&self) -> bool {
+        self.content.code.standard.is_some()
     }
 
     /// Returns the program's hash.
@@ -192,12 +216,17 @@ impl Program {
         let Some((version, content)) = bytes.split_first() else {
             return Err(ProgramError::Malformed("the input is empty".to_owned()));
         };
-        if *version != PROGRAM_VERSION {
+        if !matches!(*version, PROGRAM_VERSION | STANDARD_PROGRAM_VERSION) {
             return Err(ProgramError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Content>(content);
-        let (content, rest) =
-            decoded.map_err(|error| ProgramError::Malformed(error.to_string()))?;
+        let malformed = |error: postcard::Error| ProgramError::Malformed(error.to_string());
+        let (mut content, mut rest) = decoded.map_err(malformed)?;
+        if *version == STANDARD_PROGRAM_VERSION {
+            let standard: Standard;
+            (standard, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            content.code.standard = Some(Box::new(standard));
+        }
         if !rest.is_empty() {
             return Err(ProgramError::Malformed(
                 "unexpected trailing bytes".to_owned(),
@@ -306,8 +335,11 @@ impl Program {
 }
 
 fn encode(content: &Content) -> Result<Vec<u8>, ProgramError> {
-    postcard::to_extend(content, vec![PROGRAM_VERSION])
-        .map_err(|error| ProgramError::Malformed(error.to_string()))
+    let encoded = match &content.code.standard {
+        Some(standard) => postcard::to_extend(&(content, standard), vec![STANDARD_PROGRAM_VERSION]),
+        None => postcard::to_extend(content, vec![PROGRAM_VERSION]),
+    };
+    encoded.map_err(|error| ProgramError::Malformed(error.to_string()))
 }
 
 /// Iterates over the constants and functions in a worker's control code and options.

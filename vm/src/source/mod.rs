@@ -4,6 +4,7 @@
 //! also identifies its file.
 
 pub mod diagnostic;
+pub(crate) mod lines;
 
 use serde::{Deserialize, Serialize};
 

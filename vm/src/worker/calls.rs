@@ -21,6 +21,12 @@ impl CallId {
         number: 0,
     };
 
+    /// Like [`CallId::CLIENT`], for a client that waits for the reply.
+    pub const WAITING_CLIENT: CallId = CallId {
+        run: [0; 16],
+        number: 1,
+    };
+
     /// Set if the request may be resent after a timeout.
     const RETRIED: u64 = 1 << 62;
     /// Set if the script handles a missing reply.

@@ -21,6 +21,29 @@ pub(crate) struct Graph {
     pub(crate) imports: Vec<BTreeMap<String, usize>>,
     /// The evaluation order. The entry file is last.
     pub(crate) order: Vec<usize>,
+    /// The kind of each file.
+    pub(crate) kinds: Vec<FileKind>,
+    /// Whether the program needs standard JavaScript because it has packages, JSON files or an import cycle.
+    pub(crate) needs_standard: bool,
+}
+
+/// The format and the source of a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct FileKind {
+    pub(crate) format: FileFormat,
+    pub(crate) origin: vm::bytecode::standard::FileOrigin,
+}
+
+/// The module system of a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum FileFormat {
+    /// An ES module.
+    #[default]
+    Module,
+    /// A CommonJS or UMD module. It runs when it is first imported or required.
+    CommonJs,
+    /// A JSON file, whose value is its default export.
+    Json,
 }
 
 /// A file whose imports are being followed.
@@ -90,6 +113,7 @@ impl Loader<'_> {
         let file = self.graph.imports.len();
         let base = self.graph.sources.add(source);
         self.graph.imports.push(BTreeMap::new());
+        self.graph.kinds.push(FileKind::default());
         self.numbers.insert(path, file);
         let requests: Vec<ModuleRequest> = requests
             .into_iter()

@@ -15,7 +15,7 @@ use vm::limits::BuildLimits;
 use vm::source::Sources;
 use vm::source::diagnostic::Diagnostic;
 
-pub(crate) use graph::{Graph, with_relative_names};
+pub(crate) use graph::{FileFormat, FileKind, Graph, with_relative_names};
 pub use path::normalize;
 
 /// The error message for a program that never calls `act`.

@@ -33,6 +33,24 @@ pub(crate) struct Steps {
     /// The key chains of `GetPath` steps.
     pub(crate) paths: Vec<Box<[u32]>>,
     pub(crate) index: FunctionIndex,
+    /// Whether the function starts by taking `this` and `new.target`.
+    pub(crate) takes_receiver: bool,
+    /// The points at which a saved frame resumes.
+    pub(crate) resumptions: Vec<Resumption>,
+}
+
+/// The layout of a frame that a `Suspend` instruction has saved.
+#[derive(Clone, Debug)]
+pub(crate) struct Resumption {
+    /// The `Suspend` instruction.
+    pub(crate) instruction: u32,
+    /// The step at which the frame continues.
+    pub(crate) step: u32,
+    pub(crate) live_slots: u16,
+    /// The number of pending operands.
+    pub(crate) operands: u16,
+    /// The register and the step of each open `try` block, outermost first.
+    pub(crate) handlers: Vec<(Register, u32)>,
 }
 
 /// The range of instructions that a step covers.
@@ -350,6 +368,8 @@ impl Steps {
         has_rest: false,
         paths: Vec::new(),
         index: FunctionIndex(u32::MAX),
+        takes_receiver: false,
+        resumptions: Vec::new(),
     };
 }
 

@@ -4,13 +4,13 @@
 //! `Step::Stack`.
 
 use super::builder::{Builder, Symbol};
-use super::{Comparison, Operator, Origin, Step, Steps, Target};
-use crate::bytecode::verify;
+use super::{Comparison, Operator, Origin, Resumption, Step, Steps, Target};
+use crate::bytecode::verify::{self, Heights};
 use crate::bytecode::{Code, Function, Instruction};
 use crate::data::{Data, FunctionIndex};
 
 /// Translates a function, given the stack height before each instruction (`None` if it is unreachable).
-pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32>]) -> Steps {
+pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<Heights>]) -> Steps {
     let function = code.function(index);
     let instructions = &function.instructions;
     let mut builder = Builder::new(function.slots);
@@ -32,7 +32,7 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32
         }
         builder.at = at as u32;
         if is_target[at] || !flows {
-            builder.mark_target(height as usize);
+            builder.mark_target(height.operands as usize);
         }
         step_of[at] = builder.steps.len() as u32;
         match instruction {
@@ -62,7 +62,45 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32
         has_rest: function.has_rest,
         paths: builder.paths,
         index,
+        takes_receiver: instructions.first() == Some(&Instruction::Receiver),
+        resumptions: resumptions(function, heights, &step_of),
     }
+}
+
+fn resumptions(
+    function: &Function,
+    heights: &[Option<Heights>],
+    step_of: &[u32],
+) -> Vec<Resumption> {
+    let handler = |at: u32| {
+        let register = function.slots + heights[at as usize]?.operands as u16;
+        Some((
+            register,
+            step_of[function.instructions[at as usize].target()? as usize],
+        ))
+    };
+    let resumption = |(at, instruction): (usize, &Instruction)| {
+        let (Instruction::Suspend { slots, target }, Some(height)) = (*instruction, heights[at])
+        else {
+            return None;
+        };
+        let open = std::iter::successors(height.handler, |at| heights[*at as usize]?.handler);
+        let mut handlers: Vec<_> = open.filter_map(handler).collect();
+        handlers.reverse();
+        Some(Resumption {
+            instruction: at as u32,
+            step: step_of[target as usize],
+            live_slots: slots,
+            operands: height.operands as u16 - 2,
+            handlers,
+        })
+    };
+    function
+        .instructions
+        .iter()
+        .enumerate()
+        .filter_map(resumption)
+        .collect()
 }
 
 fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {

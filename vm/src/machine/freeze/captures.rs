@@ -98,7 +98,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the span at which a function, or one nested in it, first reads a captured variable.
-    fn first_read(&self, function: FunctionIndex, capture: u16) -> Option<Span> {
+    pub fn first_read(&self, function: FunctionIndex, capture: u16) -> Option<Span> {
         let mut open = vec![(function, capture)];
         while let Some((index, capture)) = open.pop() {
             let function = self.code.function(index);
@@ -145,7 +145,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Rejects a function that will run in turns if it, or a function nested in it, assigns to a variable it captured.
-    fn check_assignments(&mut self, function: FunctionIndex) -> Result<(), Trap> {
+    pub fn check_assignments(&mut self, function: FunctionIndex) -> Result<(), Trap> {
         if !self.cells.table().checked.insert(function) {
             return Ok(());
         }

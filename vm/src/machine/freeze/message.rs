@@ -11,7 +11,7 @@ use crate::text::Text;
 
 impl Machine<'_> {
     /// Returns the normalised form of a value. Parts that are already normalised are shared.
-    pub(super) fn normalise(&mut self, data: &Data) -> Result<Data, Trap> {
+    pub(in crate::machine) fn normalise(&mut self, data: &Data) -> Result<Data, Trap> {
         if !data.shape().needs_normalising {
             return Ok(data.clone());
         }
@@ -61,7 +61,7 @@ impl Machine<'_> {
         }
     }
 
-    pub(super) fn no_map_in_message(&mut self) -> Trap {
+    pub(in crate::machine) fn no_map_in_message(&mut self) -> Trap {
         self.cannot_freeze("a Map or Set cannot be sent: send an array, `[...values]`, or an object, `Object.fromEntries(map)`")
     }
 

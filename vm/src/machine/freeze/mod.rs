@@ -31,11 +31,18 @@ pub enum Purpose {
     Capture,
 }
 
-struct Freezing {
-    purpose: Purpose,
+pub(super) struct Freezing {
+    pub(super) purpose: Purpose,
     /// The kinds and indices of the enclosing arrays and objects, for cycle detection.
     path: SmallVec<[(u8, u64); 8]>,
     bytes: u64,
+}
+
+impl Freezing {
+    /// Ends the array or object that `enter_compound` began.
+    pub(super) fn leave_compound(&mut self) {
+        self.path.pop();
+    }
 }
 
 /// Fast path for scalars that are valid for every purpose.
@@ -86,7 +93,11 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    fn freeze_part(&mut self, value: &Value<'p>, freezing: &mut Freezing) -> Result<Data, Trap> {
+    pub(super) fn freeze_part(
+        &mut self,
+        value: &Value<'p>,
+        freezing: &mut Freezing,
+    ) -> Result<Data, Trap> {
         match value {
             Value::Number(number) if freezing.purpose == Purpose::Message => {
                 self.normalise(&Data::Number(number.get()))
@@ -130,7 +141,15 @@ impl<'p> Machine<'p> {
                 Some(data) => Ok(data),
                 None => Err(self.host.misuse(self, *host, Misuse::Kept)),
             },
-            Value::Iterator(_) | Value::Cell(_) | Value::Uninitialised => {
+            Value::Node(id) => self.freeze_node(*id, freezing),
+            Value::Symbol(_) | Value::BigInt(_) => {
+                let message = format!(
+                    "{} cannot be sent, or stored in a command tree; convert it with `String(…)`",
+                    self.describe(value)
+                );
+                Err(self.cannot_freeze(&message))
+            }
+            Value::Iterator(_) | Value::Cell(_) | Value::Variable(_) | Value::Uninitialised => {
                 let message = revised!(
                     self.semantics,
                     freeze_iterator(),
@@ -324,7 +343,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Charges for an array or object, and checks for cycles and the size and depth limits.
-    fn enter_compound(
+    pub(super) fn enter_compound(
         &mut self,
         identity: (u8, u64),
         count: usize,
@@ -351,11 +370,11 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    fn too_deep(&self) -> Trap {
+    pub(super) fn too_deep(&self) -> Trap {
         self.limit_exceeded(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth)
     }
 
-    fn no_function(&mut self) -> Trap {
+    pub(super) fn no_function(&mut self) -> Trap {
         let message = revised!(
             self.semantics,
             freeze_function(),
@@ -364,9 +383,7 @@ impl<'p> Machine<'p> {
         self.cannot_freeze(&message)
     }
 
-    fn cannot_freeze(&mut self, message: &str) -> Trap {
-        let mut trap = self.type_error(message);
-        trap.0.code = Some(codes::NOT_A_MESSAGE);
-        trap
+    pub(super) fn cannot_freeze(&mut self, message: &str) -> Trap {
+        self.coded_error(codes::NOT_A_MESSAGE, message)
     }
 }

@@ -37,7 +37,7 @@ impl RunHost<'_> {
         machine.spend(SOURCE_INSTRUCTIONS)?;
         let value = arguments.first().cloned().unwrap_or(Value::Undefined);
         let source = match &value {
-            Value::Object(_) | Value::Frozen(Data::Object(_)) => {
+            Value::Object(_) | Value::Node(_) | Value::Frozen(Data::Object(_)) => {
                 machine.freeze(&value, Purpose::Message)?
             }
             value => value.as_data().unwrap_or_default(),

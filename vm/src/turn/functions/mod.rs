@@ -9,7 +9,6 @@ mod labels;
 mod options;
 mod reading;
 
-use crate::builtins::NATIVES;
 use crate::commands::instruction::{Operand, OperandIndex};
 use crate::data::value::Value;
 use crate::data::{Data, PropertyTable};
@@ -44,7 +43,14 @@ impl<'a> Functions<'a> {
     ) -> Functions<'a> {
         let (limits, semantics) = (context.limits, context.semantics);
         Functions {
-            machine: Machine::with(&NATIVES, program.code(), host, limits, memory, semantics),
+            machine: Machine::with(
+                program.code().built_ins(),
+                program.code(),
+                host,
+                limits,
+                memory,
+                semantics,
+            ),
             host,
         }
     }
@@ -69,9 +75,7 @@ impl<'a> Functions<'a> {
         function: &Value<'a>,
         arguments: &[Value<'a>],
     ) -> Result<Value<'a>, ScriptError> {
-        self.machine.reset_last_indices();
-        self.machine
-            .call(function, arguments)
+        call_isolated(&mut self.machine, function, arguments)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
@@ -131,6 +135,17 @@ impl<'a> Functions<'a> {
     }
 }
 
+#[inline]
+fn call_isolated<'p>(
+    machine: &mut Machine<'p>,
+    function: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Result<Value<'p>, crate::error::Trap> {
+    machine.begin_isolated_call();
+    let result = machine.call(function, arguments);
+    machine.check_modules_unchanged().and(result)
+}
+
 /// Calls a script function outside a turn, without time or randomness.
 pub(crate) fn compute(
     program: &Program,
@@ -143,10 +158,16 @@ pub(crate) fn compute(
     let memory = program.pool.take();
     let value = {
         let host = PureHost(semantics);
-        let mut machine =
-            Machine::with(&NATIVES, program.code(), &host, limits, &memory, semantics);
+        let mut machine = Machine::with(
+            program.code().built_ins(),
+            program.code(),
+            &host,
+            limits,
+            &memory,
+            semantics,
+        );
         let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
-        let called = machine.call(&Value::of(function), &arguments);
+        let called = call_isolated(&mut machine, &Value::of(function), &arguments);
         let value = called.and_then(|value| machine.freeze(&value, purpose));
         value.map_err(|trap| machine.script_error(trap))
     };

@@ -1,0 +1,289 @@
+//! A vector whose copies share their unchanged chunks, so that a turn pays only for the part that it modifies.
+//!
+//! A list is flat while it is small or new, and is split into chunks when it is stored. Scripts cannot observe which.
+
+use std::sync::Arc;
+
+/// An item of a [`List`].
+pub trait Item: Clone {
+    /// The number of items per chunk.
+    const CHUNK: usize;
+
+    /// Returns the size that counts towards the state size limit.
+    fn stored_bytes(&self) -> u64;
+}
+
+/// A vector with structural sharing.
+#[derive(Clone, Debug)]
+pub struct List<T>(Storage<T>);
+
+#[derive(Clone, Debug)]
+enum Storage<T> {
+    Flat(Vec<T>),
+    /// No chunk is empty, and all but the last are full.
+    Chunked(Box<[Arc<Chunk<T>>]>),
+}
+
+#[derive(Clone, Debug)]
+struct Chunk<T> {
+    items: Vec<T>,
+    /// The size of the items, or `None` if the chunk has changed since the list was sealed.
+    bytes: Option<u64>,
+}
+
+impl<T: Item> Chunk<T> {
+    fn changed(items: Vec<T>) -> Arc<Chunk<T>> {
+        Arc::new(Chunk { items, bytes: None })
+    }
+
+    fn items_mut(chunk: &mut Arc<Chunk<T>>) -> &mut Vec<T> {
+        let chunk = Arc::make_mut(chunk);
+        chunk.bytes = None;
+        &mut chunk.items
+    }
+}
+
+impl<T> List<T> {
+    /// Creates an empty list.
+    pub const fn new() -> List<T> {
+        List(Storage::Flat(Vec::new()))
+    }
+}
+
+impl<T: Item> List<T> {
+    /// Returns the number of items.
+    #[inline]
+    pub fn len(&self) -> usize {
+        match &self.0 {
+            Storage::Flat(items) => items.len(),
+            Storage::Chunked(chunks) => chunks
+                .last()
+                .map_or(0, |last| (chunks.len() - 1) * T::CHUNK + last.items.len()),
+        }
+    }
+
+    /// Returns whether there are no items.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Returns an item.
+    #[inline]
+    pub fn get(&self, at: usize) -> Option<&T> {
+        match &self.0 {
+            Storage::Flat(items) => items.get(at),
+            Storage::Chunked(chunks) => chunks.get(at / T::CHUNK)?.items.get(at % T::CHUNK),
+        }
+    }
+
+    /// Returns an item for modification.
+    #[inline]
+    pub fn get_mut(&mut self, at: usize) -> Option<&mut T> {
+        match &mut self.0 {
+            Storage::Flat(items) => items.get_mut(at),
+            Storage::Chunked(chunks) => {
+                Chunk::items_mut(chunks.get_mut(at / T::CHUNK)?).get_mut(at % T::CHUNK)
+            }
+        }
+    }
+
+    /// Appends an item.
+    pub fn push(&mut self, item: T) {
+        match &mut self.0 {
+            Storage::Flat(items) => items.push(item),
+            Storage::Chunked(chunks) => match chunks.last_mut() {
+                Some(last) if last.items.len() < T::CHUNK => Chunk::items_mut(last).push(item),
+                _ => {
+                    let mut more = std::mem::take(chunks).into_vec();
+                    more.push(Chunk::changed(vec![item]));
+                    *chunks = more.into_boxed_slice();
+                }
+            },
+        }
+    }
+
+    /// Removes the items from position `length` on.
+    pub fn truncate(&mut self, length: usize) {
+        if length >= self.len() {
+            return;
+        }
+        match &mut self.0 {
+            Storage::Flat(items) => items.truncate(length),
+            Storage::Chunked(chunks) => {
+                let mut fewer = std::mem::take(chunks).into_vec();
+                fewer.truncate(length.div_ceil(T::CHUNK));
+                if let (Some(last), rest @ 1..) = (fewer.last_mut(), length % T::CHUNK) {
+                    Chunk::items_mut(last).truncate(rest);
+                }
+                *chunks = fewer.into_boxed_slice();
+            }
+        }
+    }
+
+    /// Returns the items as a vector. This copies a chunked list, so the caller must charge for its whole length.
+    pub fn flat_mut(&mut self) -> &mut Vec<T> {
+        if let Storage::Chunked(_) = self.0 {
+            self.0 = Storage::Flat(self.iter().cloned().collect());
+        }
+        match &mut self.0 {
+            Storage::Flat(items) => items,
+            Storage::Chunked(_) => unreachable!("the list was just flattened"),
+        }
+    }
+
+    fn parts(&self) -> (&[T], &[Arc<Chunk<T>>]) {
+        match &self.0 {
+            Storage::Flat(items) => (items, &[]),
+            Storage::Chunked(chunks) => (&[], chunks),
+        }
+    }
+
+    /// Returns the items as a slice if the list is flat, which a list of up to one chunk is.
+    #[inline]
+    pub(super) fn as_flat(&self) -> Option<&[T]> {
+        match &self.0 {
+            Storage::Flat(items) => Some(items),
+            Storage::Chunked(_) => None,
+        }
+    }
+
+    /// Iterates over the items.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &T> + Clone {
+        let (flat, chunks) = self.parts();
+        flat.iter()
+            .chain(chunks.iter().flat_map(|chunk| &chunk.items))
+    }
+
+    /// Visits the items. Unless `all` is set, skips the chunks that are unchanged since the list was sealed.
+    pub(super) fn visit(&self, all: bool, mut visit: impl FnMut(&T)) {
+        let (flat, chunks) = self.parts();
+        flat.iter().for_each(&mut visit);
+        for chunk in chunks.iter().filter(|chunk| all || chunk.bytes.is_none()) {
+            chunk.items.iter().for_each(&mut visit);
+        }
+    }
+
+    /// Like `visit`, for modification.
+    pub(super) fn visit_mut(&mut self, all: bool, mut visit: impl FnMut(&mut T)) {
+        match &mut self.0 {
+            Storage::Flat(items) => items.iter_mut().for_each(visit),
+            Storage::Chunked(chunks) => {
+                for chunk in chunks
+                    .iter_mut()
+                    .filter(|chunk| all || chunk.bytes.is_none())
+                {
+                    Chunk::items_mut(chunk).iter_mut().for_each(&mut visit);
+                }
+            }
+        }
+    }
+
+    /// Prepares the list for storage: splits a long one into chunks, and records the sizes of changed chunks.
+    pub(super) fn seal(&mut self) {
+        if let Storage::Flat(items) = &mut self.0 {
+            if items.len() <= T::CHUNK {
+                return items.shrink_to_fit();
+            }
+            let count = items.len().div_ceil(T::CHUNK);
+            let mut items = std::mem::take(items).into_iter();
+            let chunks =
+                (0..count).map(|_| Chunk::changed(items.by_ref().take(T::CHUNK).collect()));
+            self.0 = Storage::Chunked(chunks.collect());
+        }
+        if let Storage::Chunked(chunks) = &mut self.0 {
+            for chunk in chunks.iter_mut().filter(|chunk| chunk.bytes.is_none()) {
+                let chunk = Arc::make_mut(chunk);
+                chunk.bytes = Some(bytes_of(&chunk.items));
+            }
+        }
+    }
+
+    /// Returns the total size of the items.
+    pub(super) fn stored_bytes(&self) -> u64 {
+        let (flat, chunks) = self.parts();
+        let size = |chunk: &Arc<Chunk<T>>| chunk.bytes.unwrap_or_else(|| bytes_of(&chunk.items));
+        bytes_of(flat) + chunks.iter().map(size).sum::<u64>()
+    }
+}
+
+fn bytes_of<T: Item>(items: &[T]) -> u64 {
+    items.iter().map(T::stored_bytes).sum()
+}
+
+impl<T> Default for List<T> {
+    fn default() -> List<T> {
+        List::new()
+    }
+}
+
+impl<T> From<Vec<T>> for List<T> {
+    fn from(items: Vec<T>) -> List<T> {
+        List(Storage::Flat(items))
+    }
+}
+
+impl<T> FromIterator<T> for List<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> List<T> {
+        List(Storage::Flat(items.into_iter().collect()))
+    }
+}
+
+impl<T: Item + PartialEq> PartialEq for List<T> {
+    fn eq(&self, other: &List<T>) -> bool {
+        self.len() == other.len() && self.iter().eq(other.iter())
+    }
+}
+
+impl Item for u8 {
+    const CHUNK: usize = 4096;
+
+    fn stored_bytes(&self) -> u64 {
+        1
+    }
+}
+
+/// Buckets of a hash index, which is rebuilt instead of stored.
+impl Item for u32 {
+    const CHUNK: usize = 1024;
+
+    fn stored_bytes(&self) -> u64 {
+        0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sealed_list_behaves_like_a_vector_and_leaves_its_copies_unchanged() {
+        let mut model: Vec<u32> = (0..3000).collect();
+        let mut list = List::from(model.clone());
+        list.seal();
+        let copy = list.clone();
+        for length in [2500, 2048, 1, 0] {
+            list.truncate(length);
+            model.truncate(length);
+            for item in 0..1100 {
+                list.push(item);
+                model.push(item);
+            }
+            *list.get_mut(length).unwrap() = 7;
+            model[length] = 7;
+            assert_eq!(list.len(), model.len());
+            assert!(list.iter().eq(&model));
+            assert_eq!(list.get(model.len()), None);
+        }
+        assert!(copy.iter().copied().eq(0..3000));
+    }
+
+    #[test]
+    fn only_modified_chunks_are_visited_as_changed() {
+        let mut list: List<u32> = (0..5000).collect();
+        list.seal();
+        *list.get_mut(2000).unwrap() = 1;
+        let mut count = 0;
+        list.visit(false, |_| count += 1);
+        assert_eq!(count, u32::CHUNK);
+    }
+}

@@ -1,0 +1,219 @@
+//! The heap of standard JavaScript, which outlives turns.
+//!
+//! A program's [`Base`] holds the built-ins and everything that its modules created at deployment. All instances share
+//! it. An instance's [`Image`] holds its own nodes, and an *overlay* with its copies of the base nodes that it has
+//! modified. Both are immutable; a turn works on [`Nodes`] and commits a new image.
+//!
+//! Sizes and collections depend only on stored values, so replicas have equal bytes even if one of them has decoded its
+//! image in between.
+
+mod changes;
+mod codec;
+mod collector;
+mod intrinsics;
+pub mod layout;
+mod list;
+mod node;
+mod slot;
+mod table;
+mod typed;
+mod view;
+
+use std::sync::Arc;
+
+use crate::data::value::NodeId;
+
+pub use changes::Nodes;
+pub use codec::{Context, NativeNames};
+pub use intrinsics::{INTRINSICS_MAX, Intrinsic, IntrinsicKind};
+pub use list::{Item, List};
+pub use node::{Class, Flags, Node, Payload};
+pub use slot::{Key, Slot};
+pub use table::{Attributes, Entries, Entry, Table};
+pub use typed::{Bounds, Element};
+pub use view::{data_property, view};
+
+/// The number of nodes up to which an image is collected after every turn that adds one.
+const SMALL_NODES_MAX: usize = 64;
+/// The number of bytes of collection work that each turn pays for, so that an image that stops growing still shrinks.
+const BYTES_PER_TURN: u64 = 256;
+/// The minimum number of turns between two such collections.
+const AGE_MIN: u32 = 16;
+
+/// The nodes that all instances of a program share.
+#[derive(Clone, Debug, Default)]
+pub struct Base {
+    /// The nodes, starting with the intrinsics.
+    pub nodes: Vec<Node>,
+    /// The functions and classes that worker definitions refer to.
+    pub roots: Vec<Slot>,
+    /// The node of each module variable, or [`Slot::Empty`] if no worker uses it.
+    pub variables: Vec<Slot>,
+    /// The origin of each node.
+    pub origins: Vec<Origin>,
+}
+
+/// Identifies a base node across programs by the code that created it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Origin {
+    /// One more than the index of the top-level statement, or 0 for built-ins and module variables.
+    pub statement: u32,
+    /// The number of nodes that the statement had created before this one.
+    pub ordinal: u32,
+}
+
+impl Base {
+    const fn new() -> Base {
+        Base {
+            nodes: Vec::new(),
+            roots: Vec::new(),
+            variables: Vec::new(),
+            origins: Vec::new(),
+        }
+    }
+
+    /// Creates the base on which modules are evaluated: the built-ins and uninitialised module variables.
+    pub(crate) fn initial(built_ins: &[Node], variables: usize) -> Base {
+        let mut nodes = built_ins.to_vec();
+        let ids =
+            (nodes.len()..nodes.len() + variables).map(|index| NodeId::new(index as u32, false));
+        let variables: Vec<Slot> = ids.map(Slot::Variable).collect();
+        nodes.extend(
+            variables
+                .iter()
+                .map(|_| Node::internal(Class::Variable, [Slot::Empty])),
+        );
+        Base {
+            nodes,
+            variables,
+            ..Base::new()
+        }
+    }
+}
+
+/// The modified copies of base nodes, sorted by index.
+pub type Overlay = Vec<(u32, Arc<Node>)>;
+
+/// The stored heap of one instance. Cloning it shares all nodes.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Image {
+    /// The instance's own nodes, numbered from the end of the base.
+    nodes: List<Arc<Node>>,
+    overlay: Option<Arc<Overlay>>,
+    bytes: u64,
+    /// The value of `bytes` after the last collection.
+    collected_bytes: u64,
+    /// The number of turns since the last collection.
+    age: u32,
+}
+
+impl Image {
+    /// Creates an empty image.
+    pub const fn new() -> Image {
+        Image {
+            nodes: List::new(),
+            overlay: None,
+            bytes: 0,
+            collected_bytes: 0,
+            age: 0,
+        }
+    }
+
+    /// Creates an image from its own nodes and its copies of base nodes, which must be sorted by index.
+    pub fn from_nodes(nodes: Vec<Node>, overlay: Vec<(u32, Node)>) -> Image {
+        let sealed = |mut node: Node| {
+            node.seal();
+            Arc::new(node)
+        };
+        let overlay = overlay
+            .into_iter()
+            .map(|(index, node)| (index, sealed(node)));
+        Image::of(nodes.into_iter().map(sealed).collect(), overlay.collect())
+    }
+
+    fn of(mut nodes: List<Arc<Node>>, overlay: Overlay) -> Image {
+        nodes.seal();
+        let all = nodes.iter().chain(overlay.iter().map(|(_, node)| node));
+        let bytes = all.map(|node| Node::stored_bytes(node)).sum();
+        let overlay = (!overlay.is_empty()).then(|| Arc::new(overlay));
+        Image {
+            nodes,
+            overlay,
+            bytes,
+            collected_bytes: bytes,
+            age: 0,
+        }
+    }
+
+    /// Returns the size that counts towards the state size limit.
+    pub fn stored_bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Iterates over the instance's own nodes in creation order.
+    pub fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().map(|node| &**node)
+    }
+
+    /// Returns the number of the instance's own nodes.
+    pub fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Returns the instance's copies of base nodes.
+    #[inline]
+    pub fn overlay(&self) -> &[(u32, Arc<Node>)] {
+        self.overlay.as_ref().map_or(&[], |overlay| overlay)
+    }
+
+    /// Returns a node as the instance sees it.
+    #[inline]
+    pub fn node<'a>(&'a self, base: &'a Base, id: NodeId) -> Option<&'a Node> {
+        let Some(shared) = base.nodes.get(id.index() as usize) else {
+            return self
+                .nodes
+                .get(id.index() as usize - base.nodes.len())
+                .map(|node| &**node);
+        };
+        let overlay = self.overlay();
+        let found = overlay.binary_search_by_key(&id.index(), |(index, _)| *index);
+        Some(found.map_or(shared, |at| &overlay[at].1))
+    }
+
+    fn push(&mut self, node: Arc<Node>) {
+        self.bytes += Node::stored_bytes(&node);
+        self.nodes.push(node);
+    }
+
+    fn replace(&mut self, base: &Base, index: u32, node: Arc<Node>) {
+        self.bytes += Node::stored_bytes(&node);
+        let old = match (index as usize).checked_sub(base.nodes.len()) {
+            Some(at) => self
+                .nodes
+                .get_mut(at)
+                .map(|old| std::mem::replace(old, node)),
+            None => {
+                let overlay = Arc::make_mut(self.overlay.get_or_insert_default());
+                match overlay.binary_search_by_key(&index, |(index, _)| *index) {
+                    Ok(at) => Some(std::mem::replace(&mut overlay[at].1, node)),
+                    Err(at) => {
+                        overlay.insert(at, (index, node));
+                        None
+                    }
+                }
+            }
+        };
+        self.bytes -= old.map_or(0, |old| Node::stored_bytes(&old));
+    }
+
+    /// Counts a turn, and returns whether a collection is due. The work of collections is constant per turn and per
+    /// added byte.
+    fn finish_turn(&mut self, has_grown: bool) -> bool {
+        self.nodes.seal();
+        self.age = self.age.saturating_add(1);
+        let is_small = self.nodes.len() + self.overlay().len() <= SMALL_NODES_MAX
+            && self.bytes <= SMALL_NODES_MAX as u64 * BYTES_PER_TURN;
+        let is_old = self.age >= AGE_MIN && u64::from(self.age) * BYTES_PER_TURN >= self.bytes;
+        is_old || (has_grown && is_small) || self.bytes > self.collected_bytes.saturating_mul(2)
+    }
+}

@@ -1,0 +1,381 @@
+//! [`Node`]: an object, a symbol, a shared variable or an internal record.
+//!
+//! All nodes have one layout, so copying, collecting and encoding them needs no code per class. Any slot of a decoded
+//! node may hold any value, so code that reads slots must tolerate the wrong type.
+
+use std::sync::Arc;
+
+use super::list::{Item, List};
+use super::slot::Slot;
+use super::table::{Entries, Table};
+use crate::data::Data;
+use crate::data::value::NodeId;
+use crate::regex::RegExpData;
+
+macro_rules! classes {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
+        /// The kind of a node, which defines the meaning of its `word`, `slots` and `payload`. Classes are stored, so
+        /// variants must only be appended.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Class {
+            $($(#[$doc])* $name,)*
+        }
+
+        impl Class {
+            /// All classes, in the order of their encoding.
+            pub const ALL: &[Class] = &[$(Class::$name,)*];
+        }
+    };
+}
+
+classes! {
+    /// An ordinary object.
+    Object,
+    /// An array. `word` is its length, and `slots` holds its leading elements unless it is [`Flags::SPARSE`].
+    Array,
+    /// An `arguments` object, whose elements are ordinary properties.
+    Arguments,
+    /// An error. Slots: the code under which it fails a run; for a cancellation, the cancelled scope.
+    Error,
+    /// A wrapper object. Slots: the primitive.
+    Primitive,
+    /// A `Date`. Slots: the time.
+    Date,
+    /// A regular expression, with [`Payload::RegExp`].
+    RegExp,
+    /// A `Map`, with [`Payload::Entries`].
+    Map,
+    /// A `Set`, with [`Payload::Entries`] whose values are `undefined`.
+    Set,
+    /// A `WeakMap`, whose entries the collector removes with their keys.
+    WeakMap,
+    /// A `WeakSet`, whose entries the collector removes with their keys.
+    WeakSet,
+    /// An `ArrayBuffer`, with [`Payload::Bytes`] unless it is detached. Slots: the maximum length if it is resizable.
+    ArrayBuffer,
+    /// A typed array. `word` is its element type. Slots: the buffer, the byte offset, and the length unless it tracks
+    /// the buffer.
+    TypedArray,
+    /// A `DataView`, with the slots of a typed array of bytes.
+    DataView,
+    /// A script function. `word` is its index, and `slots` holds its captures.
+    Closure,
+    /// A built-in function. `word` is its index in this binary, and `slots` holds its state.
+    Native,
+    /// A bound function. Slots: the target, `this` and the leading arguments.
+    Bound,
+    /// A proxy. Slots: the target and the handler, both `null` once it is revoked.
+    Proxy,
+    /// A promise; see [`super::layout::promise`].
+    Promise,
+    /// A generator; see [`super::layout::coroutine`].
+    Generator,
+    /// An async generator; see [`super::layout::coroutine`].
+    AsyncGenerator,
+    /// An array iterator. `word` selects keys, values or entries. Slots: the array and the next index.
+    ArrayIterator,
+    /// A string iterator. Slots: the string and the next index.
+    StringIterator,
+    /// A map iterator. `word` selects keys, values or entries. Slots: the map and the next entry number.
+    MapIterator,
+    /// A set iterator, laid out like a map iterator.
+    SetIterator,
+    /// The iterator of `matchAll`.
+    MatchIterator,
+    /// The adapter through which `for await` reads a synchronous iterator. Slots: its cursor.
+    AsyncFromSyncIterator,
+    /// A read-only view of a command tree's object or array, with [`Payload::Data`]. Its properties cache the views of
+    /// its parts.
+    Frozen,
+    /// A symbol or a private name; see [`super::layout::symbol`].
+    Symbol,
+    /// A variable that closures share. Slots: its value.
+    Variable,
+    /// The functions of an accessor property. Slots: the getter and the setter.
+    Accessor,
+    /// An internal list of values.
+    Record,
+    /// A call of an async function; see [`super::layout::coroutine`].
+    AsyncCall,
+    /// The callbacks of one `then`; see [`super::layout::reaction`].
+    Reaction,
+    /// The state of a loop or destructuring over an iterable; see [`super::layout::cursor`].
+    Cursor,
+    /// The completion that a generator's `return` method throws into it, which only `finally` blocks see. Slots: the
+    /// value.
+    Return,
+    /// A unit of cancellation; see [`super::layout::scope`].
+    Scope,
+    /// The terms of a wait; see [`super::layout::wait`].
+    Wait,
+}
+
+/// Boolean fields of a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Flags(pub(super) u16);
+
+impl Flags {
+    /// The object accepts no new properties.
+    pub const NOT_EXTENSIBLE: Flags = Flags(1);
+    /// The function's `length`, `name` and `prototype` are not in its property table yet.
+    pub const LAZY: Flags = Flags(1 << 1);
+    /// The array's elements are in its property table.
+    pub const SPARSE: Flags = Flags(1 << 2);
+    /// The array's `length` is read-only.
+    pub const FIXED_LENGTH: Flags = Flags(1 << 3);
+    /// The iteration has ended, or the record's one-time function has run.
+    pub const DONE: Flags = Flags(1 << 4);
+    /// The promise has had a listener.
+    pub const HANDLED: Flags = Flags(1 << 5);
+    /// The coroutine is in its run's list of suspended calls.
+    pub const TRACKED: Flags = Flags(1 << 6);
+    /// The map, set or date belongs to a command tree's frozen data.
+    pub const FROZEN: Flags = Flags(1 << 7);
+    /// The bound function or proxy can be called with `new`.
+    pub const CONSTRUCTOR: Flags = Flags(1 << 8);
+}
+
+/// The contents of a node that are not values.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum Payload {
+    /// Nothing.
+    #[default]
+    None,
+    /// The entries of a map or set.
+    Entries(Box<Entries>),
+    /// The bytes of a buffer.
+    Bytes(Box<List<u8>>),
+    /// A pattern and its flags.
+    RegExp(Arc<RegExpData>),
+    /// Immutable data.
+    Data(Box<Data>),
+}
+
+/// An element of the heap of standard JavaScript.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Node {
+    /// The kind of node.
+    pub class: Class,
+    pub(super) flags: Flags,
+    /// A number whose meaning depends on the class.
+    pub word: u32,
+    /// The prototype of an object.
+    pub prototype: Option<NodeId>,
+    /// The own properties and private fields of an object.
+    pub properties: Table,
+    /// Values whose meaning depends on the class.
+    pub slots: List<Slot>,
+    /// Other contents.
+    pub payload: Payload,
+}
+
+impl Node {
+    /// Creates an empty node.
+    pub const fn new(class: Class, prototype: Option<NodeId>) -> Node {
+        Node {
+            class,
+            flags: Flags(0),
+            word: 0,
+            prototype,
+            properties: Table::new(),
+            slots: List::new(),
+            payload: Payload::None,
+        }
+    }
+
+    /// Creates a node that scripts never see as an object.
+    pub fn internal(class: Class, slots: impl Into<Vec<Slot>>) -> Node {
+        Node::new(class, None).with_slots(slots)
+    }
+
+    /// Sets the slots.
+    #[must_use]
+    pub fn with_slots(mut self, slots: impl Into<Vec<Slot>>) -> Node {
+        self.slots = List::from(slots.into());
+        self
+    }
+
+    /// Sets the word.
+    #[must_use]
+    pub fn with_word(mut self, word: u32) -> Node {
+        self.word = word;
+        self
+    }
+
+    /// Sets the payload.
+    #[must_use]
+    pub fn with_payload(mut self, payload: Payload) -> Node {
+        self.payload = payload;
+        self
+    }
+
+    /// Sets a flag.
+    #[must_use]
+    pub fn with_flag(mut self, flag: Flags) -> Node {
+        self.set_flag(flag, true);
+        self
+    }
+
+    /// Returns whether a flag is set.
+    #[inline]
+    pub fn has(&self, flag: Flags) -> bool {
+        self.flags.0 & flag.0 != 0
+    }
+
+    /// Sets or clears a flag.
+    pub fn set_flag(&mut self, flag: Flags, is_set: bool) {
+        self.flags.0 = self.flags.0 & !flag.0 | if is_set { flag.0 } else { 0 };
+    }
+
+    /// Returns a slot, or `undefined` if the node has fewer.
+    #[inline]
+    pub fn slot(&self, at: usize) -> &Slot {
+        self.slots.get(at).unwrap_or(&Slot::Undefined)
+    }
+
+    /// Sets a slot, padding the slots before it with `undefined`.
+    #[inline]
+    pub fn set_slot(&mut self, at: usize, value: impl Into<Slot>) {
+        while self.slots.len() <= at {
+            self.slots.push(Slot::Undefined);
+        }
+        if let Some(slot) = self.slots.get_mut(at) {
+            *slot = value.into();
+        }
+    }
+
+    /// Returns the entries of a map or set.
+    pub fn entries(&self) -> Option<&Entries> {
+        match &self.payload {
+            Payload::Entries(entries) => Some(entries),
+            _ => None,
+        }
+    }
+
+    /// Returns the entries of a map or set for modification.
+    pub fn entries_mut(&mut self) -> Option<&mut Entries> {
+        match &mut self.payload {
+            Payload::Entries(entries) => Some(entries),
+            _ => None,
+        }
+    }
+
+    /// Returns the bytes of a buffer that is not detached.
+    pub fn bytes(&self) -> Option<&List<u8>> {
+        match &self.payload {
+            Payload::Bytes(bytes) => Some(bytes),
+            _ => None,
+        }
+    }
+
+    /// Returns the bytes of a buffer for modification.
+    pub fn bytes_mut(&mut self) -> Option<&mut List<u8>> {
+        match &mut self.payload {
+            Payload::Bytes(bytes) => Some(bytes),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_weak(&self) -> bool {
+        matches!(self.class, Class::WeakMap | Class::WeakSet)
+    }
+
+    /// Visits the slots outside the payload. Unless `all` is set, may skip those that the turn has not modified.
+    pub(super) fn visit_fields(&self, all: bool, visit: &mut impl FnMut(&Slot)) {
+        visit(&Slot::from(self.prototype));
+        self.slots.visit(all, &mut *visit);
+        self.properties.entries.visit(all, |entry| {
+            visit(&entry.key);
+            visit(&entry.value);
+        });
+    }
+
+    /// Like `visit_fields`, including the entries of a map or set.
+    pub(super) fn visit_slots(&self, all: bool, visit: &mut impl FnMut(&Slot)) {
+        self.visit_fields(all, visit);
+        if let Some(entries) = self.entries() {
+            entries.table.entries.visit(all, |entry| {
+                visit(&entry.key);
+                visit(&entry.value);
+            });
+        }
+    }
+
+    /// Visits every node that this node refers to.
+    pub fn for_each_reference(&self, mut visit: impl FnMut(NodeId)) {
+        self.visit_slots(true, &mut |slot| {
+            slot.reference().into_iter().for_each(&mut visit)
+        });
+    }
+
+    /// Like `visit_slots`, for modification.
+    pub(super) fn visit_slots_mut(&mut self, all: bool, visit: &mut impl FnMut(&mut Slot)) {
+        let mut prototype = Slot::from(self.prototype);
+        visit(&mut prototype);
+        self.prototype = prototype.as_node();
+        self.slots.visit_mut(all, &mut *visit);
+        for table in self.tables_mut() {
+            table.entries.visit_mut(all, |entry| {
+                visit(&mut entry.key);
+                visit(&mut entry.value);
+            });
+        }
+    }
+
+    /// Rewrites every slot, including keys and the prototype.
+    pub fn rewrite(&mut self, mut rewrite: impl FnMut(&mut Slot)) {
+        self.visit_slots_mut(true, &mut rewrite);
+        for table in self.tables_mut() {
+            if table.iter().any(|entry| entry.key.reference().is_some()) {
+                table.rebuild_index();
+            }
+        }
+    }
+
+    /// Replaces every reference with the result of `relocate`.
+    pub fn relocate(&mut self, mut relocate: impl FnMut(NodeId) -> NodeId) {
+        self.rewrite(|slot| {
+            if let Some(id) = slot.reference_mut() {
+                *id = relocate(*id);
+            }
+        });
+    }
+
+    fn tables_mut(&mut self) -> impl Iterator<Item = &mut Table> {
+        let entries = match &mut self.payload {
+            Payload::Entries(entries) => Some(&mut entries.table),
+            _ => None,
+        };
+        std::iter::once(&mut self.properties).chain(entries)
+    }
+
+    /// Prepares the node for storage, after which copies of it share their unchanged chunks.
+    pub(super) fn seal(&mut self) {
+        self.slots.seal();
+        self.tables_mut().for_each(Table::seal);
+        if let Some(bytes) = self.bytes_mut() {
+            bytes.seal();
+        }
+    }
+
+    /// Returns the size that counts towards the state size limit.
+    pub fn stored_bytes(&self) -> u64 {
+        let payload = match &self.payload {
+            Payload::None => 0,
+            Payload::Entries(entries) => entries.table.entries.stored_bytes(),
+            Payload::Bytes(bytes) => bytes.len() as u64,
+            Payload::RegExp(expression) => u64::from(expression.byte_count()),
+            Payload::Data(data) => u64::from(data.shape().byte_count),
+        };
+        32 + self.properties.entries.stored_bytes() + self.slots.stored_bytes() + payload
+    }
+}
+
+/// The image accounts for the sizes of its nodes itself.
+impl Item for Arc<Node> {
+    const CHUNK: usize = 64;
+
+    fn stored_bytes(&self) -> u64 {
+        0
+    }
+}

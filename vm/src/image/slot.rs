@@ -1,0 +1,341 @@
+//! [`Slot`], a value as a node stores it, and [`Key`], a property key.
+
+use std::fmt;
+use std::sync::Arc;
+
+use num_bigint::BigInt;
+
+use super::list::Item;
+use crate::data::value::{HostRef, NodeId, Value};
+use crate::data::{Address, Data, Symbolic};
+use crate::text::Text;
+
+/// A value inside a node. Unlike a [`Value`], it owns its string, so it can outlive a turn.
+#[derive(Clone, Debug, Default)]
+pub enum Slot {
+    /// `undefined`
+    #[default]
+    Undefined,
+    /// `null`
+    Null,
+    /// `true` or `false`
+    Boolean(bool),
+    /// A double.
+    Number(f64),
+    /// A string.
+    Text(Text),
+    /// A BigInt.
+    BigInt(Arc<BigInt>),
+    /// An object, or an internal record.
+    Node(NodeId),
+    /// A symbol or a private name.
+    Symbol(NodeId),
+    /// A variable that closures share.
+    Variable(NodeId),
+    /// The address of a worker or service.
+    Address(Arc<Address>),
+    /// An address that the functions of a command tree resolve when they read it.
+    Symbolic(Symbolic),
+    /// A build-stage value, such as a command.
+    Host(HostRef),
+    /// An array hole, an uninitialised variable or a removed table entry.
+    Empty,
+}
+
+impl Slot {
+    /// Returns the node that the slot refers to, of any kind.
+    #[inline]
+    pub fn reference(&self) -> Option<NodeId> {
+        match self {
+            Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => Some(*id),
+            _ => None,
+        }
+    }
+
+    #[inline]
+    pub(super) fn reference_mut(&mut self) -> Option<&mut NodeId> {
+        match self {
+            Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => Some(id),
+            _ => None,
+        }
+    }
+
+    /// Returns the object or record in the slot.
+    #[inline]
+    pub fn as_node(&self) -> Option<NodeId> {
+        match self {
+            Slot::Node(id) => Some(*id),
+            _ => None,
+        }
+    }
+
+    /// Returns the number in the slot.
+    #[inline]
+    pub fn as_number(&self) -> Option<f64> {
+        match self {
+            Slot::Number(number) => Some(*number),
+            _ => None,
+        }
+    }
+
+    /// Returns the string in the slot.
+    #[inline]
+    pub fn as_text(&self) -> Option<&Text> {
+        match self {
+            Slot::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the slot is [`Slot::Empty`].
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        matches!(self, Slot::Empty)
+    }
+
+    /// Converts the slot to a value if that needs no borrow.
+    #[inline]
+    pub(crate) fn as_scalar(&self) -> Option<Value<'static>> {
+        Some(match *self {
+            Slot::Number(number) => Value::number(number),
+            Slot::Node(id) => Value::Node(id),
+            Slot::Undefined => Value::Undefined,
+            Slot::Null => Value::Null,
+            Slot::Boolean(boolean) => Value::boolean(boolean),
+            Slot::Symbol(id) => Value::Symbol(id),
+            Slot::Variable(id) => Value::Variable(id),
+            Slot::Host(host) => Value::Host(host),
+            Slot::Empty => Value::Uninitialised,
+            Slot::Text(_) | Slot::BigInt(_) | Slot::Address(_) | Slot::Symbolic(_) => return None,
+        })
+    }
+
+    /// Compares two table keys by SameValueZero.
+    #[inline]
+    pub(super) fn is_same_key(&self, other: &Slot) -> bool {
+        match (self, other) {
+            (Slot::Text(left), Slot::Text(right)) => left == right,
+            (Slot::Text(_), _) | (_, Slot::Text(_)) => false,
+            (Slot::Number(left), Slot::Number(right)) if left == right => true,
+            _ => self == other,
+        }
+    }
+
+    /// Returns the hash of a table key.
+    #[inline]
+    pub(super) fn key_hash(&self) -> u32 {
+        let word = match self {
+            Slot::Text(text) => u64::from(text.hash32()),
+            Slot::Number(number) if !number.is_nan() => (number + 0.0).to_bits(),
+            Slot::Node(id) | Slot::Symbol(id) => u64::from(id.identity_hash()),
+            Slot::BigInt(integer) => integer.iter_u64_digits().fold(0, mix),
+            Slot::Address(address) => {
+                let key = address.key.iter().flat_map(|key| key.bytes());
+                address.name.bytes().chain(key).map(u64::from).fold(0, mix)
+            }
+            _ => 0,
+        };
+        (mix(0, word ^ word >> 32) >> 32) as u32
+    }
+}
+
+fn mix(hash: u64, word: u64) -> u64 {
+    (hash.rotate_left(5) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
+/// SameValue: NaN equals NaN, and 0 differs from -0.
+impl PartialEq for Slot {
+    fn eq(&self, other: &Slot) -> bool {
+        use Slot::*;
+        match (self, other) {
+            (Undefined, Undefined) | (Null, Null) | (Empty, Empty) => true,
+            (Boolean(left), Boolean(right)) => left == right,
+            (Number(left), Number(right)) => {
+                left.to_bits() == right.to_bits() || (left.is_nan() && right.is_nan())
+            }
+            (Text(left), Text(right)) => left == right,
+            (BigInt(left), BigInt(right)) => left == right,
+            (Node(left), Node(right))
+            | (Symbol(left), Symbol(right))
+            | (Variable(left), Variable(right)) => left == right,
+            (Address(left), Address(right)) => left == right,
+            (Symbolic(left), Symbolic(right)) => left == right,
+            (Host(left), Host(right)) => left == right,
+            _ => false,
+        }
+    }
+}
+
+impl Item for Slot {
+    const CHUNK: usize = 128;
+
+    fn stored_bytes(&self) -> u64 {
+        match self {
+            Slot::Text(text) => 8 + text.byte_size() as u64,
+            Slot::BigInt(integer) => 16 + integer.bits() / 8,
+            Slot::Address(address) => {
+                (16 + address.name.len() + address.key.as_ref().map_or(0, String::len)) as u64
+            }
+            _ => 8,
+        }
+    }
+}
+
+/// Values of the restricted object model never reach standard code, so they have no stored form.
+impl From<Value<'_>> for Slot {
+    #[inline]
+    fn from(value: Value<'_>) -> Slot {
+        match value {
+            Value::Number(number) => Slot::Number(number.get()),
+            Value::Node(id) => Slot::Node(id),
+            Value::Text(text) => Slot::Text(text.clone()),
+            Value::Null => Slot::Null,
+            Value::Boolean(boolean) => Slot::Boolean(boolean.get()),
+            Value::Symbol(id) => Slot::Symbol(id),
+            Value::Variable(id) => Slot::Variable(id),
+            Value::BigInt(integer) => Slot::BigInt(Arc::clone(integer)),
+            Value::Frozen(Data::Address(address)) => Slot::Address(Arc::clone(address)),
+            Value::Frozen(Data::Symbolic(symbolic)) => Slot::Symbolic(*symbolic),
+            Value::Host(host) => Slot::Host(host),
+            Value::Uninitialised => Slot::Empty,
+            _ => Slot::Undefined,
+        }
+    }
+}
+
+impl From<NodeId> for Slot {
+    fn from(id: NodeId) -> Slot {
+        Slot::Node(id)
+    }
+}
+
+impl From<Option<NodeId>> for Slot {
+    fn from(id: Option<NodeId>) -> Slot {
+        id.map_or(Slot::Undefined, Slot::Node)
+    }
+}
+
+impl From<f64> for Slot {
+    fn from(number: f64) -> Slot {
+        Slot::Number(number)
+    }
+}
+
+impl From<bool> for Slot {
+    fn from(boolean: bool) -> Slot {
+        Slot::Boolean(boolean)
+    }
+}
+
+impl From<Text> for Slot {
+    fn from(text: Text) -> Slot {
+        Slot::Text(text)
+    }
+}
+
+impl From<&str> for Slot {
+    fn from(text: &str) -> Slot {
+        Slot::Text(Text::from(text))
+    }
+}
+
+/// A property key: an array index, any other string, a symbol or a private name.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Key(Slot);
+
+impl Key {
+    /// Creates the key for a symbol or a private name.
+    pub const fn symbol(id: NodeId) -> Key {
+        Key(Slot::Symbol(id))
+    }
+
+    /// Wraps the key of a property table.
+    pub fn of_entry(key: &Slot) -> Key {
+        Key(key.clone())
+    }
+
+    /// Returns the key as a table stores it.
+    #[inline]
+    pub fn slot(&self) -> &Slot {
+        &self.0
+    }
+
+    /// Returns the array index, which is below 2³² − 1.
+    #[inline]
+    pub fn as_index(&self) -> Option<u32> {
+        self.0.as_number().map(|index| index as u32)
+    }
+
+    /// Returns the symbol or private name.
+    #[inline]
+    pub fn as_symbol(&self) -> Option<NodeId> {
+        match self.0 {
+            Slot::Symbol(id) => Some(id),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the key is a private name.
+    #[inline]
+    pub fn is_private(&self) -> bool {
+        self.as_symbol().is_some_and(NodeId::is_marked)
+    }
+
+    /// Returns the key as a string, unless it is a symbol.
+    pub fn to_text(&self) -> Option<Text> {
+        match &self.0 {
+            Slot::Text(text) => Some(text.clone()),
+            Slot::Number(index) => Some(Text::from((*index as u32).to_string())),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the key is this string.
+    #[inline]
+    pub fn is(&self, name: &str) -> bool {
+        self.0.as_text().is_some_and(|text| *text == *name)
+    }
+}
+
+impl From<Text> for Key {
+    #[inline]
+    fn from(text: Text) -> Key {
+        match text.array_index() {
+            Some(index) => Key(Slot::Number(f64::from(index))),
+            None => Key(Slot::Text(text)),
+        }
+    }
+}
+
+impl From<&str> for Key {
+    #[inline]
+    fn from(text: &str) -> Key {
+        Key::from(Text::from(text))
+    }
+}
+
+impl From<u64> for Key {
+    #[inline]
+    fn from(index: u64) -> Key {
+        match index < u64::from(u32::MAX) {
+            true => Key(Slot::Number(index as f64)),
+            false => Key(Slot::Text(Text::from(index.to_string()))),
+        }
+    }
+}
+
+impl From<&Key> for Key {
+    #[inline]
+    fn from(key: &Key) -> Key {
+        key.clone()
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.to_text() {
+            Some(text) => text.slice(0, 100).fmt(formatter),
+            None => formatter.write_str("[symbol]"),
+        }
+    }
+}

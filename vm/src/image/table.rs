@@ -1,0 +1,367 @@
+//! An insertion-ordered hash table, for the properties of objects and the entries of maps and sets.
+//!
+//! A removed entry leaves a gap until the table is compacted. Gaps are stored, so a decoded table behaves exactly like
+//! the one that was encoded. Only the hash index is rebuilt.
+
+use super::list::{Item, List};
+use super::slot::Slot;
+
+/// The number of entries up to which a table has neither an index nor gaps.
+const LINEAR_MAX: usize = 8;
+
+/// The attributes of a property.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Attributes(pub(super) u8);
+
+impl Attributes {
+    /// Read-only, hidden and permanent.
+    pub const NONE: Attributes = Attributes(0);
+    /// `writable`
+    pub const WRITABLE: Attributes = Attributes(1);
+    /// `enumerable`
+    pub const ENUMERABLE: Attributes = Attributes(2);
+    /// `configurable`
+    pub const CONFIGURABLE: Attributes = Attributes(4);
+    /// The value is a node that holds a getter and a setter.
+    pub const ACCESSOR: Attributes = Attributes(8);
+    /// The attributes of an assigned property.
+    pub const ALL: Attributes = Attributes(7);
+    /// The attributes of a built-in or class method.
+    pub const METHOD: Attributes = Attributes(5);
+
+    /// Returns whether all of `other` are set.
+    #[inline]
+    pub const fn has(self, other: Attributes) -> bool {
+        self.0 & other.0 == other.0
+    }
+
+    /// Sets or clears `other`.
+    #[must_use]
+    pub const fn with(self, other: Attributes, is_set: bool) -> Attributes {
+        match is_set {
+            true => Attributes(self.0 | other.0),
+            false => Attributes(self.0 & !other.0),
+        }
+    }
+}
+
+/// A property, or an entry of a map or set.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Entry {
+    /// The key, or [`Slot::Empty`] for a gap.
+    pub key: Slot,
+    /// The value.
+    pub value: Slot,
+    /// The attributes of a property, or the insertion number of a map entry.
+    pub(super) tag: u64,
+}
+
+impl Entry {
+    /// Returns the attributes of a property.
+    #[inline]
+    pub fn attributes(&self) -> Attributes {
+        Attributes(self.tag as u8)
+    }
+}
+
+impl Item for Entry {
+    const CHUNK: usize = 128;
+
+    fn stored_bytes(&self) -> u64 {
+        self.key.stored_bytes() + self.value.stored_bytes()
+    }
+}
+
+/// A hash table that keeps its entries in insertion order.
+#[derive(Clone, Debug, Default)]
+pub struct Table {
+    pub(super) entries: List<Entry>,
+    index: Option<Box<Index>>,
+}
+
+#[derive(Clone, Debug)]
+struct Index {
+    /// Open addressing with linear probing. A bucket holds a position plus one, or 0.
+    buckets: List<u32>,
+    gaps: usize,
+}
+
+impl Index {
+    fn add(&mut self, hash: u32, position: usize) {
+        let mask = self.buckets.len() - 1;
+        let mut at = hash as usize & mask;
+        while self.buckets.get(at) != Some(&0) {
+            at = (at + 1) & mask;
+        }
+        if let Some(bucket) = self.buckets.get_mut(at) {
+            *bucket = position as u32 + 1;
+        }
+    }
+}
+
+impl Table {
+    /// Creates an empty table.
+    pub const fn new() -> Table {
+        Table {
+            entries: List::new(),
+            index: None,
+        }
+    }
+
+    pub(super) fn of(entries: List<Entry>) -> Table {
+        let mut table = Table {
+            entries,
+            index: None,
+        };
+        table.rebuild_index();
+        table
+    }
+
+    /// Creates a property table from distinct keys.
+    pub fn of_distinct(properties: impl Iterator<Item = (Slot, Slot)>) -> Table {
+        let tag = u64::from(Attributes::ALL.0);
+        Table::of(
+            properties
+                .map(|(key, value)| Entry { key, value, tag })
+                .collect(),
+        )
+    }
+
+    /// Returns the number of entries.
+    pub fn len(&self) -> usize {
+        self.entries.len() - self.index.as_ref().map_or(0, |index| index.gaps)
+    }
+
+    /// Returns whether there are no entries.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Iterates over the entries in insertion order.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Entry> + Clone {
+        self.entries.iter().filter(|entry| !entry.key.is_empty())
+    }
+
+    #[inline]
+    fn position(&self, key: &Slot) -> Option<usize> {
+        let has_key = |entry: &Entry| entry.key.is_same_key(key);
+        let Some(index) = &self.index else {
+            return match self.entries.as_flat() {
+                Some(entries) => entries.iter().position(has_key),
+                None => self.entries.iter().position(has_key),
+            };
+        };
+        let mask = index.buckets.len() - 1;
+        let mut at = key.key_hash() as usize & mask;
+        loop {
+            let position = index.buckets.get(at)?.checked_sub(1)? as usize;
+            if has_key(self.entries.get(position)?) {
+                return Some(position);
+            }
+            at = (at + 1) & mask;
+        }
+    }
+
+    /// Returns the entry with a key.
+    #[inline]
+    pub fn get(&self, key: &Slot) -> Option<&Entry> {
+        self.entries.get(self.position(key)?)
+    }
+
+    /// Returns the value of a key for modification.
+    #[inline]
+    pub fn value_mut(&mut self, key: &Slot) -> Option<&mut Slot> {
+        let position = self.position(key)?;
+        self.entries.get_mut(position).map(|entry| &mut entry.value)
+    }
+
+    /// Adds or replaces a property. Returns whether it is new.
+    pub fn insert(&mut self, key: &Slot, value: Slot, attributes: Attributes) -> bool {
+        let tag = u64::from(attributes.0);
+        if let Some(entry) = self.position(key).and_then(|at| self.entries.get_mut(at)) {
+            (entry.value, entry.tag) = (value, tag);
+            return false;
+        }
+        self.append(Entry {
+            key: key.clone(),
+            value,
+            tag,
+        });
+        true
+    }
+
+    fn append(&mut self, entry: Entry) {
+        let position = self.entries.len();
+        match &mut self.index {
+            Some(index) if position < index.buckets.len() / 2 => {
+                index.add(entry.key.key_hash(), position);
+                self.entries.push(entry);
+            }
+            _ => {
+                self.entries.push(entry);
+                self.rebuild_index();
+            }
+        }
+    }
+
+    /// Removes a key. Returns whether it was present.
+    pub fn remove(&mut self, key: &Slot) -> bool {
+        let Some(position) = self.position(key) else {
+            return false;
+        };
+        let count = self.entries.len();
+        if let Some(entry) = self.entries.get_mut(position) {
+            (entry.key, entry.value) = (Slot::Empty, Slot::Empty);
+        }
+        match &mut self.index {
+            Some(index) if (index.gaps + 1) * 2 <= count => index.gaps += 1,
+            _ => self.retain(|_| true),
+        }
+        true
+    }
+
+    /// Removes all gaps and the entries that `keep` rejects. Takes time in proportion to the size of the table.
+    pub fn retain(&mut self, mut keep: impl FnMut(&Entry) -> bool) {
+        let entries = self.entries.flat_mut();
+        entries.retain(|entry| !entry.key.is_empty() && keep(entry));
+        self.rebuild_index();
+    }
+
+    pub(super) fn rebuild_index(&mut self) {
+        if self.entries.len() <= LINEAR_MAX {
+            self.index = None;
+            return;
+        }
+        let buckets = vec![0; (self.entries.len() * 2 + 1).next_power_of_two()];
+        let mut index = Index {
+            buckets: buckets.into(),
+            gaps: 0,
+        };
+        for (position, entry) in self.entries.iter().enumerate() {
+            match entry.key.is_empty() {
+                true => index.gaps += 1,
+                false => index.add(entry.key.key_hash(), position),
+            }
+        }
+        self.index = Some(Box::new(index));
+    }
+
+    pub(super) fn seal(&mut self) {
+        self.entries.seal();
+        if let Some(index) = &mut self.index {
+            index.buckets.seal();
+        }
+    }
+}
+
+impl PartialEq for Table {
+    fn eq(&self, other: &Table) -> bool {
+        self.entries == other.entries
+    }
+}
+
+/// The contents of a map or set. Entries are numbered, so an iterator stays valid when the table is compacted.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Entries {
+    pub(super) table: Table,
+    pub(super) next_number: u64,
+}
+
+impl Entries {
+    /// Returns the number of entries.
+    pub fn len(&self) -> usize {
+        self.table.len()
+    }
+
+    /// Returns whether there are no entries.
+    pub fn is_empty(&self) -> bool {
+        self.table.is_empty()
+    }
+
+    /// Iterates over the entries in insertion order.
+    pub fn iter(&self) -> impl Iterator<Item = &Entry> {
+        self.table.iter()
+    }
+
+    /// Returns the value of a key.
+    pub fn get(&self, key: &Slot) -> Option<&Slot> {
+        self.table.get(key).map(|entry| &entry.value)
+    }
+
+    /// Adds or replaces an entry, storing the key -0 as 0. Returns whether the key is new.
+    pub fn insert(&mut self, key: Slot, value: Slot) -> bool {
+        if let Some(old) = self.table.value_mut(&key) {
+            *old = value;
+            return false;
+        }
+        let key = key
+            .as_number()
+            .map_or(key, |number| Slot::Number(number + 0.0));
+        self.table.append(Entry {
+            key,
+            value,
+            tag: self.next_number,
+        });
+        self.next_number = self.next_number.saturating_add(1);
+        true
+    }
+
+    /// Removes a key. Returns whether it was present.
+    pub fn remove(&mut self, key: &Slot) -> bool {
+        self.table.remove(key)
+    }
+
+    /// Removes all entries.
+    pub fn clear(&mut self) {
+        self.table = Table::new();
+    }
+
+    /// Returns the first entry whose number is at least `from` with the number to continue at, and the count of gaps
+    /// that were skipped, for which the caller must charge. An iteration starts at 0.
+    pub fn next(&self, from: u64) -> (Option<(&Entry, u64)>, usize) {
+        let entries = &self.table.entries;
+        let (mut low, mut high) = (0, entries.len());
+        while low < high {
+            let middle = low.midpoint(high);
+            match entries.get(middle).is_some_and(|entry| entry.tag < from) {
+                true => low = middle + 1,
+                false => high = middle,
+            }
+        }
+        let mut at = low;
+        while entries.get(at).is_some_and(|entry| entry.key.is_empty()) {
+            at += 1;
+        }
+        let found = entries
+            .get(at)
+            .map(|entry| (entry, entry.tag.saturating_add(1)));
+        (found, at - low)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_iteration_survives_removals_and_compaction() {
+        let mut entries = Entries::default();
+        for key in 0..100 {
+            entries.insert(Slot::Number(f64::from(key)), Slot::Null);
+        }
+        let (mut from, mut seen) = (0, Vec::new());
+        while let (Some((entry, next)), _) = entries.next(from) {
+            let key = entry.key.as_number().unwrap();
+            from = next;
+            seen.push(key);
+            assert!(entries.remove(&Slot::Number(key)));
+            entries.remove(&Slot::Number(key + 1.0));
+            if key == 98.0 {
+                entries.insert(Slot::Number(-0.0), Slot::Null);
+            }
+        }
+        let expected: Vec<f64> = (0..50).map(|key| f64::from(key * 2)).chain([0.0]).collect();
+        assert_eq!(seen, expected);
+        assert_eq!(entries.table.entries.len(), 0);
+    }
+}

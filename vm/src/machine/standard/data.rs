@@ -1,0 +1,375 @@
+//! Converts between nodes and immutable [`Data`].
+//!
+//! An async worker gets a mutable copy of each message. The functions of a command tree get read-only views, which are
+//! created one level at a time and convert back without a copy.
+
+use super::properties::Own;
+use super::{Completion, Machine};
+use crate::data::value::{NodeId, Value};
+use crate::data::{Capture, Data, PropertyTable};
+use crate::error::Trap;
+use crate::image::{Attributes, Class, Entries, Flags, Intrinsic, Key, Node, Payload, Slot, Table};
+use crate::machine::freeze::{Freezing, Purpose};
+use crate::text::Text;
+
+/// Returns the data behind a read-only view.
+pub(super) fn frozen_data(node: &Node) -> Option<&Data> {
+    match &node.payload {
+        Payload::Data(data) => Some(data),
+        _ => None,
+    }
+}
+
+impl<'p> Machine<'p> {
+    /// Converts a value that the host supplies to one that standard code can use.
+    #[inline]
+    pub fn adopt(&mut self, value: Value<'p>) -> Completion<'p> {
+        match value {
+            Value::Frozen(data) if self.is_standard() => {
+                self.node_from(data, true).map(|slot| self.load(&slot))
+            }
+            _ => Ok(value),
+        }
+    }
+
+    pub(in crate::machine) fn standard_array(
+        &mut self,
+        mut items: Vec<Value<'p>>,
+    ) -> Completion<'p> {
+        for item in &mut items {
+            *item = self.adopt(*item)?;
+        }
+        self.array_of(items).map(Value::Node)
+    }
+
+    pub(in crate::machine) fn standard_object(
+        &mut self,
+        properties: &PropertyTable<Value<'p>>,
+    ) -> Completion<'p> {
+        let object = self.object_of([])?;
+        for (key, value) in properties.iter() {
+            let value = self.adopt(*value)?;
+            self.insert(object, key.clone(), value, Attributes::ALL)?;
+        }
+        Ok(Value::Node(object))
+    }
+
+    /// Calls a function of a standard program with arguments that the host supplies.
+    pub(in crate::machine) fn call_adopted(
+        &mut self,
+        function: Value<'p>,
+        arguments: &[Value<'p>],
+    ) -> Completion<'p> {
+        let function = self.adopt(function)?;
+        let arguments = arguments
+            .iter()
+            .map(|argument| self.adopt(*argument))
+            .collect::<Result<Vec<_>, _>>()?;
+        self.call_with_receiver(&function, &Value::Undefined, &arguments)
+    }
+
+    /// Returns a mutable copy of data.
+    pub fn thaw(&mut self, data: &Data) -> Completion<'p> {
+        self.node_from(data, false).map(|slot| self.load(&slot))
+    }
+
+    fn node_from(&mut self, data: &Data, is_frozen: bool) -> Result<Slot, Trap> {
+        let of = |class, prototype: Intrinsic| Node::new(class, Some(prototype.id()));
+        let view = |prototype| {
+            of(Class::Frozen, prototype)
+                .with_payload(Payload::Data(Box::new(data.clone())))
+                .with_flag(Flags::NOT_EXTENSIBLE)
+        };
+        let mut node = match data {
+            Data::Array(_) if is_frozen => view(Intrinsic::ArrayPrototype),
+            Data::Object(_) if is_frozen => view(Intrinsic::ObjectPrototype),
+            Data::Array(array) => {
+                let items = array.items().iter().map(|item| self.node_from(item, false));
+                let items = items.collect::<Result<Vec<_>, _>>()?;
+                of(Class::Array, Intrinsic::ArrayPrototype)
+                    .with_word(items.len() as u32)
+                    .with_slots(items)
+            }
+            Data::Object(object) => {
+                let mut node = of(Class::Object, Intrinsic::ObjectPrototype);
+                node.properties = self.table_from(object.properties(), false)?;
+                node
+            }
+            Data::Error(error) => return self.error_from(error, is_frozen).map(Slot::Node),
+            Data::Date(time) => {
+                of(Class::Date, Intrinsic::DatePrototype).with_slots([Slot::Number(*time)])
+            }
+            Data::Map(map) => {
+                let pairs = map.entries().iter().map(|(key, value)| (key, value));
+                of(Class::Map, Intrinsic::MapPrototype)
+                    .with_payload(self.entries_from(pairs, is_frozen)?)
+            }
+            Data::Set(set) => {
+                let pairs = set.values().iter().map(|key| (key, &Data::Undefined));
+                of(Class::Set, Intrinsic::SetPrototype)
+                    .with_payload(self.entries_from(pairs, is_frozen)?)
+            }
+            Data::RegExp(expression) => {
+                let mut node = of(Class::RegExp, Intrinsic::RegExpPrototype)
+                    .with_payload(Payload::RegExp(expression.clone()));
+                node.properties.insert(
+                    &"lastIndex".into(),
+                    Slot::Number(0.0),
+                    Attributes::WRITABLE,
+                );
+                node
+            }
+            Data::Function(function) => return Ok(self.root_of(&function.captures)),
+            scalar => return Ok(Value::of(scalar).into()),
+        };
+        node.set_flag(Flags::FROZEN, is_frozen);
+        self.allocate(node).map(Slot::Node)
+    }
+
+    /// Returns the function that a worker definition refers to.
+    fn root_of(&self, captures: &[Capture]) -> Slot {
+        let [Capture::Cell(index)] = captures else {
+            return Slot::Undefined;
+        };
+        let building = self
+            .state
+            .rare
+            .as_ref()
+            .and_then(|rare| rare.roots.get(*index as usize));
+        building
+            .or(self.heap.nodes.base().roots.get(*index as usize))
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    fn table_from(
+        &mut self,
+        properties: &PropertyTable<Data>,
+        is_frozen: bool,
+    ) -> Result<Table, Trap> {
+        let pairs = properties.iter().map(|(key, value)| {
+            Ok((
+                Key::from(key.clone()).slot().clone(),
+                self.node_from(value, is_frozen)?,
+            ))
+        });
+        Ok(Table::of_distinct(
+            pairs.collect::<Result<Vec<_>, Trap>>()?.into_iter(),
+        ))
+    }
+
+    fn error_from(
+        &mut self,
+        error: &crate::data::ErrorData,
+        is_frozen: bool,
+    ) -> Result<NodeId, Trap> {
+        let message = error
+            .properties()
+            .get(&"message".into())
+            .and_then(Data::as_text);
+        let id = self.new_error(error.kind, message.cloned().unwrap_or_default());
+        for entry in self.table_from(error.properties(), is_frozen)?.iter() {
+            let key = Key::of_entry(&entry.key);
+            let is_enumerable = !key.is("message") && !key.is("name") && !key.is("cause");
+            self.insert(
+                id,
+                key,
+                entry.value.clone(),
+                Attributes::METHOD.with(Attributes::ENUMERABLE, is_enumerable),
+            )?;
+        }
+        Ok(id)
+    }
+
+    fn entries_from<'d>(
+        &mut self,
+        pairs: impl Iterator<Item = (&'d Data, &'d Data)>,
+        is_frozen: bool,
+    ) -> Result<Payload, Trap> {
+        let mut entries = Entries::default();
+        for (key, value) in pairs {
+            self.spend(1)?;
+            self.charge(48)?;
+            entries.insert(
+                self.node_from(key, is_frozen)?,
+                self.node_from(value, is_frozen)?,
+            );
+        }
+        Ok(Payload::Entries(Box::new(entries)))
+    }
+
+    pub(super) fn frozen_own(&mut self, view: NodeId, key: &Key) -> Result<Own<'p>, Trap> {
+        let node = self.node(view);
+        if let Some(cached) = node.properties.get(key.slot()) {
+            return Ok(Own::Data(self.load(&cached.value), Attributes::ENUMERABLE));
+        }
+        let part = match (frozen_data(node), key.as_index()) {
+            (Some(Data::Array(array)), Some(index)) => array.items().get(index as usize),
+            (Some(Data::Array(array)), None) if key.is("length") => {
+                return Ok(Own::Data(
+                    Value::number(array.items().len() as f64),
+                    Attributes::NONE,
+                ));
+            }
+            (Some(Data::Array(array)), None) => {
+                key.to_text().and_then(|name| array.named()?.get(&name))
+            }
+            (Some(Data::Object(object)), _) => key
+                .to_text()
+                .and_then(|name| object.properties().get(&name)),
+            _ => None,
+        };
+        let Some(part) = part.cloned() else {
+            return Ok(Own::Absent);
+        };
+        let slot = self.node_from(&part, true)?;
+        if slot.as_node().is_some() {
+            self.charge(48)?;
+            self.heap.nodes.get_mut(view).properties.insert(
+                key.slot(),
+                slot.clone(),
+                Attributes::ENUMERABLE,
+            );
+        }
+        Ok(Own::Data(self.load(&slot), Attributes::ENUMERABLE))
+    }
+
+    pub(super) fn frozen_keys(&mut self, view: NodeId) -> Result<Vec<Key>, Trap> {
+        let keys: Vec<Key> = match frozen_data(self.node(view)) {
+            Some(Data::Array(array)) => (0..array.items().len() as u64)
+                .map(Key::from)
+                .chain([Key::from("length")])
+                .collect(),
+            Some(Data::Object(object)) => {
+                object.properties().keys().cloned().map(Key::from).collect()
+            }
+            _ => Vec::new(),
+        };
+        self.spend(keys.len() as u64)?;
+        self.charge(keys.len() * 16).map(|()| keys)
+    }
+
+    /// Converts an object to data. A message honours getters and `toJSON`.
+    pub(in crate::machine) fn freeze_node(
+        &mut self,
+        id: NodeId,
+        freezing: &mut Freezing,
+    ) -> Result<Data, Trap> {
+        let is_message = freezing.purpose == Purpose::Message;
+        if id.is_marked() {
+            return match freezing.purpose {
+                Purpose::Capture => self.add_root(id),
+                _ => Err(self.no_function()),
+            };
+        }
+        if let Some(data) = frozen_data(self.node(id)).cloned() {
+            return if is_message {
+                self.normalise(&data)
+            } else {
+                Ok(data)
+            };
+        }
+        let convert = if is_message {
+            self.get(id, "toJSON")?
+        } else {
+            Value::Undefined
+        };
+        if !convert.is_function() {
+            return self.freeze_contents(id, freezing);
+        }
+        match self.call_with_receiver(&convert, &Value::Node(id), &[])? {
+            Value::Node(result) if !result.is_marked() => self.freeze_contents(result, freezing),
+            result => self.freeze_part(&result, freezing),
+        }
+    }
+
+    fn freeze_contents(&mut self, id: NodeId, freezing: &mut Freezing) -> Result<Data, Trap> {
+        let is_message = freezing.purpose == Purpose::Message;
+        let node = self.node(id);
+        let count = match node.class {
+            Class::Primitive => return self.freeze_part(&self.field(id, 0), freezing),
+            Class::Date | Class::RegExp => {
+                let data = self.view(&Value::Node(id));
+                return if is_message { self.normalise(&data) } else { Ok(data) };
+            }
+            Class::Map | Class::Set if is_message => return Err(self.no_map_in_message()),
+            Class::Map | Class::Set => node.entries().map_or(0, Entries::len),
+            Class::Array => node.word as usize,
+            Class::Object | Class::Arguments | Class::Error | Class::Proxy | Class::Frozen => node.properties.len(),
+            Class::Promise => return Err(self.cannot_freeze("a promise cannot be sent or stored in a command tree; `await` it first")),
+            Class::ArrayBuffer | Class::TypedArray | Class::DataView => {
+                return Err(self.cannot_freeze("binary data cannot be sent; send an array of numbers or a Base64 string"));
+            }
+            _ => return Err(self.cannot_freeze("an iterator or weak collection cannot be sent; convert it to an array: `[...values]`")),
+        };
+        self.enter_compound((3, u64::from(id.index())), count, freezing)?;
+        let class = self.node(id).class;
+        let data = match class {
+            Class::Map | Class::Set => self.freeze_collection(id, freezing)?,
+            _ if self.is_array(&Value::Node(id))? => {
+                let items = self.list_of(&Value::Node(id))?;
+                let items = items.iter().map(|item| self.freeze_part(item, freezing));
+                Data::array(items.collect::<Result<_, _>>()?).ok()
+            }
+            _ => self.freeze_fields(id, freezing)?,
+        };
+        freezing.leave_compound();
+        data.ok_or_else(|| self.too_deep())
+    }
+
+    fn freeze_collection(
+        &mut self,
+        id: NodeId,
+        freezing: &mut Freezing,
+    ) -> Result<Option<Data>, Trap> {
+        let entries = self.node(id).entries().into_iter().flat_map(Entries::iter);
+        let entries: Vec<_> = entries
+            .map(|entry| (self.load(&entry.key), self.load(&entry.value)))
+            .collect();
+        let mut frozen = Vec::with_capacity(entries.len());
+        for (key, value) in entries {
+            frozen.push((
+                self.freeze_part(&key, freezing)?,
+                self.freeze_part(&value, freezing)?,
+            ));
+        }
+        Ok(match self.node(id).class {
+            Class::Map => Data::map(frozen).ok(),
+            _ => Data::set(frozen.into_iter().map(|(key, _)| key).collect()).ok(),
+        })
+    }
+
+    fn freeze_fields(&mut self, id: NodeId, freezing: &mut Freezing) -> Result<Option<Data>, Trap> {
+        let is_message = freezing.purpose == Purpose::Message;
+        let is_error = self.node(id).class == Class::Error;
+        let mut names: Vec<Text> = Vec::new();
+        if is_error {
+            names.extend(["name".into(), "message".into()]);
+        }
+        for key in self.own_keys(id)? {
+            if let Some(name) = key.to_text()
+                && self.is_enumerable(id, &key)?
+            {
+                names.push(name);
+            }
+        }
+        let mut properties = PropertyTable::with_capacity(names.len());
+        for name in names {
+            let value = self.get(id, name.clone())?;
+            if !(is_message && value.is_undefined()) {
+                properties.insert(name, self.freeze_part(&value, freezing)?);
+            }
+        }
+        if is_message || !is_error {
+            return Ok(Data::object(properties).ok());
+        }
+        let name = properties.get(&"name".into()).cloned();
+        let kind = crate::data::ErrorKind::ALL
+            .into_iter()
+            .find(|kind| name == Some(kind.name().into()));
+        if kind.is_some() {
+            properties.remove(&"name".into());
+        }
+        Ok(Data::error(kind.unwrap_or(crate::data::ErrorKind::Error), properties).ok())
+    }
+}

@@ -1,0 +1,273 @@
+//! Executes the stack instructions whose meaning depends on the object model, and has the fast paths for nodes.
+
+use super::{Completion, Machine};
+use crate::bytecode::{Code, Instruction};
+use crate::data::ErrorKind;
+use crate::data::value::{NodeId, Value};
+use crate::error::Trap;
+use crate::heap::Heap;
+use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, Table};
+use crate::machine::calls::Flow;
+
+/// Reads a value from a node without the arena. Returns `None` for a string that the turn has stored, which needs it.
+#[inline(always)]
+fn peek<'p>(
+    heap: &Heap<'p>,
+    id: NodeId,
+    pick: impl Fn(&Node) -> Option<&Slot>,
+) -> Option<Value<'p>> {
+    let value = match heap.nodes.local(id) {
+        Some(node) => pick(node)?.as_scalar()?,
+        None => match pick(heap.nodes.shared(id))? {
+            Slot::Text(text) => Value::Text(text),
+            other => other.as_scalar()?,
+        },
+    };
+    (!matches!(value, Value::Uninitialised)).then_some(value)
+}
+
+/// The fast paths. Each returns `None` if the step needs the slow path. They stay out of line so that the loop of the
+/// restricted object model does not grow.
+impl<'p> Heap<'p> {
+    #[inline(never)]
+    pub(in crate::machine) fn peek_property(
+        &self,
+        id: NodeId,
+        code: &Code,
+        key: u32,
+    ) -> Option<Value<'p>> {
+        let node = self.nodes.get(id);
+        if node.class == Class::Array && code.links.length == Some(key) {
+            return Some(Value::number(f64::from(node.word)));
+        }
+        let key = code.links.property_keys.get(key as usize)?.slot();
+        peek(self, id, |node| {
+            let entry = node
+                .properties
+                .get(key)
+                .filter(|entry| !entry.attributes().has(Attributes::ACCESSOR))?;
+            (!matches!(entry.value, Slot::Variable(_))).then_some(&entry.value)
+        })
+    }
+
+    #[inline(never)]
+    pub(in crate::machine) fn peek_element(&self, id: NodeId, at: usize) -> Option<Value<'p>> {
+        peek(self, id, |node| {
+            node.slots.get(at).filter(|_| node.class == Class::Array)
+        })
+    }
+
+    #[inline(never)]
+    pub(in crate::machine) fn peek_variable(&self, id: NodeId) -> Option<Value<'p>> {
+        peek(self, id, |node| node.slots.get(0))
+    }
+
+    #[inline(never)]
+    pub(in crate::machine) fn peek_capture(&self, closure: NodeId, at: usize) -> Option<Value<'p>> {
+        match peek(self, closure, |node| node.slots.get(at))? {
+            Value::Variable(id) => self.peek_variable(id),
+            value => Some(value),
+        }
+    }
+}
+
+impl<'p> Machine<'p> {
+    /// Executes an instruction, or returns `None` if it is the same in both object models.
+    pub(in crate::machine) fn standard_step(
+        &mut self,
+        instruction: Instruction,
+    ) -> Result<Option<Flow>, Trap> {
+        use Instruction::*;
+        match instruction {
+            Construct(count) => return self.start_construct(usize::from(count)).map(Some),
+            ConstructSpread => {
+                return self
+                    .spread_arguments()
+                    .and_then(|count| self.start_construct(count))
+                    .map(Some);
+            }
+            Receiver => {
+                let (this, new_target) = std::mem::replace(
+                    &mut self.state.receiver,
+                    (Value::Undefined, Value::Undefined),
+                );
+                self.push(this);
+                self.push(new_target);
+            }
+            Suspend { slots, .. } => self.save_frame(slots)?,
+            SetModule(index) | InitModule(index) => {
+                let (id, value) = (self.module_variable(index)?, self.pop());
+                if instruction == SetModule(index) {
+                    self.read_module(index)?;
+                }
+                self.set_field(id, 0, value);
+            }
+            Throw => {
+                self.note_throw(&self.top());
+                return Ok(None);
+            }
+            _ => match self.evaluate(instruction)? {
+                Some(value) => self.push(value),
+                None => return Ok(None),
+            },
+        }
+        Ok(Some(Flow::Next))
+    }
+
+    /// Executes an instruction that pops its operands and pushes one value, and returns that value.
+    fn evaluate(&mut self, instruction: Instruction) -> Result<Option<Value<'p>>, Trap> {
+        use Instruction::*;
+        let code = self.code;
+        let key = |key: u32| &code.links.property_keys[key as usize];
+        let value = match instruction {
+            GetModule(index) => self.read_module(index)?,
+            GetGlobal(name) => self.read_global(key(name))?,
+            Ambient(name) => self.get(Intrinsic::Api.id(), code.ambients[name as usize].clone())?,
+            FinishConstruct => {
+                let (result, this) = (self.pop(), self.pop());
+                Value::Node(self.constructed(this, result)?)
+            }
+            SetProperty(name) => {
+                let (value, target) = (self.pop(), self.pop());
+                self.write_member(&target, key(name), value)
+                    .map(|()| value)?
+            }
+            SetElement => {
+                let (value, name, target) = (self.pop(), self.pop(), self.pop());
+                let name = self.member_key(&target, &name)?;
+                self.write_member(&target, &name, value).map(|()| value)?
+            }
+            DeleteProperty(_) | DeleteElement => {
+                let name = if let DeleteProperty(name) = instruction {
+                    self.key_value(key(name))
+                } else {
+                    self.pop()
+                };
+                let target = self.pop();
+                let (object, name) = (self.to_object(&target)?, self.to_property_key(&name)?);
+                self.delete(object, name).map(|()| Value::boolean(true))?
+            }
+            ToPropertyKey => {
+                let name = self.pop();
+                self.to_property_key(&name)
+                    .map(|name| self.load(name.slot()))?
+            }
+            Iterate | IterateKeys => {
+                let source = self.pop();
+                Value::Node(if instruction == Iterate {
+                    self.cursor(&source)?
+                } else {
+                    self.key_cursor(&source)?
+                })
+            }
+            NewObject | ObjectLiteral(_) | ObjectRest(_) => {
+                Value::Node(self.object_literal(instruction)?)
+            }
+            DefineProperty(_) | DefineElement | SpreadObject | ArrayPush | ArraySpread => {
+                self.extend_literal(instruction)?
+            }
+            _ => return Ok(None),
+        };
+        Ok(Some(value))
+    }
+
+    /// Converts the key of `target[key]`, unless the target has no properties, which is reported first.
+    pub(in crate::machine) fn member_key(
+        &mut self,
+        target: &Value<'p>,
+        key: &Value<'p>,
+    ) -> Result<Key, Trap> {
+        match target.is_nullish() && key.as_node().is_some() {
+            true => Ok(Key::from("[object]")),
+            false => self.to_property_key(key),
+        }
+    }
+
+    fn object_literal(&mut self, instruction: Instruction) -> Result<NodeId, Trap> {
+        let code = self.code;
+        let mut node = Node::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
+        if let Instruction::ObjectLiteral(template) = instruction {
+            let keys = &code.templates[template as usize];
+            let from = self.stack.len() - keys.len();
+            let keys = keys
+                .iter()
+                .map(|key| code.links.property_keys[*key as usize].slot().clone());
+            let values = self
+                .stack
+                .values(from, keys.len())
+                .iter()
+                .map(|value| Slot::from(*value));
+            node.properties = Table::of_distinct(keys.zip(values));
+            self.stack.set_top(from);
+        }
+        let object = self.allocate(node)?;
+        if let Instruction::ObjectRest(count) = instruction {
+            let names = self.stack.split_off(self.stack.len() - usize::from(count));
+            let source = self.pop();
+            let excluded = names
+                .iter()
+                .map(|name| self.to_property_key(name))
+                .collect::<Result<Vec<_>, _>>()?;
+            self.copy_data_properties(object, &source, &excluded)?;
+        }
+        Ok(object)
+    }
+
+    /// Adds to the object or array below the operands, and returns it.
+    fn extend_literal(&mut self, instruction: Instruction) -> Completion<'p> {
+        let value = self.pop();
+        let name = match instruction {
+            Instruction::DefineProperty(name) => {
+                Some(self.code.links.property_keys[name as usize].clone())
+            }
+            Instruction::DefineElement => Some(self.pop())
+                .map(|name| self.to_property_key(&name))
+                .transpose()?,
+            _ => None,
+        };
+        let target = self.pop();
+        let object = self.require_node(&target, "the target of a definition")?;
+        match (instruction, name) {
+            (_, Some(name)) => match name.as_symbol().filter(|_| name.is_private()) {
+                Some(name) => self.define_private(object, name, value)?,
+                None => self.create_property(object, name, value)?,
+            },
+            (Instruction::SpreadObject, _) => self.copy_data_properties(object, &value, &[])?,
+            (Instruction::ArrayPush, _) => self.append(object, value)?,
+            _ => {
+                let cursor = self.cursor(&value)?;
+                self.for_each_value(cursor, |machine, item| machine.append(object, item))?;
+            }
+        }
+        Ok(target)
+    }
+
+    /// Returns the node of a module variable.
+    pub(crate) fn module_variable(&mut self, index: u32) -> Result<NodeId, Trap> {
+        let variable = self
+            .heap
+            .nodes
+            .base()
+            .variables
+            .get(index as usize)
+            .and_then(Slot::reference);
+        variable.ok_or_else(|| self.uninitialised(&self.code.variable_name(index)))
+    }
+
+    fn read_module(&mut self, index: u32) -> Completion<'p> {
+        let id = self.module_variable(index)?;
+        match self.field(id, 0) {
+            Value::Uninitialised => Err(self.uninitialised(&self.code.variable_name(index))),
+            value => Ok(value),
+        }
+    }
+
+    fn read_global(&mut self, name: &Key) -> Completion<'p> {
+        let global = Intrinsic::GlobalObject.id();
+        let value = self.get(global, name)?;
+        if value.is_undefined() && !self.has(global, name)? {
+            return Err(self.error(ErrorKind::ReferenceError, format!("{name} is not defined")));
+        }
+        Ok(value)
+    }
+}

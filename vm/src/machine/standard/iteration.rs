@@ -1,0 +1,194 @@
+//! The iterator protocol. A *cursor* holds the state of one loop or destructuring, and is stored like any other node.
+
+use super::{Completion, Machine};
+use crate::data::value::{NodeId, Value};
+use crate::error::Trap;
+use crate::image::layout::cursor;
+use crate::image::{Class, Flags, Intrinsic, Key, Node, Slot, Table, data_property};
+use crate::machine::host::Misuse;
+use crate::machine::is_truthy;
+
+impl<'p> Machine<'p> {
+    /// `GetIterator`. Returns a cursor.
+    pub fn cursor(&mut self, iterable: &Value<'p>) -> Result<NodeId, Trap> {
+        let method = match iterable {
+            Value::Host(host) => return Err(self.host.misuse(self, *host, Misuse::Spread)),
+            _ if iterable.is_nullish() => Value::Undefined,
+            _ => self.get_of(iterable, Intrinsic::SymbolIterator)?,
+        };
+        match method.is_function() {
+            true => self.cursor_from(iterable, &method),
+            false => Err(self.not_iterable(iterable)),
+        }
+    }
+
+    /// `GetIteratorFromMethod`
+    pub fn cursor_from(
+        &mut self,
+        iterable: &Value<'p>,
+        method: &Value<'p>,
+    ) -> Result<NodeId, Trap> {
+        if method.as_node() == Some(Intrinsic::ArrayValues.id())
+            && self.node_of(iterable, Class::Array).is_some()
+        {
+            let prototype = Intrinsic::ArrayIteratorPrototype.id();
+            let next = data_property(|id| Some(self.node(id)), prototype, &Key::from("next"));
+            if next.and_then(Slot::as_node) == Some(Intrinsic::ArrayIteratorNext.id()) {
+                let node =
+                    Node::internal(Class::Cursor, [Slot::from(*iterable), Slot::Number(0.0)]);
+                return self.allocate(node.with_word(cursor::OF_ARRAY));
+            }
+        }
+        let iterator = self.call_with_receiver(method, iterable, &[])?;
+        self.cursor_over(&iterator)
+    }
+
+    /// `GetIteratorDirect`
+    pub fn cursor_over(&mut self, iterator: &Value<'p>) -> Result<NodeId, Trap> {
+        let iterator = self.require_node(iterator, "an iterator")?;
+        let next = self.get(iterator, "next")?;
+        self.allocate(Node::internal(
+            Class::Cursor,
+            [Slot::Node(iterator), next.into()],
+        ))
+    }
+
+    /// Returns a cursor over the enumerable string keys of a value and its prototypes, for `for…in`.
+    pub(super) fn key_cursor(&mut self, value: &Value<'p>) -> Result<NodeId, Trap> {
+        let object = (!value.is_nullish())
+            .then(|| self.to_object(value))
+            .transpose()?;
+        let mut slots = vec![Slot::from(object), Slot::Number(0.0)];
+        let mut seen = Table::new();
+        let mut holder = object;
+        while let Some(id) = holder {
+            for key in self
+                .own_keys(id)?
+                .into_iter()
+                .filter(|key| key.as_symbol().is_none())
+            {
+                if seen.insert(key.slot(), Slot::Null, Default::default())
+                    && self.is_enumerable(id, &key)?
+                {
+                    slots.push(key.slot().clone());
+                }
+            }
+            self.spend(1)?;
+            holder = self.prototype(id)?;
+        }
+        self.allocate(Node::internal(Class::Cursor, slots).with_word(cursor::OF_KEYS))
+    }
+
+    /// `IteratorStepValue`. After the end or an error, the cursor is done and is not closed.
+    pub fn next_value(&mut self, id: NodeId) -> Result<Option<Value<'p>>, Trap> {
+        let node = self.node(id);
+        let (Some(source), false) = (node.slot(cursor::SOURCE).as_node(), node.has(Flags::DONE))
+        else {
+            return Ok(None);
+        };
+        let next = match node.word {
+            cursor::OF_ARRAY => self.next_element(id, source),
+            cursor::OF_KEYS => self.next_key(id, source),
+            _ => self.next_of_iterator(id, source),
+        };
+        if !matches!(next, Ok(Some(_))) {
+            self.node_mut(id).set_flag(Flags::DONE, true);
+        }
+        next
+    }
+
+    fn take_position(&mut self, id: NodeId) -> u64 {
+        let position = self.node(id).slot(cursor::NEXT).as_number().unwrap_or(0.0);
+        self.set_field(id, cursor::NEXT, position + 1.0);
+        u64::from(position as u32)
+    }
+
+    fn next_element(&mut self, id: NodeId, array: NodeId) -> Result<Option<Value<'p>>, Trap> {
+        let index = self.take_position(id);
+        (index < u64::from(self.node(array).word))
+            .then(|| self.get(array, index))
+            .transpose()
+    }
+
+    /// Returns the next key that has not been deleted since the loop began.
+    fn next_key(&mut self, id: NodeId, object: NodeId) -> Result<Option<Value<'p>>, Trap> {
+        loop {
+            let at = cursor::KEYS + self.take_position(id) as usize;
+            let Some(key) = self.node(id).slots.get(at).map(Key::of_entry) else {
+                return Ok(None);
+            };
+            self.spend(1)?;
+            if self.node(object).class == Class::Proxy || self.has(object, &key)? {
+                return Ok(Some(self.key_value(&key)));
+            }
+        }
+    }
+
+    fn next_of_iterator(
+        &mut self,
+        id: NodeId,
+        iterator: NodeId,
+    ) -> Result<Option<Value<'p>>, Trap> {
+        let result =
+            self.call_with_receiver(&self.field(id, cursor::NEXT), &Value::Node(iterator), &[])?;
+        let result = self.require_node(&result, "the result of an iterator")?;
+        match is_truthy(&self.get(result, "done")?) {
+            true => Ok(None),
+            false => self.get(result, "value").map(Some),
+        }
+    }
+
+    /// Calls the `return` method of an iterator that is not done. Returns its result if there is such a method.
+    pub fn call_return(&mut self, id: NodeId) -> Result<Option<Value<'p>>, Trap> {
+        let node = self.node(id);
+        if node.word != cursor::OF_ITERATOR || node.has(Flags::DONE) {
+            return Ok(None);
+        }
+        self.node_mut(id).set_flag(Flags::DONE, true);
+        let iterator = self.field(id, cursor::SOURCE);
+        let method = self.method(&iterator, "return")?;
+        method
+            .map(|method| self.call_with_receiver(&method, &iterator, &[]))
+            .transpose()
+    }
+
+    /// `IteratorClose` after a normal completion.
+    pub fn close_cursor(&mut self, id: NodeId) -> Result<(), Trap> {
+        match self.call_return(id)? {
+            Some(result) => self
+                .require_node(&result, "the result of an iterator")
+                .map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// `IfAbruptCloseIterator`: closes the iterator if `result` is a thrown value, which then takes precedence.
+    pub fn close_on_error<T>(&mut self, id: NodeId, result: Result<T, Trap>) -> Result<T, Trap> {
+        self.caught(result)?.or_else(|thrown| {
+            let closed = self.call_return(id);
+            let _ignored = self.caught(closed)?;
+            Err(self.throw(thrown))
+        })
+    }
+
+    /// Calls `visit` for each remaining value of a cursor, and closes it if `visit` throws.
+    pub fn for_each_value(
+        &mut self,
+        id: NodeId,
+        mut visit: impl FnMut(&mut Self, Value<'p>) -> Result<(), Trap>,
+    ) -> Result<(), Trap> {
+        while let Some(value) = self.next_value(id)? {
+            self.spend(1)?;
+            let visited = visit(self, value);
+            self.close_on_error(id, visited)?;
+        }
+        Ok(())
+    }
+
+    /// Collects the remaining values of a cursor into a new array.
+    pub fn remaining_values(&mut self, id: NodeId) -> Completion<'p> {
+        let array = self.array_of::<Slot>([])?;
+        self.for_each_value(id, |machine, value| machine.append(array, value))?;
+        Ok(Value::Node(array))
+    }
+}

@@ -1,0 +1,336 @@
+//! The abstract operations on objects that instructions and built-ins share.
+
+use super::properties::Own;
+use super::{Completion, Descriptor, Machine};
+use crate::data::value::{NodeId, Value};
+use crate::error::Trap;
+use crate::image::{Class, Entries, Flags, Intrinsic, Key, Node, Slot, Table};
+use crate::machine::host::Misuse;
+use crate::machine::is_truthy;
+use crate::text::Text;
+
+impl<'p> Machine<'p> {
+    /// Creates a plain object from properties with distinct names.
+    pub fn object_of<'k>(
+        &mut self,
+        properties: impl IntoIterator<Item = (&'k str, Value<'p>)>,
+    ) -> Result<NodeId, Trap> {
+        let mut node = Node::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
+        let properties = properties.into_iter();
+        node.properties = Table::of_distinct(
+            properties.map(|(key, value)| (Key::from(key).slot().clone(), value.into())),
+        );
+        self.allocate(node)
+    }
+
+    /// `CreateIteratorResultObject`
+    pub fn iterator_result(&mut self, value: Value<'p>, is_done: bool) -> Completion<'p> {
+        self.object_of([("value", value), ("done", Value::boolean(is_done))])
+            .map(Value::Node)
+    }
+
+    /// Creates a symbol.
+    pub fn new_symbol(&mut self, description: Option<Text>) -> Result<NodeId, Trap> {
+        self.allocate(Node::internal(
+            Class::Symbol,
+            [description.map_or(Slot::Undefined, Slot::Text)],
+        ))
+    }
+
+    /// `GetV`: reads a property of any value.
+    pub fn get_of(&mut self, value: &Value<'p>, key: impl Into<Key>) -> Completion<'p> {
+        self.read_member(value, &key.into())
+    }
+
+    pub(in crate::machine) fn read_member(
+        &mut self,
+        value: &Value<'p>,
+        key: &Key,
+    ) -> Completion<'p> {
+        if let Some(name) = key.as_symbol().filter(|_| key.is_private()) {
+            return self.get_private(value, name);
+        }
+        match value {
+            Value::Node(object) => return self.get_for(*object, key, *value),
+            Value::Text(text) if let Some(Own::Data(own, _)) = self.string_own(text, key) => {
+                return Ok(own);
+            }
+            Value::Host(host) => {
+                return match key.slot().as_text() {
+                    Some(name) => self.host.property(self, *host, name),
+                    None => Err(self.host.misuse(self, *host, Misuse::Element)),
+                };
+            }
+            _ => {}
+        }
+        match Machine::prototype_of_primitive(value) {
+            Some(prototype) => self.get_for(prototype, key, *value),
+            None => {
+                let value = self.describe(value);
+                Err(self.type_error(format!(
+                    "cannot read properties of {value} (reading '{key}')"
+                )))
+            }
+        }
+    }
+
+    /// Assigns a property of any value, as `target[key] = value` does.
+    pub(super) fn write_member(
+        &mut self,
+        target: &Value<'p>,
+        key: &Key,
+        value: Value<'p>,
+    ) -> Result<(), Trap> {
+        if let Some(name) = key.as_symbol().filter(|_| key.is_private()) {
+            return self.set_private(target, name, value);
+        }
+        match (target, Machine::prototype_of_primitive(target)) {
+            (Value::Node(object), _) => return self.set(*object, key, value),
+            (Value::Host(host), _) => return Err(self.host.misuse(self, *host, Misuse::Write)),
+            (_, Some(prototype)) if self.try_set(prototype, key, value, *target)? => return Ok(()),
+            _ => {}
+        }
+        let target = self.describe(target);
+        Err(self.type_error(format!(
+            "cannot set properties of {target} (setting '{key}')"
+        )))
+    }
+
+    /// `GetMethod`
+    pub fn method(
+        &mut self,
+        value: &Value<'p>,
+        key: impl Into<Key>,
+    ) -> Result<Option<Value<'p>>, Trap> {
+        let method = self.get_of(value, key)?;
+        match method.is_nullish() {
+            true => Ok(None),
+            false => self.require_function(&method).map(|()| Some(method)),
+        }
+    }
+
+    /// `Invoke`
+    pub fn invoke(
+        &mut self,
+        value: &Value<'p>,
+        key: impl Into<Key>,
+        arguments: &[Value<'p>],
+    ) -> Completion<'p> {
+        let method = self.get_of(value, key)?;
+        self.call_with_receiver(&method, value, arguments)
+    }
+
+    /// Returns the node of a value, or throws a `TypeError` that names the value's `role` if it is not an object.
+    pub fn require_node(&mut self, value: &Value<'p>, role: &str) -> Result<NodeId, Trap> {
+        value.as_node().ok_or_else(|| {
+            self.type_error(format!(
+                "{role} must be an object, got {}",
+                self.describe(value)
+            ))
+        })
+    }
+
+    /// `RequireInternalSlot`: returns the receiver of `method`, or throws a `TypeError` if it has another class.
+    pub fn require_class(
+        &mut self,
+        receiver: &Value<'p>,
+        class: Class,
+        method: &str,
+    ) -> Result<NodeId, Trap> {
+        self.node_of(receiver, class).ok_or_else(|| {
+            self.type_error(format!(
+                "`{method}` cannot be called on {}",
+                self.describe(receiver)
+            ))
+        })
+    }
+
+    /// Returns the entries of a map or set for modification. Throws if it belongs to a command tree's frozen data.
+    pub fn entries_mut(&mut self, collection: NodeId) -> Result<&mut Entries, Trap> {
+        let node = self.node(collection);
+        if node.has(Flags::FROZEN) || node.entries().is_none() {
+            return Err(self.frozen_error(
+                "change the collection",
+                "`new Map(map)` or `new Set(set)` first and change the copy",
+            ));
+        }
+        Ok(self
+            .node_mut(collection)
+            .entries_mut()
+            .expect("the node has entries"))
+    }
+
+    /// `LengthOfArrayLike`
+    pub fn length_of(&mut self, object: NodeId) -> Result<u64, Trap> {
+        match self.node(object) {
+            array if array.class == Class::Array => Ok(u64::from(array.word)),
+            _ => self
+                .get(object, "length")
+                .and_then(|length| self.to_length(&length)),
+        }
+    }
+
+    /// `CreateListFromArrayLike`
+    pub fn list_of(&mut self, value: &Value<'p>) -> Result<Vec<Value<'p>>, Trap> {
+        let object = self.require_node(value, "the list of arguments or keys")?;
+        let length = self.length_of(object)?;
+        self.charge((length as usize).saturating_mul(16))?;
+        self.spend(length / 2)?;
+        (0..length).map(|index| self.get(object, index)).collect()
+    }
+
+    /// `IsArray`
+    pub fn is_array(&mut self, value: &Value<'p>) -> Result<bool, Trap> {
+        let Some(mut object) = value.as_node() else {
+            return Ok(false);
+        };
+        while self.node(object).class == Class::Proxy {
+            self.spend(1)?;
+            let target = self.node(object).slot(0).as_node();
+            object = target.ok_or_else(|| self.type_error("the proxy has been revoked"))?;
+        }
+        let node = self.node(object);
+        Ok(node.class == Class::Array
+            || super::data::frozen_data(node).is_some_and(|data| data.as_array().is_some()))
+    }
+
+    /// `GetPrototypeFromConstructor`
+    pub fn prototype_for(
+        &mut self,
+        new_target: &Value<'p>,
+        default: Intrinsic,
+    ) -> Result<NodeId, Trap> {
+        let prototype = new_target
+            .as_node()
+            .map(|target| self.get(target, "prototype"))
+            .transpose()?;
+        Ok(prototype
+            .and_then(|prototype| prototype.as_node())
+            .unwrap_or(default.id()))
+    }
+
+    /// `SpeciesConstructor`
+    pub fn species(&mut self, object: NodeId, default: Intrinsic) -> Completion<'p> {
+        let constructor = self.get(object, "constructor")?;
+        if constructor.is_undefined() {
+            return Ok(default.value());
+        }
+        let constructor = self.require_node(&constructor, "`constructor`")?;
+        match self.get(constructor, Intrinsic::SymbolSpecies)? {
+            species if species.is_nullish() => Ok(default.value()),
+            species if self.is_constructor(&species) => Ok(species),
+            _ => Err(self.type_error("`Symbol.species` must be a constructor")),
+        }
+    }
+
+    /// `InstanceofOperator`
+    pub fn instance_of(&mut self, value: &Value<'p>, class: &Value<'p>) -> Result<bool, Trap> {
+        self.require_node(class, "the right operand of `instanceof`")?;
+        match self.method(class, Intrinsic::SymbolHasInstance)? {
+            Some(method) if method.as_node() != Some(Intrinsic::FunctionHasInstance.id()) => Ok(
+                is_truthy(&self.call_with_receiver(&method, class, &[*value])?),
+            ),
+            Some(_) => self.ordinary_has_instance(value, class),
+            None => self
+                .require_function(class)
+                .and_then(|()| self.ordinary_has_instance(value, class)),
+        }
+    }
+
+    /// `OrdinaryHasInstance`
+    pub fn ordinary_has_instance(
+        &mut self,
+        value: &Value<'p>,
+        class: &Value<'p>,
+    ) -> Result<bool, Trap> {
+        if let Some(bound) = self.node_of(class, Class::Bound) {
+            return self.nested(|machine| machine.instance_of(value, &machine.field(bound, 0)));
+        }
+        let (true, Some(mut object)) = (class.is_function(), value.as_node()) else {
+            return Ok(false);
+        };
+        let prototype = self.get_of(class, "prototype")?;
+        let prototype = self.require_node(&prototype, "the `prototype` of a class")?;
+        while let Some(ancestor) = self.prototype(object)? {
+            if ancestor == prototype {
+                return Ok(true);
+            }
+            self.spend(1)?;
+            object = ancestor;
+        }
+        Ok(false)
+    }
+
+    /// Returns whether an object has an enumerable own property.
+    pub fn is_enumerable(&mut self, object: NodeId, key: &Key) -> Result<bool, Trap> {
+        Ok(self
+            .own_descriptor(object, key)?
+            .is_some_and(|own| own.enumerable == Some(true)))
+    }
+
+    /// `CopyDataProperties`
+    pub(super) fn copy_data_properties(
+        &mut self,
+        target: NodeId,
+        source: &Value<'p>,
+        excluded: &[Key],
+    ) -> Result<(), Trap> {
+        if source.is_nullish() {
+            return Ok(());
+        }
+        let source = self.to_object(source)?;
+        for key in self.own_keys(source)? {
+            if !excluded.contains(&key) && self.is_enumerable(source, &key)? {
+                let value = self.get(source, &key)?;
+                self.insert(target, key, value, crate::image::Attributes::ALL)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `ToPropertyDescriptor`
+    pub fn to_descriptor(&mut self, value: &Value<'p>) -> Result<Descriptor<'p>, Trap> {
+        let object = self.require_node(value, "a property descriptor")?;
+        let mut field = |name: &str| -> Result<Option<Value<'p>>, Trap> {
+            let field = self
+                .has(object, name)?
+                .then(|| self.get(object, name))
+                .transpose()?;
+            if let ("get" | "set", Some(function)) =
+                (name, field.filter(|field| !field.is_undefined()))
+            {
+                self.require_function(&function)?;
+            }
+            Ok(field)
+        };
+        let descriptor = Descriptor {
+            enumerable: field("enumerable")?.as_ref().map(is_truthy),
+            configurable: field("configurable")?.as_ref().map(is_truthy),
+            value: field("value")?,
+            writable: field("writable")?.as_ref().map(is_truthy),
+            get: field("get")?,
+            set: field("set")?,
+        };
+        match descriptor.is_accessor() && descriptor.is_data() {
+            true => Err(self
+                .type_error("a property cannot have both an accessor and `value` or `writable`")),
+            false => Ok(descriptor),
+        }
+    }
+
+    /// `FromPropertyDescriptor`
+    pub fn descriptor_object(&mut self, descriptor: &Descriptor<'p>) -> Completion<'p> {
+        let fields = [
+            ("value", descriptor.value),
+            ("writable", descriptor.writable.map(Value::boolean)),
+            ("get", descriptor.get),
+            ("set", descriptor.set),
+            ("enumerable", descriptor.enumerable.map(Value::boolean)),
+            ("configurable", descriptor.configurable.map(Value::boolean)),
+        ];
+        let present = fields
+            .into_iter()
+            .filter_map(|(name, field)| Some((name, field?)));
+        self.object_of(present).map(Value::Node)
+    }
+}

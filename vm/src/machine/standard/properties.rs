@@ -1,0 +1,584 @@
+//! The internal methods of objects: reading, writing, defining, deleting and listing properties.
+
+use super::{Completion, Machine};
+use crate::data::value::{NodeId, Value};
+use crate::error::Trap;
+use crate::image::{Attributes, Class, Flags, Intrinsic, Key, Node, Slot};
+use crate::text::Text;
+
+/// A property descriptor. A field that is `None` is absent.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Descriptor<'p> {
+    /// `value`
+    pub value: Option<Value<'p>>,
+    /// `get`
+    pub get: Option<Value<'p>>,
+    /// `set`
+    pub set: Option<Value<'p>>,
+    /// `writable`
+    pub writable: Option<bool>,
+    /// `enumerable`
+    pub enumerable: Option<bool>,
+    /// `configurable`
+    pub configurable: Option<bool>,
+}
+
+impl<'p> Descriptor<'p> {
+    /// Creates a complete data descriptor.
+    pub fn data(value: Value<'p>, attributes: Attributes) -> Descriptor<'p> {
+        Descriptor {
+            value: Some(value),
+            writable: Some(attributes.has(Attributes::WRITABLE)),
+            enumerable: Some(attributes.has(Attributes::ENUMERABLE)),
+            configurable: Some(attributes.has(Attributes::CONFIGURABLE)),
+            ..Descriptor::default()
+        }
+    }
+
+    /// Returns whether it has `get` or `set`.
+    pub fn is_accessor(&self) -> bool {
+        self.get.is_some() || self.set.is_some()
+    }
+
+    /// Returns whether it has `value` or `writable`.
+    pub fn is_data(&self) -> bool {
+        self.value.is_some() || self.writable.is_some()
+    }
+
+    pub(super) fn attributes(&self) -> Attributes {
+        Attributes::NONE
+            .with(Attributes::WRITABLE, self.writable == Some(true))
+            .with(Attributes::ENUMERABLE, self.enumerable == Some(true))
+            .with(Attributes::CONFIGURABLE, self.configurable == Some(true))
+            .with(Attributes::ACCESSOR, self.is_accessor())
+    }
+
+    /// Fills the absent fields from the current property, or with the defaults.
+    pub(super) fn completed(self, current: Option<&Descriptor<'p>>) -> Descriptor<'p> {
+        let old = current.copied().unwrap_or_default();
+        let is_accessor = self.is_accessor() || (!self.is_data() && old.is_accessor());
+        let value = |new: Option<Value<'p>>, old| new.or(old).unwrap_or(Value::Undefined);
+        Descriptor {
+            value: (!is_accessor).then(|| value(self.value, old.value)),
+            writable: (!is_accessor).then(|| self.writable.or(old.writable) == Some(true)),
+            get: is_accessor.then(|| value(self.get, old.get)),
+            set: is_accessor.then(|| value(self.set, old.set)),
+            enumerable: Some(self.enumerable.or(old.enumerable) == Some(true)),
+            configurable: Some(self.configurable.or(old.configurable) == Some(true)),
+        }
+    }
+
+    /// `IsCompatiblePropertyDescriptor`
+    pub(super) fn may_replace(
+        &self,
+        current: Option<&Descriptor<'p>>,
+        is_extensible: bool,
+    ) -> bool {
+        let Some(current) = current else {
+            return is_extensible;
+        };
+        let keeps = |new: Option<Value<'p>>, old: Option<Value<'p>>| {
+            new.is_none_or(|new| old.is_some_and(|old| Slot::from(new) == Slot::from(old)))
+        };
+        let keeps_contents = match current.is_accessor() {
+            true => !self.is_data() && keeps(self.get, current.get) && keeps(self.set, current.set),
+            false if current.writable == Some(true) => !self.is_accessor(),
+            false => {
+                !self.is_accessor()
+                    && self.writable != Some(true)
+                    && keeps(self.value, current.value)
+            }
+        };
+        current.configurable == Some(true)
+            || (self.configurable != Some(true)
+                && self
+                    .enumerable
+                    .is_none_or(|enumerable| Some(enumerable) == current.enumerable)
+                && keeps_contents)
+    }
+}
+
+/// An own property of an object that is not a proxy.
+#[derive(Clone, Copy)]
+pub(super) enum Own<'p> {
+    Data(Value<'p>, Attributes),
+    Accessor(NodeId, Attributes),
+    Absent,
+    /// An invalid index of a typed array, which hides the prototype's property.
+    OutOfBounds,
+}
+
+/// Returns whether all own properties of a node are in its table.
+#[inline]
+pub(super) fn is_ordinary(node: &Node) -> bool {
+    let is_exotic = matches!(
+        node.class,
+        Class::Array | Class::Primitive | Class::TypedArray | Class::Frozen | Class::Proxy
+    );
+    !is_exotic && !node.has(Flags::LAZY)
+}
+
+impl<'p> Machine<'p> {
+    #[inline]
+    pub(super) fn own(&mut self, object: NodeId, key: &Key) -> Result<Own<'p>, Trap> {
+        if !is_ordinary(self.node(object))
+            && let Some(own) = self.exotic_own(object, key)?
+        {
+            return Ok(own);
+        }
+        let Some(entry) = self.node(object).properties.get(key.slot()) else {
+            return Ok(Own::Absent);
+        };
+        let attributes = entry.attributes();
+        Ok(match entry.value {
+            Slot::Node(id) if attributes.has(Attributes::ACCESSOR) => Own::Accessor(id, attributes),
+            // A module namespace refers to the variable itself, so that it sees assignments.
+            Slot::Variable(id) => match self.field(id, 0) {
+                Value::Uninitialised => return Err(self.uninitialised(key)),
+                value => Own::Data(value, attributes),
+            },
+            ref value => Own::Data(self.load(value), attributes),
+        })
+    }
+
+    /// Returns a property that is not in the table of an exotic object, or `None` to consult the table.
+    fn exotic_own(&mut self, object: NodeId, key: &Key) -> Result<Option<Own<'p>>, Trap> {
+        let node = self.node(object);
+        Ok(match node.class {
+            Class::Array => self.array_own(node, key),
+            Class::Primitive => node
+                .slot(0)
+                .as_text()
+                .and_then(|text| self.string_own(text, key)),
+            Class::TypedArray => self.typed_own(node, key),
+            Class::Frozen => Some(self.frozen_own(object, key)?),
+            _ => self.lazy_own(object, key)?,
+        })
+    }
+
+    pub(super) fn string_own(&self, text: &Text, key: &Key) -> Option<Own<'p>> {
+        match key.as_index() {
+            Some(index) => {
+                let unit = Text::from_unit(text.unit_at(index as usize)?);
+                Some(Own::Data(self.text(unit), Attributes::ENUMERABLE))
+            }
+            None => key
+                .is("length")
+                .then(|| Own::Data(Value::number(text.len() as f64), Attributes::NONE)),
+        }
+    }
+
+    /// `[[GetOwnProperty]]`
+    pub fn own_descriptor(
+        &mut self,
+        object: NodeId,
+        key: &Key,
+    ) -> Result<Option<Descriptor<'p>>, Trap> {
+        if self.node(object).class == Class::Proxy {
+            return self.through_proxy(|machine| machine.proxy_own_descriptor(object, key));
+        }
+        Ok(match self.own(object, key)? {
+            Own::Data(value, attributes) => Some(Descriptor::data(value, attributes)),
+            Own::Accessor(id, attributes) => Some(Descriptor {
+                value: None,
+                writable: None,
+                get: Some(self.field(id, 0)),
+                set: Some(self.field(id, 1)),
+                ..Descriptor::data(Value::Undefined, attributes)
+            }),
+            Own::Absent | Own::OutOfBounds => None,
+        })
+    }
+
+    /// `Get`
+    #[inline]
+    pub fn get(&mut self, object: NodeId, key: impl Into<Key>) -> Completion<'p> {
+        self.get_for(object, &key.into(), Value::Node(object))
+    }
+
+    /// `[[Get]]`
+    pub fn get_for(
+        &mut self,
+        mut object: NodeId,
+        key: &Key,
+        receiver: Value<'p>,
+    ) -> Completion<'p> {
+        loop {
+            let node = self.node(object);
+            let prototype = node.prototype;
+            if node.class == Class::Proxy {
+                return self.through_proxy(|machine| machine.proxy_get(object, key, receiver));
+            }
+            object = match (self.own(object, key)?, prototype) {
+                (Own::Data(value, _), _) => return Ok(value),
+                (Own::Accessor(id, _), _) => {
+                    return match self.field(id, 0) {
+                        Value::Undefined => Ok(Value::Undefined),
+                        getter => self.call_with_receiver(&getter, &receiver, &[]),
+                    };
+                }
+                (Own::Absent, Some(prototype)) => prototype,
+                _ => return Ok(Value::Undefined),
+            };
+            self.spend(1)?;
+        }
+    }
+
+    /// `HasProperty`
+    pub fn has(&mut self, mut object: NodeId, key: impl Into<Key>) -> Result<bool, Trap> {
+        let key = &key.into();
+        loop {
+            if self.node(object).class == Class::Proxy {
+                return self.through_proxy(|machine| machine.proxy_has(object, key));
+            }
+            object = match (self.own(object, key)?, self.node(object).prototype) {
+                (Own::Data(..) | Own::Accessor(..), _) => return Ok(true),
+                (Own::Absent, Some(prototype)) => prototype,
+                _ => return Ok(false),
+            };
+            self.spend(1)?;
+        }
+    }
+
+    /// `Set`, which throws if the property cannot be written.
+    pub fn set(
+        &mut self,
+        object: NodeId,
+        key: impl Into<Key>,
+        value: Value<'p>,
+    ) -> Result<(), Trap> {
+        let key = &key.into();
+        match self.try_set(object, key, value, Value::Node(object))? {
+            true => Ok(()),
+            false => Err(self.cannot_modify(object, "set", key)),
+        }
+    }
+
+    /// `[[Set]]`
+    pub fn try_set(
+        &mut self,
+        object: NodeId,
+        key: &Key,
+        value: Value<'p>,
+        receiver: Value<'p>,
+    ) -> Result<bool, Trap> {
+        let mut holder = object;
+        loop {
+            let node = self.node(holder);
+            let (prototype, is_receiver) = (node.prototype, receiver.as_node() == Some(holder));
+            if node.class == Class::Proxy {
+                return self
+                    .through_proxy(|machine| machine.proxy_set(holder, key, value, receiver));
+            }
+            if node.class == Class::TypedArray && is_receiver && self.typed_own(node, key).is_some()
+            {
+                return self.set_typed(holder, key, value).map(|()| true);
+            }
+            holder = match (self.own(holder, key)?, prototype) {
+                (Own::Data(_, attributes), _) if !attributes.has(Attributes::WRITABLE) => {
+                    return Ok(false);
+                }
+                (Own::Data(..), _) if is_receiver && self.overwrite(holder, key, value) => {
+                    return Ok(true);
+                }
+                (Own::Accessor(id, _), _) => {
+                    return match self.field(id, 1) {
+                        Value::Undefined => Ok(false),
+                        setter => self
+                            .call_with_receiver(&setter, &receiver, &[value])
+                            .map(|_| true),
+                    };
+                }
+                (Own::OutOfBounds, _) => return Ok(true),
+                (Own::Absent, Some(prototype)) => prototype,
+                _ => return self.set_on_receiver(receiver, key, value),
+            };
+            self.spend(1)?;
+        }
+    }
+
+    /// Replaces the value of an existing writable property. Returns false if it needs the general path.
+    fn overwrite(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> bool {
+        let node = self.node_mut(object);
+        let slot = match key.as_index() {
+            Some(index) if node.class == Class::Array && !node.has(Flags::SPARSE) => {
+                node.slots.get_mut(index as usize)
+            }
+            _ => node.properties.value_mut(key.slot()),
+        };
+        slot.map(|slot| *slot = Slot::from(value)).is_some()
+    }
+
+    fn set_on_receiver(
+        &mut self,
+        receiver: Value<'p>,
+        key: &Key,
+        value: Value<'p>,
+    ) -> Result<bool, Trap> {
+        let Some(receiver) = receiver.as_node() else {
+            return Ok(false);
+        };
+        let descriptor = match self.own_descriptor(receiver, key)? {
+            None => Descriptor::data(value, Attributes::ALL),
+            Some(current) if current.writable == Some(true) => Descriptor {
+                value: Some(value),
+                ..Descriptor::default()
+            },
+            Some(_) => return Ok(false),
+        };
+        self.try_define(receiver, key, descriptor)
+    }
+
+    /// `DefinePropertyOrThrow`
+    pub fn define(
+        &mut self,
+        object: NodeId,
+        key: impl Into<Key>,
+        descriptor: Descriptor<'p>,
+    ) -> Result<(), Trap> {
+        let key = &key.into();
+        match self.try_define(object, key, descriptor)? {
+            true => Ok(()),
+            false => Err(self.cannot_modify(object, "define", key)),
+        }
+    }
+
+    /// `CreateDataPropertyOrThrow`
+    pub fn create_property(
+        &mut self,
+        object: NodeId,
+        key: impl Into<Key>,
+        value: Value<'p>,
+    ) -> Result<(), Trap> {
+        self.define(object, key, Descriptor::data(value, Attributes::ALL))
+    }
+
+    /// `[[DefineOwnProperty]]`
+    pub fn try_define(
+        &mut self,
+        object: NodeId,
+        key: &Key,
+        descriptor: Descriptor<'p>,
+    ) -> Result<bool, Trap> {
+        let node = self.node(object);
+        match node.class {
+            Class::Proxy => {
+                return self.through_proxy(|machine| machine.proxy_define(object, key, descriptor));
+            }
+            Class::Array if key.is("length") => return self.define_length(object, descriptor),
+            Class::Array
+                if node.has(Flags::FIXED_LENGTH)
+                    && key.as_index().is_some_and(|index| index >= node.word) =>
+            {
+                return Ok(false);
+            }
+            Class::TypedArray if self.typed_own(node, key).is_some() => {
+                return self.define_typed(object, key, descriptor);
+            }
+            _ => self.materialise(object)?,
+        }
+        let current = self.own_descriptor(object, key)?;
+        if !descriptor.may_replace(
+            current.as_ref(),
+            !self.node(object).has(Flags::NOT_EXTENSIBLE),
+        ) {
+            return Ok(false);
+        }
+        // A permanent, read-only property cannot have changed, and may not be in the table at all.
+        if !current.is_some_and(|current| {
+            current.configurable == Some(false) && current.writable != Some(true)
+        }) {
+            self.store(object, key, descriptor.completed(current.as_ref()))?;
+        }
+        Ok(true)
+    }
+
+    /// Stores a property without any check.
+    fn store(&mut self, object: NodeId, key: &Key, descriptor: Descriptor<'p>) -> Result<(), Trap> {
+        let attributes = descriptor.attributes();
+        let stored = |value: Option<Value<'p>>| value.map_or(Slot::Undefined, Slot::from);
+        let value = match descriptor.is_accessor() {
+            true => {
+                let functions = [stored(descriptor.get), stored(descriptor.set)];
+                Slot::Node(self.allocate(Node::internal(Class::Accessor, functions))?)
+            }
+            false => stored(descriptor.value),
+        };
+        match key.as_index() {
+            Some(index) if self.node(object).class == Class::Array => {
+                self.store_element(object, index, value, attributes)
+            }
+            _ => self.insert(object, key, value, attributes),
+        }
+    }
+
+    /// Adds or replaces an entry of a property table without any check, as when initialising a new object.
+    pub fn insert(
+        &mut self,
+        object: NodeId,
+        key: impl Into<Key>,
+        value: impl Into<Slot>,
+        attributes: Attributes,
+    ) -> Result<(), Trap> {
+        match self
+            .node_mut(object)
+            .properties
+            .insert(key.into().slot(), value.into(), attributes)
+        {
+            true => self.charge(48),
+            false => Ok(()),
+        }
+    }
+
+    /// `DeletePropertyOrThrow`
+    pub fn delete(&mut self, object: NodeId, key: impl Into<Key>) -> Result<(), Trap> {
+        let key = &key.into();
+        match self.try_delete(object, key)? {
+            true => Ok(()),
+            false => Err(self.cannot_modify(object, "delete", key)),
+        }
+    }
+
+    /// `[[Delete]]`
+    pub fn try_delete(&mut self, object: NodeId, key: &Key) -> Result<bool, Trap> {
+        if self.node(object).class == Class::Proxy {
+            return self.through_proxy(|machine| machine.proxy_delete(object, key));
+        }
+        let (Own::Data(_, attributes) | Own::Accessor(_, attributes)) = self.own(object, key)?
+        else {
+            return Ok(true);
+        };
+        let node = self.node(object);
+        let is_element = node.class == Class::TypedArray && self.typed_own(node, key).is_some();
+        if is_element || !attributes.has(Attributes::CONFIGURABLE) {
+            return Ok(false);
+        }
+        self.materialise(object)?;
+        let node = self.node_mut(object);
+        match key
+            .as_index()
+            .filter(|_| node.class == Class::Array && !node.has(Flags::SPARSE))
+        {
+            Some(index) => node.set_slot(index as usize, Slot::Empty),
+            None => drop(node.properties.remove(key.slot())),
+        }
+        Ok(true)
+    }
+
+    /// `[[OwnPropertyKeys]]`: indices in ascending order, then strings and then symbols in creation order.
+    pub fn own_keys(&mut self, object: NodeId) -> Result<Vec<Key>, Trap> {
+        match self.node(object).class {
+            Class::Proxy => return self.through_proxy(|machine| machine.proxy_own_keys(object)),
+            Class::Frozen => return self.frozen_keys(object),
+            _ => {}
+        }
+        let (indices, names) = self.exotic_keys(object);
+        let count = indices + self.node(object).properties.len();
+        self.spend(count as u64)?;
+        self.charge(count * 16)?;
+        let node = self.node(object);
+        let indices =
+            (0..indices).filter(|at| node.class != Class::Array || !node.slot(*at).is_empty());
+        let stored = node
+            .properties
+            .iter()
+            .map(|entry| Key::of_entry(&entry.key));
+        let mut keys: Vec<Key> = indices
+            .map(|at| Key::from(at as u64))
+            .chain(names.iter().map(|name| Key::from(*name)))
+            .chain(stored.filter(|key| !key.is_private()))
+            .collect();
+        let rank = |key: &Key| {
+            key.as_index()
+                .map_or((1 << 32) + u64::from(key.as_symbol().is_some()), u64::from)
+        };
+        if !keys.is_sorted_by_key(rank) {
+            keys.sort_by_key(rank);
+        }
+        Ok(keys)
+    }
+
+    /// Returns the number of indices and the names that an object has outside its table.
+    fn exotic_keys(&self, object: NodeId) -> (usize, &'static [&'static str]) {
+        let node = self.node(object);
+        match (node.class, node.slot(0)) {
+            (Class::Array, _) => (node.slots.len(), &["length"]),
+            (Class::Primitive, Slot::Text(text)) => (text.len(), &["length"]),
+            (Class::TypedArray, _) => (self.bounds(object).map_or(0, |bounds| bounds.length), &[]),
+            _ => (0, self.lazy_keys(node)),
+        }
+    }
+
+    /// `[[GetPrototypeOf]]`
+    pub fn prototype(&mut self, object: NodeId) -> Result<Option<NodeId>, Trap> {
+        match self.node(object).class {
+            Class::Proxy => self.through_proxy(|machine| machine.proxy_prototype(object)),
+            _ => Ok(self.node(object).prototype),
+        }
+    }
+
+    /// `[[SetPrototypeOf]]`
+    pub fn try_set_prototype(
+        &mut self,
+        object: NodeId,
+        prototype: Option<NodeId>,
+    ) -> Result<bool, Trap> {
+        let node = self.node(object);
+        if node.class == Class::Proxy {
+            return self.through_proxy(|machine| machine.proxy_set_prototype(object, prototype));
+        }
+        if node.prototype == prototype {
+            return Ok(true);
+        }
+        if node.has(Flags::NOT_EXTENSIBLE) || object == Intrinsic::ObjectPrototype.id() {
+            return Ok(false);
+        }
+        let mut ancestor = prototype;
+        while let Some(id) = ancestor {
+            if id == object {
+                return Ok(false);
+            }
+            self.spend(1)?;
+            ancestor = self.node(id).prototype;
+        }
+        self.node_mut(object).prototype = prototype;
+        Ok(true)
+    }
+
+    /// `[[IsExtensible]]`
+    pub fn is_extensible(&mut self, object: NodeId) -> Result<bool, Trap> {
+        match self.node(object).class {
+            Class::Proxy => self.through_proxy(|machine| machine.proxy_is_extensible(object)),
+            _ => Ok(!self.node(object).has(Flags::NOT_EXTENSIBLE)),
+        }
+    }
+
+    /// `[[PreventExtensions]]`
+    pub fn try_prevent_extensions(&mut self, object: NodeId) -> Result<bool, Trap> {
+        if self.node(object).class == Class::Proxy {
+            return self.through_proxy(|machine| machine.proxy_prevent_extensions(object));
+        }
+        if !self.node(object).has(Flags::NOT_EXTENSIBLE) {
+            self.node_mut(object).set_flag(Flags::NOT_EXTENSIBLE, true);
+        }
+        Ok(true)
+    }
+
+    /// Returns the error for a property that cannot be set, defined or deleted.
+    #[cold]
+    pub(super) fn cannot_modify(&mut self, object: NodeId, verb: &str, key: &Key) -> Trap {
+        let node = self.node(object);
+        let reason = match node.class {
+            Class::Frozen => {
+                let hint = "`{ ...object }` or `[...array]` first and change the copy";
+                return self.frozen_error(&format!("{verb} '{key}'"), hint);
+            }
+            Class::Proxy => "the proxy has rejected the change",
+            _ if node.has(Flags::NOT_EXTENSIBLE) => {
+                "the object is frozen, sealed or not extensible"
+            }
+            _ => "the property is read-only or not configurable",
+        };
+        self.type_error(format!("cannot {verb} '{key}': {reason}"))
+    }
+}
