@@ -33,8 +33,8 @@ pub struct HttpRequest {
     pub deadline: Duration,
     /// The maximum size of the response body.
     pub response_bytes_max: usize,
-    /// The maximum number of redirects.
-    pub redirects_max: u32,
+    /// The maximum number of redirects, or `None` to return a redirect as the response.
+    pub redirects_max: Option<u32>,
 }
 
 /// A header whose value is read from a file on the node, so that it never enters the state or the log.

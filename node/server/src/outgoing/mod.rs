@@ -55,15 +55,18 @@ impl OutgoingClient {
         loop {
             let addresses = self.egress.check(&request.namespace, &url)?;
             let response = self.send_once(&url, addresses, &hop).await?;
-            let Some(next) = redirect::next(&url, &response)? else {
+            let next = match request.redirects_max {
+                Some(max) => redirect::next(&url, &response)?.map(|next| (next, max)),
+                None => None,
+            };
+            let Some((next, max)) = next else {
                 let response = read(&url, response, request.response_bytes_max).await?;
                 return Ok(secrets::redact(response, &secrets));
             };
             redirects += 1;
-            if redirects > request.redirects_max {
+            if redirects > max {
                 return Err(HttpError::Redirect(format!(
-                    "the server redirects more than {} times, last to {next}",
-                    request.redirects_max
+                    "the server redirects more than {max} times, last to {next}"
                 )));
             }
             hop = hop.redirected(&url, &next, response.status());

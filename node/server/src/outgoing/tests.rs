@@ -67,7 +67,7 @@ fn request(url: String) -> HttpRequest {
         body: Bytes::new(),
         deadline: Duration::from_secs(20),
         response_bytes_max: 1000,
-        redirects_max: 3,
+        redirects_max: Some(3),
     }
 }
 
@@ -145,6 +145,11 @@ async fn redirects_are_followed_as_the_standard_says() {
     assert_eq!(round.unwrap_err().code(), "E-http-redirect");
     let file = client.send(request(format!("http://{server}/file"))).await;
     assert_eq!(file.unwrap_err().code(), "E-http-redirect");
+    let manual = HttpRequest {
+        redirects_max: None,
+        ..post("temporary")
+    };
+    assert_eq!(client.send(manual).await.unwrap().status, 307);
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! The built-in `Http` service.
 //!
-//! It turns `{ method?, url, headers?, body? | base64?, timeout?, ok?, tag? }` into a request, and the response into `{
-//! type: "response", status, url, headers, body | base64, tag? }`. Every attempt sends the step's key as
-//! `Idempotency-Key` and the message's trace as `traceparent`.
+//! It turns `{ method?, url, headers?, body? | base64?, timeout?, ok?, raw?, redirect?, tag? }` into a request, and the
+//! response into `{ type: "response", status, url, headers, body | base64, tag? }`. Every attempt sends the step's key
+//! as `Idempotency-Key` and the message's trace as `traceparent`.
 
 mod outcome;
 mod webhook;
@@ -24,8 +24,8 @@ use crate::limits::DriverLimits;
 use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
 use outcome::AcceptedStatuses;
 
-const FIELDS: [&str; 8] = [
-    "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook",
+const FIELDS: [&str; 10] = [
+    "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook", "raw", "redirect",
 ];
 
 /// Headers that scripts may not set, because the HTTP client or tracing sets them.
@@ -44,6 +44,26 @@ const OWN_HEADERS: [&str; 10] = [
 
 /// How long servers are assumed to retain idempotency keys: one day, as payment providers do.
 const KEY_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// How the body of a response appears in the reply.
+#[derive(Clone, Copy)]
+enum BodyFormat {
+    /// Decoded according to its content type.
+    Parsed,
+    /// The exact bytes: a string if they are UTF-8, and Base64 otherwise.
+    Raw,
+}
+
+impl BodyFormat {
+    /// Parses the `raw` field.
+    fn read(fields: &Fields<'_>) -> Result<BodyFormat, ServiceFault> {
+        match fields.get("raw") {
+            None | Some(Data::Boolean(false)) => Ok(BodyFormat::Parsed),
+            Some(Data::Boolean(true)) => Ok(BodyFormat::Raw),
+            Some(_) => Err(fields.invalid("raw", "`true` or `false`")),
+        }
+    }
+}
 
 /// Performs the request that a message describes. For a webhook, a failure becomes an error of the call and is never
 /// delivered as its reply.
@@ -79,9 +99,11 @@ async fn send_request(
         }
         request.deadline = request.deadline.max(Duration::from_millis(time_ms));
     }
+    let fields = Fields::read("Http", body, &FIELDS)?;
+    let format = BodyFormat::read(&fields)?;
     // Without `attempts`, the shard cannot raise errors in the caller, so every HTTP status counts as a reply.
     let wanted = match call.attempts {
-        Some(_) => AcceptedStatuses::read(&Fields::read("Http", body, &FIELDS)?)?,
+        Some(_) => AcceptedStatuses::read(&fields)?,
         None => AcceptedStatuses::Any,
     };
     let wanted = match (&hooked, wanted) {
@@ -103,7 +125,7 @@ async fn send_request(
     match parts.http.send(request).await {
         Ok(response) => {
             let now_ms = parts.time.now_ms();
-            let performed = outcome::performed(call, &wanted, &response, now_ms);
+            let performed = outcome::performed(call, &wanted, &response, format, now_ms);
             Ok(match (hooked, performed) {
                 (Some(_), Performed::Replied(fields)) => Performed::AwaitingWebhook(Some(fields)),
                 (_, performed) => performed,
@@ -207,7 +229,7 @@ fn request(
         body: payload,
         deadline: deadline(&fields, limits)?,
         response_bytes_max: limits.http_response_bytes,
-        redirects_max: limits.http_redirects_max,
+        redirects_max: redirects_max(&fields, limits)?,
     })
 }
 
@@ -244,7 +266,15 @@ fn deadline(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Duration, Serv
     }
 }
 
-fn response_fields(response: &HttpResponse) -> Vec<(&'static str, Data)> {
+fn redirects_max(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Option<u32>, ServiceFault> {
+    match fields.text("redirect")?.as_deref() {
+        None | Some("follow") => Ok(Some(limits.http_redirects_max)),
+        Some("manual") => Ok(None),
+        Some(_) => Err(fields.invalid("redirect", "\"follow\" or \"manual\"")),
+    }
+}
+
+fn response_fields(response: &HttpResponse, format: BodyFormat) -> Vec<(&'static str, Data)> {
     let headers = response.headers.iter();
     let headers = headers.map(|(name, value)| (name.as_str().into(), Data::text(value.as_str())));
     let headers = Data::object(headers.collect()).unwrap_or_default();
@@ -254,7 +284,13 @@ fn response_fields(response: &HttpResponse) -> Vec<(&'static str, Data)> {
         ("url", Data::text(response.url.as_str())),
         ("headers", headers),
     ];
-    fields.extend(body_of(response));
+    match format {
+        BodyFormat::Parsed => fields.extend(body_of(response)),
+        BodyFormat::Raw => fields.push(match std::str::from_utf8(&response.body) {
+            Ok(text) => ("body", Data::text(text)),
+            Err(_) => ("base64", Data::text(BASE64.encode(&response.body))),
+        }),
+    }
     fields
 }
 

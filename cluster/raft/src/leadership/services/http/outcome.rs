@@ -8,7 +8,7 @@ use vm::Data;
 
 use super::super::request::Fields;
 use super::super::{Performed, ServiceFault};
-use super::response_fields;
+use super::{BodyFormat, response_fields};
 use crate::ports::http::{HttpResponse, retry_after_ms};
 
 /// The error code for a status that the request does not accept.
@@ -61,18 +61,19 @@ pub(super) fn performed(
     request: &Dispatch,
     wanted: &AcceptedStatuses,
     response: &HttpResponse,
+    format: BodyFormat,
     now_ms: u64,
 ) -> Performed {
     let status = response.status;
     let passes = is_retryable(status, request.may_repeat);
     let is_wanted = wanted.accepts(status);
     if is_wanted && !(passes && wanted.delivers_errors()) {
-        return Performed::Replied(response_fields(response));
+        return Performed::Replied(response_fields(response, format));
     }
     let mut headers = response.headers.iter();
     let retry_after = headers.find(|(name, _)| name == "retry-after");
     let message = format!("{} returned status {status}", response.url);
-    let details = response_fields(response).into_iter();
+    let details = response_fields(response, format).into_iter();
     let details = details.filter(|(name, _)| !matches!(*name, "type" | "status"));
     let details = Data::object(details.map(|(name, value)| (name.into(), value)).collect());
     let error = ServiceError {
@@ -83,6 +84,6 @@ pub(super) fn performed(
     };
     Performed::Failed(
         Box::new(error),
-        is_wanted.then(|| response_fields(response)),
+        is_wanted.then(|| response_fields(response, format)),
     )
 }

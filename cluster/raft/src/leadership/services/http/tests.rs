@@ -115,6 +115,7 @@ fn invalid_requests_are_rejected_with_the_field_name() {
             "base64",
         ),
         (r#"{ "url": "http://a", "timeout": 0 }"#, "timeout"),
+        (r#"{ "url": "http://a", "redirect": "error" }"#, "redirect"),
         (r#"{ "url": "http://a", "timeout": 1e9 }"#, "timeout"),
         (
             r#"{ "url": "http://a", "headers": { "Host": "b" } }"#,
@@ -163,6 +164,36 @@ fn a_body_is_a_value_a_text_or_base64() {
         decoded_body("image/png", &[255, 0]),
         ("base64", r#""/wA=""#.to_owned())
     );
+}
+
+#[test]
+fn a_raw_body_keeps_its_bytes() {
+    let raw = |media_type: &str, body: &[u8]| {
+        let response = HttpResponse {
+            status: 200,
+            url: "http://a/".to_owned(),
+            headers: vec![("content-type".to_owned(), media_type.to_owned())],
+            body: Bytes::copy_from_slice(body),
+        };
+        response_fields(&response, BodyFormat::Raw).split_off(4)
+    };
+    let json = "\u{feff}[ 9007199254740993 ]";
+    assert_eq!(
+        raw("application/json", json.as_bytes()),
+        [("body", Data::text(json))]
+    );
+    assert_eq!(
+        raw("text/plain; charset=latin1", b"J\xf6rg"),
+        [("base64", Data::text("SvZyZw=="))]
+    );
+}
+
+#[test]
+fn raw_does_not_change_the_request() {
+    let with = |fields: &str| request_from(&format!(r#"{{ "url": "http://a"{fields} }}"#)).unwrap();
+    assert_eq!(with(r#", "raw": true"#), with(""));
+    assert_eq!(with("").redirects_max, Some(5));
+    assert_eq!(with(r#", "redirect": "manual""#).redirects_max, None);
 }
 
 #[test]
