@@ -4,6 +4,7 @@ use crate::data::value::{ArrayId, Value};
 use crate::data::{Data, PropertyTable, quote_json, write_quoted};
 use crate::error::Trap;
 use crate::heap::{HeapObject, ObjectKind};
+use crate::image::Class;
 use crate::machine::{Callback, Machine};
 use crate::text::{Text, Units};
 
@@ -12,6 +13,13 @@ static UNDEFINED: Value<'static> = Value::Undefined;
 /// Returns an argument, or `undefined` if it is missing.
 pub(super) fn argument<'a, 'p>(arguments: &'a [Value<'p>], at: usize) -> &'a Value<'p> {
     arguments.get(at).unwrap_or(&UNDEFINED)
+}
+
+/// Returns the primitive in a wrapper object, or any other value unchanged.
+pub(super) fn unwrapped<'p>(machine: &Machine<'p>, value: &Value<'p>) -> Value<'p> {
+    machine
+        .node_of(value, Class::Primitive)
+        .map_or(*value, |wrapper| machine.field(wrapper, 0))
 }
 
 /// Converts an index argument that counts from the end if it is negative, clamping it to `0..=length`. Returns
@@ -137,6 +145,9 @@ impl<'p> Items<'p> {
     }
 
     pub(super) fn finish(self, machine: &mut Machine<'p>) -> Result<Value<'p>, Trap> {
+        if machine.is_standard() {
+            return machine.new_array(self.0);
+        }
         machine.charge(32)?;
         Ok(Value::Array(machine.heap.add_array(self.0)))
     }

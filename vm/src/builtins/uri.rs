@@ -27,7 +27,10 @@ fn malformed<'p>(machine: &mut Machine<'p>) -> Trap {
 }
 
 /// Converts the argument to a string, and charges in advance for processing it.
-fn text_to_read<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Text, Trap> {
+pub(super) fn text_to_read<'p>(
+    machine: &mut Machine<'p>,
+    arguments: &[Value<'p>],
+) -> Result<Text, Trap> {
     let text = machine.to_text(argument(arguments, 0))?;
     machine.spend(text.len() as u64 / 2)?;
     machine.charge(text.len() * 3)?;

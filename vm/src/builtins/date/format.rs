@@ -23,6 +23,13 @@ pub(super) static FAMILY: Family = Family {
     natives: natives! {
         "Date.prototype.toISOString" / 0 => to_iso_string;
         "Date.prototype.toJSON" / 1 => to_json;
+    },
+    constants: &[],
+};
+
+/// The methods that both object models use.
+pub(in crate::builtins) static SHARED: Family = Family {
+    natives: natives! {
         "Date.prototype.toString" / 0 => written!(date_and_time);
         "Date.prototype.toLocaleString" / 0 => written!(date_and_time);
         "Date.prototype.toDateString" / 0 => written!(date);
@@ -34,7 +41,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-fn to_iso_string<'p>(
+pub(in crate::builtins) fn to_iso_string<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
     _: &[Value<'p>],

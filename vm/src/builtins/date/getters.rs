@@ -19,7 +19,7 @@ macro_rules! part {
     };
 }
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "Date.prototype.getTime" / 0 => get_time;
         "Date.prototype.valueOf" / 0 => get_time;

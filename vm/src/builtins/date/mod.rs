@@ -2,22 +2,28 @@
 //!
 //! `new Date()` and `Date.now()` return the time of the turn's input, and fail at the build stage.
 
-mod format;
-mod getters;
-mod parse;
-mod setters;
+pub(super) mod format;
+pub(super) mod getters;
+pub(super) mod parse;
+pub(super) mod setters;
 
 use super::support::{argument, natives};
 use crate::data::value::Value;
 use crate::data::{Data, PropertyTable};
 use crate::error::Trap;
 use crate::heap::ObjectKind;
+use crate::image::Class;
 use crate::machine::natives::Family;
 use crate::machine::{Machine, Preferred};
 use crate::text::date::{date_text, make_date, make_day, make_time, time_clip};
 
-pub(super) static FAMILIES: [&Family; 4] =
-    [&FAMILY, &getters::FAMILY, &setters::FAMILY, &format::FAMILY];
+pub(super) static FAMILIES: [&Family; 5] = [
+    &FAMILY,
+    &getters::FAMILY,
+    &setters::FAMILY,
+    &format::FAMILY,
+    &format::SHARED,
+];
 
 static FAMILY: Family = Family {
     natives: natives! {
@@ -32,7 +38,10 @@ static FAMILY: Family = Family {
 };
 
 /// Returns the time of the receiver, or throws if it is not a date.
-fn receiver_time<'p>(machine: &mut Machine<'p>, receiver: &Value<'p>) -> Result<f64, Trap> {
+pub(super) fn receiver_time<'p>(
+    machine: &mut Machine<'p>,
+    receiver: &Value<'p>,
+) -> Result<f64, Trap> {
     match time_of(machine, receiver) {
         Some(time) => Ok(time),
         None => {
@@ -42,18 +51,22 @@ fn receiver_time<'p>(machine: &mut Machine<'p>, receiver: &Value<'p>) -> Result<
     }
 }
 
-fn time_of<'p>(machine: &Machine<'p>, value: &Value<'p>) -> Option<f64> {
+/// Returns the time of a value if it is a date.
+pub(super) fn time_of<'p>(machine: &Machine<'p>, value: &Value<'p>) -> Option<f64> {
     match value {
         Value::Frozen(Data::Date(time)) => Some(*time),
         Value::Object(id) => match machine.heap.object(*id).kind {
             ObjectKind::Date(time) => Some(time),
             _ => None,
         },
-        _ => None,
+        _ => {
+            let date = machine.node(machine.node_of(value, Class::Date)?);
+            Some(date.slot(0).as_number().map_or(f64::NAN, time_clip))
+        }
     }
 }
 
-fn as_function<'p>(
+pub(super) fn as_function<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
     _: &[Value<'p>],
@@ -62,7 +75,11 @@ fn as_function<'p>(
     machine.new_text(date_text(now))
 }
 
-fn now<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Result<Value<'p>, Trap> {
+pub(super) fn now<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    _: &[Value<'p>],
+) -> Result<Value<'p>, Trap> {
     machine.host.now_ms().map(Value::number)
 }
 
@@ -97,7 +114,7 @@ fn parse_text<'p>(
     parse::parse(machine, &text).map(Value::number)
 }
 
-fn utc<'p>(
+pub(super) fn utc<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
     arguments: &[Value<'p>],
@@ -105,20 +122,24 @@ fn utc<'p>(
     from_parts(machine, arguments).map(Value::number)
 }
 
+/// `MakeFullYear`: the years from 0 to 99 are those from 1900.
+pub(super) fn full_year(year: f64) -> f64 {
+    let integer = year.trunc();
+    if (0.0..=99.0).contains(&integer) {
+        1900.0 + integer
+    } else {
+        year
+    }
+}
+
 /// Converts year, month, day, hour, minute, second and millisecond arguments to a time.
-fn from_parts<'p>(machine: &mut Machine<'p>, parts: &[Value<'p>]) -> Result<f64, Trap> {
+pub(super) fn from_parts<'p>(machine: &mut Machine<'p>, parts: &[Value<'p>]) -> Result<f64, Trap> {
     let mut numbers = [f64::NAN, 0.0, 1.0, 0.0, 0.0, 0.0, 0.0];
     for (number, part) in numbers.iter_mut().zip(parts) {
         *number = machine.to_number(part)?;
     }
     let [year, month, day, hour, minute, second, millisecond] = numbers;
-    let integer = year.trunc();
-    let year = if (0.0..=99.0).contains(&integer) {
-        1900.0 + integer
-    } else {
-        year
-    };
-    let day = make_day(year, month, day);
+    let day = make_day(full_year(year), month, day);
     Ok(time_clip(make_date(
         day,
         make_time(hour, minute, second, millisecond),

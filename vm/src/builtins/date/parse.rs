@@ -12,7 +12,7 @@ use crate::text::date::{make_date, make_day, make_time, time_clip};
 const LENGTH_MAX: usize = 40;
 
 /// Returns the time of a date string, or NaN if it is invalid.
-pub(super) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap> {
+pub(in crate::builtins) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap> {
     machine.spend(10)?;
     let ascii = text.as_ascii().filter(|ascii| ascii.len() <= LENGTH_MAX);
     Ok(ascii.and_then(parse_iso).unwrap_or(f64::NAN))

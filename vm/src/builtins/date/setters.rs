@@ -8,6 +8,7 @@ use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::heap::ObjectKind;
+use crate::image::{Class, Flags};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::date::{Parts, time_clip};
@@ -16,8 +17,8 @@ use crate::text::date::{Parts, time_clip};
 macro_rules! set {
     ($($part:ident),*) => {
         |machine, receiver, arguments| {
-            let numbers = numbers(machine, receiver, arguments)?;
-            let time = receiver_time(machine, receiver)?;
+            let count = [$(stringify!($part)),*].len();
+            let (time, numbers) = operands(machine, receiver, arguments, count)?;
             let Some(mut parts) = Parts::of(time) else {
                 return Ok(Value::number(f64::NAN));
             };
@@ -30,7 +31,7 @@ macro_rules! set {
     };
 }
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "Date.prototype.setTime" / 1 => set_time;
         "Date.prototype.setFullYear" / 3 => set_full_year;
@@ -51,21 +52,31 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Converts the arguments to at least one number. Throws if the date is frozen.
-fn numbers<'p>(
+/// Returns the time of the date, and the arguments of a setter of `count` fields as at least one number. Throws if the
+/// date is frozen.
+pub(in crate::builtins) fn operands<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
     arguments: &[Value<'p>],
-) -> Result<Vec<f64>, Trap> {
-    if matches!(receiver, Value::Frozen(Data::Date(_))) {
+    count: usize,
+) -> Result<(f64, Vec<f64>), Trap> {
+    let node = machine.node_of(receiver, Class::Date);
+    if matches!(receiver, Value::Frozen(Data::Date(_)))
+        || node.is_some_and(|id| machine.node(id).has(Flags::FROZEN))
+    {
         return Err(machine.frozen_error("change a Date", "`new Date(date)` and change the copy"));
     }
-    receiver_time(machine, receiver)?;
+    let time = receiver_time(machine, receiver)?;
+    // The restricted object model also converts excess arguments, and reads the time after the conversions.
+    let count = if node.is_some() { count } else { 4 };
     let mut numbers = vec![machine.to_number(argument(arguments, 0))?];
-    for value in arguments.iter().skip(1).take(3) {
+    for value in arguments.iter().take(count).skip(1) {
         numbers.push(machine.to_number(value)?);
     }
-    Ok(numbers)
+    match node {
+        Some(_) => Ok((time, numbers)),
+        None => Ok((receiver_time(machine, receiver)?, numbers)),
+    }
 }
 
 fn store<'p>(
@@ -73,8 +84,10 @@ fn store<'p>(
     receiver: &Value<'p>,
     time: f64,
 ) -> Result<Value<'p>, Trap> {
-    if let Value::Object(id) = receiver {
-        machine.heap.object_mut(*id).kind = ObjectKind::Date(time);
+    match receiver {
+        Value::Object(id) => machine.heap.object_mut(*id).kind = ObjectKind::Date(time),
+        Value::Node(id) => machine.set_field(*id, 0, time),
+        _ => {}
     }
     Ok(Value::number(time))
 }
@@ -84,7 +97,7 @@ fn set_time<'p>(
     receiver: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    let numbers = numbers(machine, receiver, arguments)?;
+    let (_, numbers) = operands(machine, receiver, arguments, 1)?;
     store(machine, receiver, time_clip(numbers[0]))
 }
 
@@ -93,8 +106,17 @@ fn set_full_year<'p>(
     receiver: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    let numbers = numbers(machine, receiver, arguments)?;
-    let time = receiver_time(machine, receiver)?;
+    let (time, numbers) = operands(machine, receiver, arguments, 3)?;
+    store_date(machine, receiver, time, numbers)
+}
+
+/// Sets the year and optionally the month and day, which also makes an invalid date valid.
+pub(in crate::builtins) fn store_date<'p>(
+    machine: &mut Machine<'p>,
+    receiver: &Value<'p>,
+    time: f64,
+    numbers: impl IntoIterator<Item = f64>,
+) -> Result<Value<'p>, Trap> {
     let start = if time.is_nan() { 0.0 } else { time };
     let Some(mut parts) = Parts::of(start) else {
         return Ok(Value::number(f64::NAN));

@@ -3,14 +3,14 @@
 //! Decimal formats are exact. Other radixes use the shortest fraction that identifies the double.
 
 use super::digits::Digits;
-use crate::builtins::support::{argument, natives};
+use crate::builtins::support::{argument, natives, unwrapped};
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::number::number_to_text;
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "Number.prototype.toString" / 1 => to_string;
         "Number.prototype.toLocaleString" / 0 => to_locale_string;
@@ -30,7 +30,7 @@ fn receiver_number<'p>(
     receiver: &Value<'p>,
     method: &str,
 ) -> Result<f64, Trap> {
-    match receiver.as_number() {
+    match unwrapped(machine, receiver).as_number() {
         Some(number) => Ok(number),
         None => {
             let found = machine.describe(receiver);

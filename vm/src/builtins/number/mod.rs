@@ -1,8 +1,8 @@
 //! The `Number` function, its predicates and its constants.
 
 mod digits;
-mod formatting;
-mod parsing;
+pub(super) mod formatting;
+pub(super) mod parsing;
 
 use super::support::{argument, natives};
 use crate::data::value::Value;
@@ -10,11 +10,19 @@ use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::{Constant, Family};
 
-pub(super) static FAMILIES: [&Family; 3] = [&FAMILY, &formatting::FAMILY, &parsing::FAMILY];
+pub(super) static FAMILIES: [&Family; 4] =
+    [&FAMILY, &SHARED, &formatting::FAMILY, &parsing::FAMILY];
 
 static FAMILY: Family = Family {
     natives: natives! {
         "Number" / 1 => number;
+    },
+    constants: &[],
+};
+
+/// The functions and constants that both object models use.
+pub(super) static SHARED: Family = Family {
+    natives: natives! {
         "Number.isInteger" / 1 => is_integer;
         "Number.isSafeInteger" / 1 => is_safe_integer;
         "Number.isFinite" / 1 => is_finite;

@@ -7,7 +7,7 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::number::{digits_to_number, is_space, to_int32};
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "parseInt" / 2 => parse_int;
         "Number.parseInt" / 2 => parse_int;

@@ -7,6 +7,7 @@ use crate::builtins::support::{Items, slice_value};
 use crate::data::PropertyTable;
 use crate::data::value::Value;
 use crate::error::Trap;
+use crate::image::Attributes;
 use crate::machine::Machine;
 use crate::regex::{Captures, Flags, RegExpData, SearchStart};
 use crate::text::Text;
@@ -117,6 +118,11 @@ fn set_named_properties<'p>(
     array: &Value<'p>,
     named: PropertyTable<Value<'p>>,
 ) -> Result<(), Trap> {
+    if let Value::Node(array) = *array {
+        return named.iter().try_for_each(|(key, value)| {
+            machine.insert(array, key.clone(), *value, Attributes::ALL)
+        });
+    }
     machine.charge(96 + named.len() * 40)?;
     if let Value::Array(id) = array {
         machine.heap.set_named_properties(*id, named);
@@ -145,7 +151,11 @@ pub(in crate::builtins) fn named_groups<'p>(
         let value = of_name.find(|value| !value.is_undefined());
         properties.insert(name.clone(), value.cloned().unwrap_or(Value::Undefined));
     }
-    crate::builtins::object::of_groups(machine, properties)
+    let groups = crate::builtins::object::of_groups(machine, properties)?;
+    if let Value::Node(groups) = groups {
+        machine.node_mut(groups).prototype = None;
+    }
+    Ok(groups)
 }
 
 /// Builds the `indices` array, with the start and end of each group.

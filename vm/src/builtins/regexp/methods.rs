@@ -28,10 +28,21 @@ pub(in crate::builtins) fn search_once<'p>(
     expression: &RegExpData,
     text: &Text,
 ) -> Result<Option<Match>, Trap> {
+    let last_index = last_index(machine, value)?;
+    search_from(machine, value, expression, text, last_index)
+}
+
+/// Like `search_once`, after `lastIndex` has been read.
+pub(in crate::builtins) fn search_from<'p>(
+    machine: &mut Machine<'p>,
+    value: &Value<'p>,
+    expression: &RegExpData,
+    text: &Text,
+    last_index: f64,
+) -> Result<Option<Match>, Trap> {
     let flags = expression.flags();
     let is_anchored = flags.has(Flags::STICKY);
     let uses_last_index = is_anchored || flags.has(Flags::GLOBAL);
-    let last_index = last_index(machine, value)?;
     let start = if uses_last_index { last_index } else { 0.0 };
     let mut found = None;
     if start <= text.len() as f64 {

@@ -6,7 +6,7 @@ mod methods;
 pub(super) use matches::{
     Match, advanced, all_matches, group_text, match_array, matches_from, named_groups,
 };
-pub(super) use methods::search_once;
+pub(super) use methods::{search_from, search_once};
 
 use std::sync::Arc;
 
@@ -15,8 +15,9 @@ use crate::data::value::Value;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::Trap;
 use crate::heap::ObjectKind;
-use crate::machine::Machine;
+use crate::image::{Attributes, Intrinsic, Key, Payload, Slot};
 use crate::machine::natives::Family;
+use crate::machine::{Machine, is_truthy};
 use crate::regex::{Flags, RegExpData};
 use crate::text::Text;
 
@@ -45,12 +46,27 @@ pub(super) fn expression_of<'p>(
             ObjectKind::RegExp(expression, _) => Some(expression.clone()),
             _ => None,
         },
+        Value::Node(id) => match &machine.node(*id).payload {
+            Payload::RegExp(expression) => Some(expression.clone()),
+            _ => None,
+        },
         _ => None,
     }
 }
 
+/// `IsRegExp`
+pub(super) fn is_regexp<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<bool, Trap> {
+    if let Value::Node(object) = value {
+        let matcher = machine.get(*object, Intrinsic::SymbolMatch)?;
+        if !matcher.is_undefined() {
+            return Ok(is_truthy(&matcher));
+        }
+    }
+    Ok(expression_of(machine, value).is_some())
+}
+
 /// Returns the receiver, or throws if it is not a regular expression.
-fn receiver<'p>(
+pub(super) fn receiver<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
     method: &str,
@@ -114,7 +130,11 @@ fn new_expression<'p>(
     new_value(machine, data)
 }
 
-fn text_or_empty<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Text, Trap> {
+/// Converts a pattern or flags to a string.
+pub(super) fn text_or_empty<'p>(
+    machine: &mut Machine<'p>,
+    value: &Value<'p>,
+) -> Result<Text, Trap> {
     if value.is_undefined() {
         return Ok(Text::empty());
     }
@@ -170,17 +190,29 @@ pub(super) fn last_index<'p>(
 ) -> Result<f64, Trap> {
     let index = match expression {
         Value::Frozen(Data::RegExp(expression)) => machine.frozen_last_index(expression),
+        Value::Node(object) => machine.get(*object, "lastIndex")?,
         expression => machine.property(expression, &Text::from("lastIndex"))?,
     };
     Ok(machine.to_integer(&index)?.clamp(0.0, LENGTH_MAX))
 }
 
 /// Sets `lastIndex`. Throws if the script has called `Object.freeze` on the regular expression.
-fn set_last_index<'p>(
+pub(super) fn set_last_index<'p>(
     machine: &mut Machine<'p>,
     expression: &Value<'p>,
     index: usize,
 ) -> Result<(), Trap> {
     let index = Value::number(index as f64);
-    machine.set_property(expression, &Text::from("lastIndex"), index)
+    let Value::Node(object) = *expression else {
+        return machine.set_property(expression, &Text::from("lastIndex"), index);
+    };
+    // Any write to a module's object is stored in the instance, so a write that changes nothing is skipped.
+    let key = Key::from("lastIndex");
+    let current = machine.node(object).properties.get(key.slot());
+    match current.is_some_and(|entry| {
+        entry.attributes() == Attributes::WRITABLE && entry.value == Slot::from(index)
+    }) {
+        true => Ok(()),
+        false => machine.set(object, key, index),
+    }
 }

@@ -8,7 +8,7 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "String.prototype.concat" / 1 => concat;
         "String.prototype.repeat" / 1 => repeat;

@@ -17,7 +17,7 @@ use crate::text::Text;
 use crate::text::number::is_space;
 use crate::text::unicode;
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "String.prototype.toLowerCase" / 0 => to_lower_case;
         "String.prototype.toUpperCase" / 0 => to_upper_case;

@@ -1,13 +1,13 @@
 //! The `String` function and its static functions. The submodules implement the methods.
 
-mod building;
-mod cases;
-mod parts;
-mod patterns;
-mod replacing;
-mod searching;
+pub(super) mod building;
+pub(super) mod cases;
+pub(super) mod parts;
+pub(super) mod patterns;
+pub(super) mod replacing;
+pub(super) mod searching;
 
-use super::support::{argument, natives};
+use super::support::{argument, natives, unwrapped};
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::legacy_messages::revised;
@@ -15,11 +15,13 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-pub(super) static FAMILIES: [&Family; 7] = [
+pub(super) static FAMILIES: [&Family; 9] = [
     &FAMILY,
+    &SHARED,
     &building::FAMILY,
     &cases::FAMILY,
     &parts::FAMILY,
+    &parts::SPLIT,
     &patterns::FAMILY,
     &replacing::FAMILY,
     &searching::FAMILY,
@@ -28,6 +30,13 @@ pub(super) static FAMILIES: [&Family; 7] = [
 static FAMILY: Family = Family {
     natives: natives! {
         "String" / 1 => string;
+    },
+    constants: &[],
+};
+
+/// The functions that both object models use.
+pub(super) static SHARED: Family = Family {
+    natives: natives! {
         "String.fromCharCode" / 1 => from_char_code;
         "String.fromCodePoint" / 1 => from_code_point;
         "String.prototype.toString" / 0 => to_string;
@@ -121,7 +130,7 @@ fn to_string<'p>(
     receiver: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    match receiver.as_text() {
+    match unwrapped(machine, receiver).as_text() {
         Some(text) => Ok(machine.text(text.clone())),
         None => {
             let message = revised!(

@@ -14,7 +14,7 @@ use crate::machine::natives::Family;
 use crate::text::Text;
 use crate::text::number::to_uint32;
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "String.prototype.at" / 1 => at;
         "String.prototype.charAt" / 1 => char_at;
@@ -23,6 +23,13 @@ pub(super) static FAMILY: Family = Family {
         "String.prototype.slice" / 2 => slice;
         "String.prototype.substring" / 2 => substring;
         "String.prototype.substr" / 2 => substr;
+    },
+    constants: &[],
+};
+
+/// The `split` of the restricted object model, which ignores `Symbol.split`.
+pub(super) static SPLIT: Family = Family {
+    natives: natives! {
         "String.prototype.split" / 2 => split;
     },
     constants: &[],
@@ -139,12 +146,29 @@ fn split<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "split")?;
-    let limit = match argument(arguments, 1) {
+    let limit = split_limit(machine, argument(arguments, 1))?;
+    split_text(machine, text, argument(arguments, 0), limit)
+}
+
+/// Converts the second argument of `split`.
+pub(in crate::builtins) fn split_limit<'p>(
+    machine: &mut Machine<'p>,
+    limit: &Value<'p>,
+) -> Result<usize, Trap> {
+    Ok(match limit {
         value if value.is_undefined() => u32::MAX,
         value => to_uint32(machine.to_number(value)?),
-    } as usize;
+    } as usize)
+}
+
+/// Splits a string into at most `limit` parts.
+pub(in crate::builtins) fn split_text<'p>(
+    machine: &mut Machine<'p>,
+    text: &'p Text,
+    separator: &Value<'p>,
+    limit: usize,
+) -> Result<Value<'p>, Trap> {
     let mut items = Items::default();
-    let separator = argument(arguments, 0);
     if limit == 0 {
         return items.finish(machine);
     }

@@ -48,13 +48,23 @@ fn match_text<'p>(
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "match")?;
     let (value, expression) = expression_argument(machine, arguments, "")?;
+    match_by(machine, text, &value, &expression)
+}
+
+/// Implements `match` with a regular expression.
+pub(in crate::builtins) fn match_by<'p>(
+    machine: &mut Machine<'p>,
+    text: &Text,
+    value: &Value<'p>,
+    expression: &RegExpData,
+) -> Result<Value<'p>, Trap> {
     if !expression.flags().has(Flags::GLOBAL) {
-        return match search_once(machine, &value, &expression, text)? {
-            Some(found) => match_array(machine, &expression, text, &found),
+        return match search_once(machine, value, expression, text)? {
+            Some(found) => match_array(machine, expression, text, &found),
             None => Ok(Value::Null),
         };
     }
-    let all = all_matches(machine, &value, &expression, text)?;
+    let all = all_matches(machine, value, expression, text)?;
     if all.is_empty() {
         return Ok(Value::Null);
     }
@@ -95,17 +105,26 @@ fn search<'p>(
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "search")?;
     let (_, expression) = expression_argument(machine, arguments, "")?;
+    search_by(machine, text, &expression)
+}
+
+/// Implements `search` with a regular expression.
+pub(in crate::builtins) fn search_by<'p>(
+    machine: &mut Machine<'p>,
+    text: &Text,
+    expression: &RegExpData,
+) -> Result<Value<'p>, Trap> {
     let from = SearchStart {
         position: 0,
         is_anchored: expression.flags().has(Flags::STICKY),
     };
-    let found = machine.search(&expression, text, from)?;
+    let found = machine.search(expression, text, from)?;
     let start = found.and_then(|found| found[0]);
     Ok(Value::number(start.map_or(-1.0, |(start, _)| start as f64)))
 }
 
 /// Implements `split` with a regular expression. The groups of each separator are inserted between the parts.
-pub(super) fn split_by<'p>(
+pub(in crate::builtins) fn split_by<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     expression: &RegExpData,

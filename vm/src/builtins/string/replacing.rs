@@ -24,19 +24,20 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-enum Replacement<'p> {
+/// The second argument of `replace`.
+pub(in crate::builtins) enum Replacement<'p> {
     Text(Text),
     Function(Value<'p>),
 }
 
 /// A match to be replaced.
-struct Occurrence<'p> {
-    start: usize,
-    end: usize,
+pub(in crate::builtins) struct Occurrence<'p> {
+    pub(in crate::builtins) start: usize,
+    pub(in crate::builtins) end: usize,
     /// The captured strings. The first is the whole match.
-    groups: Vec<Value<'p>>,
+    pub(in crate::builtins) groups: Vec<Value<'p>>,
     /// The object of named groups, or `undefined`.
-    named: Value<'p>,
+    pub(in crate::builtins) named: Value<'p>,
 }
 
 fn replace<'p>(
@@ -47,13 +48,25 @@ fn replace<'p>(
     let text = receiver_text(machine, receiver, "replace")?;
     let pattern = argument(arguments, 0);
     if let Some(expression) = expression_of(machine, pattern) {
-        return replace_by(machine, text, (pattern, &expression), arguments);
+        let replacement = replacement(machine, arguments)?;
+        return replace_by(machine, text, (pattern, &expression), &replacement);
     }
+    replace_text(machine, text, arguments)
+}
+
+/// Implements `replace` with a string as the pattern.
+pub(in crate::builtins) fn replace_text<'p>(
+    machine: &mut Machine<'p>,
+    text: &Text,
+    arguments: &[Value<'p>],
+) -> Result<Value<'p>, Trap> {
     let wanted = text_argument(machine, arguments, 0)?;
     let replacement = replacement(machine, arguments)?;
     let occurrence = find(machine, text, &wanted, 0)?;
     let occurrences = occurrence.map(|at| string_occurrence(machine, at, &wanted));
-    replaced(machine, text, &replacement, occurrences.as_slice())
+    replaced(machine, text, &replacement, occurrences, |_, found| {
+        Ok(found)
+    })
 }
 
 fn replace_all<'p>(
@@ -69,8 +82,18 @@ fn replace_all<'p>(
                 "`replaceAll` needs a regular expression with the flag g: write `/…/g`",
             ));
         }
-        return replace_by(machine, text, (pattern, &expression), arguments);
+        let replacement = replacement(machine, arguments)?;
+        return replace_by(machine, text, (pattern, &expression), &replacement);
     }
+    replace_all_text(machine, text, arguments)
+}
+
+/// Implements `replaceAll` with a string as the pattern.
+pub(in crate::builtins) fn replace_all_text<'p>(
+    machine: &mut Machine<'p>,
+    text: &Text,
+    arguments: &[Value<'p>],
+) -> Result<Value<'p>, Trap> {
     let wanted = text_argument(machine, arguments, 0)?;
     let replacement = replacement(machine, arguments)?;
     let mut occurrences = Vec::new();
@@ -81,7 +104,9 @@ fn replace_all<'p>(
         occurrences.push(string_occurrence(machine, at, &wanted));
         from = at + wanted.len().max(1);
     }
-    replaced(machine, text, &replacement, &occurrences)
+    replaced(machine, text, &replacement, occurrences, |_, found| {
+        Ok(found)
+    })
 }
 
 fn string_occurrence<'p>(machine: &Machine<'p>, at: usize, wanted: &Text) -> Occurrence<'p> {
@@ -93,7 +118,8 @@ fn string_occurrence<'p>(machine: &Machine<'p>, at: usize, wanted: &Text) -> Occ
     }
 }
 
-fn replacement<'p>(
+/// Converts the second argument.
+pub(in crate::builtins) fn replacement<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
 ) -> Result<Replacement<'p>, Trap> {
@@ -104,13 +130,13 @@ fn replacement<'p>(
     machine.to_text(value).map(Replacement::Text)
 }
 
-fn replace_by<'p>(
+/// Implements `replace` with a regular expression.
+pub(in crate::builtins) fn replace_by<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
     (value, expression): (&Value<'p>, &RegExpData),
-    arguments: &[Value<'p>],
+    replacement: &Replacement<'p>,
 ) -> Result<Value<'p>, Trap> {
-    let replacement = replacement(machine, arguments)?;
     let all = if expression.flags().has(Flags::GLOBAL) {
         all_matches(machine, value, expression, text)?
     } else {
@@ -120,7 +146,9 @@ fn replace_by<'p>(
     for found in all {
         occurrences.push(regexp_occurrence(machine, text, expression, &found)?);
     }
-    replaced(machine, text, &replacement, &occurrences)
+    replaced(machine, text, replacement, occurrences, |_, found| {
+        Ok(found)
+    })
 }
 
 fn regexp_occurrence<'p>(
@@ -143,37 +171,58 @@ fn regexp_occurrence<'p>(
     })
 }
 
-fn replaced<'p>(
+/// Replaces the occurrences, which are requested one at a time. One that overlaps an earlier one is evaluated but
+/// ignored.
+pub(in crate::builtins) fn replaced<'p, T>(
     machine: &mut Machine<'p>,
     text: &Text,
     replacement: &Replacement<'p>,
-    occurrences: &[Occurrence<'p>],
+    matches: impl IntoIterator<Item = T>,
+    occurrence_of: impl Fn(&mut Machine<'p>, T) -> Result<Occurrence<'p>, Trap>,
 ) -> Result<Value<'p>, Trap> {
     let mut builder = TextBuilder::default();
     let mut previous_end = 0;
-    for occurrence in occurrences {
+    for found in matches {
+        let occurrence = occurrence_of(machine, found)?;
+        if occurrence.start < previous_end {
+            substitute(
+                machine,
+                &mut TextBuilder::default(),
+                replacement,
+                (text, &occurrence),
+            )?;
+            continue;
+        }
         machine.charge((occurrence.start - previous_end) * 2)?;
         builder.push_text(machine, &text.slice(previous_end, occurrence.start))?;
         previous_end = occurrence.end;
-        match replacement {
-            Replacement::Function(function) => {
-                let mut arguments = occurrence.groups.clone();
-                arguments.push(Value::number(occurrence.start as f64));
-                arguments.push(machine.text(text.clone()));
-                if !occurrence.named.is_undefined() {
-                    arguments.push(occurrence.named);
-                }
-                let result = machine.call(function, &arguments)?;
-                let result = machine.to_text(&result)?;
-                builder.push_text(machine, &result)?;
-            }
-            Replacement::Text(template) => {
-                expand(machine, &mut builder, template, (text, occurrence))?;
-            }
-        }
+        substitute(machine, &mut builder, replacement, (text, &occurrence))?;
     }
     builder.push_text(machine, &text.slice(previous_end, text.len()))?;
     builder.finish_value(machine)
+}
+
+/// Appends the replacement of one occurrence.
+fn substitute<'p>(
+    machine: &mut Machine<'p>,
+    builder: &mut TextBuilder,
+    replacement: &Replacement<'p>,
+    (text, occurrence): (&Text, &Occurrence<'p>),
+) -> Result<(), Trap> {
+    match replacement {
+        Replacement::Function(function) => {
+            let mut arguments = occurrence.groups.clone();
+            arguments.push(Value::number(occurrence.start as f64));
+            arguments.push(machine.text(text.clone()));
+            if !occurrence.named.is_undefined() {
+                arguments.push(occurrence.named);
+            }
+            let result = machine.call(function, &arguments)?;
+            let result = machine.to_text(&result)?;
+            builder.push_text(machine, &result)
+        }
+        Replacement::Text(template) => expand(machine, builder, template, (text, occurrence)),
+    }
 }
 
 /// Appends a replacement string with its `$` sequences expanded.
@@ -245,7 +294,10 @@ fn named_sequence<'p>(
         return Ok((Text::from("$"), 1));
     };
     let name = template.slice(sign + 2, close);
-    let value = machine.property(&occurrence.named, &name)?;
+    let value = match machine.is_standard() {
+        true => machine.get_of(&occurrence.named, name)?,
+        false => machine.property(&occurrence.named, &name)?,
+    };
     Ok((text_of(machine, &value)?, close + 1 - sign))
 }
 

@@ -2,7 +2,7 @@
 //! it runs.
 
 use super::{receiver_text, text_argument};
-use crate::builtins::regexp::expression_of;
+use crate::builtins::regexp::is_regexp;
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
@@ -11,7 +11,7 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::{Text, Units};
 
-pub(super) static FAMILY: Family = Family {
+pub(in crate::builtins) static FAMILY: Family = Family {
     natives: natives! {
         "String.prototype.includes" / 1 => includes;
         "String.prototype.indexOf" / 1 => index_of;
@@ -93,7 +93,7 @@ fn reject_regexp<'p>(
     arguments: &[Value<'p>],
     method: &str,
 ) -> Result<(), Trap> {
-    if expression_of(machine, argument(arguments, 0)).is_none() {
+    if !is_regexp(machine, argument(arguments, 0))? {
         return Ok(());
     }
     let message = revised!(
