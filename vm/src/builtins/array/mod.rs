@@ -8,7 +8,7 @@ mod folding;
 mod mutating;
 mod reading;
 mod searching;
-mod sorting;
+pub(super) mod sorting;
 
 use super::support::{Items, argument, natives};
 use crate::data::Data;

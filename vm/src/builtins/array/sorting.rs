@@ -57,7 +57,8 @@ fn to_sorted<'p>(
     Ok(Value::Array(machine.heap.add_array(sorted)))
 }
 
-fn comparator<'p, 'a>(
+/// Returns the optional comparator argument, or throws a `TypeError` if it is not a function.
+pub(in crate::builtins) fn comparator<'p, 'a>(
     machine: &mut Machine<'p>,
     arguments: &'a [Value<'p>],
 ) -> Result<Option<&'a Value<'p>>, Trap> {
@@ -104,7 +105,8 @@ fn sorted<'p>(
     Ok(items)
 }
 
-fn sorted_by_text<'p>(
+/// Sorts items by their string forms.
+pub(in crate::builtins) fn sorted_by_text<'p>(
     machine: &mut Machine<'p>,
     items: Vec<Value<'p>>,
 ) -> Result<Vec<Value<'p>>, Trap> {
@@ -125,7 +127,7 @@ fn sorted_by_text<'p>(
 }
 
 /// A bottom-up merge sort. It merges indices, so that each item moves only once.
-fn merge_sort<'p, T>(
+pub(in crate::builtins) fn merge_sort<'p, T>(
     machine: &mut Machine<'p>,
     items: Vec<T>,
     mut compare: impl FnMut(&mut Machine<'p>, &T, &T) -> Result<f64, Trap>,
