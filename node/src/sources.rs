@@ -3,8 +3,12 @@
 //! Only files under one root directory can be read, apart from those named on the command line. The root is the current
 //! directory if it contains all named files, and otherwise their closest common ancestor. A script's name is its path
 //! relative to the root.
+//!
+//! Packages are found in `node_modules`, also above the root and through symlinks. Each one that is found is mounted at
+//! a path such as `npm:zod`, so that no path of this machine reaches a program or a node.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail};
@@ -20,6 +24,8 @@ pub(crate) struct ScriptRoot {
     root: PathBuf,
     /// The files named on the command line, which may be symlinks to outside the root.
     named: BTreeSet<String>,
+    /// The real directory of each package that has been found, by the path at which it is mounted.
+    packages: RefCell<BTreeMap<String, PathBuf>>,
 }
 
 impl ScriptRoot {
@@ -52,12 +58,44 @@ impl ScriptRoot {
             names.push(name);
         }
         let named = names.iter().cloned().collect();
-        Ok((ScriptRoot { root, named }, names))
+        let packages = RefCell::default();
+        Ok((
+            ScriptRoot {
+                root,
+                named,
+                packages,
+            },
+            names,
+        ))
+    }
+
+    /// Returns a root that contains every file. Tests are not confined to a directory.
+    pub(crate) fn file_system() -> ScriptRoot {
+        ScriptRoot {
+            root: PathBuf::from("/"),
+            named: BTreeSet::new(),
+            packages: RefCell::default(),
+        }
     }
 
     /// Returns the path of the script `name`.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.root.join(name)
+        let (directory, inside) = self.split(name);
+        directory.join(inside)
+    }
+
+    /// Returns the directory of the package that contains `name`, or else the root, and the path within it.
+    fn split<'n>(&self, name: &'n str) -> (PathBuf, &'n str) {
+        let packages = self.packages.borrow();
+        let mut ends = name
+            .match_indices('/')
+            .map(|(at, _)| at)
+            .chain([name.len()]);
+        let mounted = ends.find_map(|end| {
+            let directory = packages.get(&name[..end])?;
+            Some((directory.clone(), name[end..].trim_start_matches('/')))
+        });
+        mounted.unwrap_or_else(|| (self.root.clone(), name))
     }
 
     /// Returns the files in `entries` that should be deployed as programs, rather than only be imported by one.
@@ -90,18 +128,10 @@ impl ScriptRoot {
 
     /// Reads the scripts and everything they import.
     pub(crate) fn gather(&self, entries: &[String]) -> Result<Scripts, Box<Rejected>> {
-        let mut scripts = Scripts {
+        Ok(Scripts {
             entries: entries.to_vec(),
-            ..Scripts::default()
-        };
-        for entry in entries {
-            let sources = compiler::modules::gather(entry, self, &BuildLimits::default())?;
-            let files = sources.iter().cloned();
-            scripts
-                .files
-                .extend(files.map(|source| (source.name, source.text)));
-        }
-        Ok(scripts)
+            files: compiler::modules::gather(entries, self, &BuildLimits::default())?,
+        })
     }
 }
 
@@ -137,9 +167,9 @@ impl Files for ScriptRoot {
             std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory => FileError::Missing,
             _ => FileError::Unreadable(error.to_string()),
         };
-        let absolute_path = self.path(path);
-        let absolute_path = std::fs::canonicalize(absolute_path).map_err(unreadable)?;
-        if !absolute_path.starts_with(&self.root) && !self.named.contains(path) {
+        let (directory, inside) = self.split(path);
+        let absolute_path = std::fs::canonicalize(directory.join(inside)).map_err(unreadable)?;
+        if !absolute_path.starts_with(&directory) && !self.named.contains(path) {
             return Err(FileError::Outside);
         }
         let data = std::fs::metadata(&absolute_path).map_err(unreadable)?;
@@ -172,6 +202,21 @@ impl Files for ScriptRoot {
             .collect();
         names.sort_unstable();
         names
+    }
+
+    fn package(&self, directory: &str, name: &str) -> Option<String> {
+        let importer = std::fs::canonicalize(self.path(directory)).ok()?;
+        let mut candidates = importer
+            .ancestors()
+            .map(|parent| parent.join("node_modules").join(name));
+        let found = std::fs::canonicalize(candidates.find(|path| path.is_dir())?).ok()?;
+        let mut packages = self.packages.borrow_mut();
+        if let Some((known, _)) = packages.iter().find(|(_, real)| **real == found) {
+            return Some(known.clone());
+        }
+        let mount = compiler::modules::package_name(name, packages.keys().map(String::as_str));
+        packages.insert(mount.clone(), found);
+        Some(mount)
     }
 }
 
@@ -278,6 +323,61 @@ mod tests {
         );
         let (read, names) = ScriptRoot::of(&[link]).unwrap();
         assert!(read.gather(&names).is_ok());
+    }
+
+    /// Installs `@s/a` and `c`, and `b`, which `@s/a` requires. Returns the script.
+    fn install(project: &Path, [a, b, c]: [&str; 3], links: &[(&str, &str)]) -> PathBuf {
+        let script = "import a from '@s/a'; import 'c'; export const W = act(() => delay(a))";
+        for (directory, name, text) in [
+            ("src/deep", "main.js", script),
+            (a, "index.js", "module.exports = require('b')"),
+            (b, "index.js", "module.exports = 5"),
+            (c, "index.js", ""),
+        ] {
+            std::fs::create_dir_all(project.join(directory)).unwrap();
+            std::fs::write(project.join(directory).join(name), text).unwrap();
+        }
+        for (link, target) in links {
+            std::fs::create_dir_all(project.join(link).parent().unwrap()).unwrap();
+            std::os::unix::fs::symlink(project.join(target), project.join(link)).unwrap();
+        }
+        project.join("src/deep/main.js")
+    }
+
+    #[test]
+    fn the_hash_does_not_depend_on_where_packages_are_installed() {
+        let outer = tempfile::tempdir().unwrap();
+        let flat = ["node_modules/@s/a", "node_modules/b", "src/node_modules/c"];
+        let linked = [
+            "node_modules/.pnpm/a@1/node_modules/@s/a",
+            "node_modules/.pnpm/b@1/node_modules/b",
+            "workspace/c",
+        ];
+        let links = [
+            ("node_modules/@s/a", linked[0]),
+            ("node_modules/.pnpm/a@1/node_modules/b", linked[1]),
+            ("node_modules/c", linked[2]),
+        ];
+        let mut hashes = BTreeSet::new();
+        for script in [
+            install(&outer.path().join("npm"), flat, &[]),
+            install(&outer.path().join("pnpm"), linked, &links),
+        ] {
+            let (root, names) = ScriptRoot::of(&[script]).unwrap();
+            let sent = root.gather(&names).unwrap().files;
+            let expected = [
+                "main.js",
+                "npm:@s/a/index.js",
+                "npm:b/index.js",
+                "npm:c/index.js",
+            ];
+            assert!(sent.texts.keys().eq(expected), "{sent:?}");
+            for files in [&root as &dyn Files, &sent] {
+                let compiled = compiler::compile_files(&names[0], files, &BuildLimits::default());
+                hashes.insert(compiled.unwrap().program.hash());
+            }
+        }
+        assert_eq!(hashes.len(), 1);
     }
 
     #[test]

@@ -199,6 +199,10 @@ limits! {
     commands: u32, Commands, 100_000, "commands in one module";
     /// Size of the compiled program.
     program_bytes: u64, ProgramBytes, 8 << 20, "bytes in one compiled program";
+    /// Files of packages in a program. They do not count towards `modules`.
+    package_modules: u32, PackageModules, 4_096, "files of packages in one program";
+    /// Total source size of the packages in a program. They do not count towards the other limits on source size.
+    package_source_bytes: u64, PackageSourceBytes, 16 << 20, "bytes of source in the packages of one program";
 }
 
 /// The longest delay: 100 years of 365.25 days, in milliseconds.

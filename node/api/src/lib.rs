@@ -43,8 +43,8 @@ pub use messages::{Accepted, MessageView, Outcome, StoryMessage, StoryView, Term
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
-    LintView, MigrateRequest, MigratedView, OutdatedInstancesView, ProgramView, ReplacedView,
-    RollbackResponse, SourceFile, WaitView, WorkerView,
+    LintView, MigrateRequest, MigratedView, OutdatedInstancesView, PackageLink, ProgramView,
+    ReplacedView, RollbackResponse, SourceFile, WaitView, WorkerView,
 };
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};
 pub use replay::{

@@ -17,6 +17,22 @@ pub struct DeployRequest {
     /// If present, running instances are migrated to the new programs. By default they keep their current program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migrate: Option<MigrateRequest>,
+    /// The locations of the imported packages among `modules`. If empty, packages are looked up in the `node_modules`
+    /// directories among `modules`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<PackageLink>,
+}
+
+/// The resolution of a package name.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PackageLink {
+    /// The directory of the importing files. The root is the empty string.
+    pub from: String,
+    /// The name that they import, such as `zod` or `@scope/name`.
+    pub name: String,
+    /// The directory that contains the package's files.
+    pub directory: String,
 }
 
 /// Options for migrating running instances to a new program.

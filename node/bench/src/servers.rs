@@ -315,6 +315,7 @@ async fn install(
         source: (*source).to_owned(),
     });
     let request = DeployRequest {
+        packages: Vec::new(),
         files: files.collect(),
         modules: Vec::new(),
         migrate,

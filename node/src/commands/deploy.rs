@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use api::{
     DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, OutdatedInstancesView,
-    ProgramView, SourceFile,
+    PackageLink, ProgramView, SourceFile,
 };
 use server::deployment::Scripts;
 
@@ -207,14 +207,20 @@ pub(super) fn unserved(names: &[String], served: &[&str]) -> String {
 fn request(scripts: Scripts) -> DeployRequest {
     let Scripts { entries, mut files } = scripts;
     let file = |(name, source)| SourceFile { name, source };
+    let link = |((from, name), directory)| PackageLink {
+        from,
+        name,
+        directory,
+    };
     let first = entries
         .into_iter()
-        .filter_map(|entry| files.remove_entry(&entry));
+        .filter_map(|entry| files.texts.remove_entry(&entry));
     let first: Vec<SourceFile> = first.map(file).collect();
     DeployRequest {
         files: first,
-        modules: files.into_iter().map(file).collect(),
+        modules: files.texts.into_iter().map(file).collect(),
         migrate: None,
+        packages: files.packages.into_iter().map(link).collect(),
     }
 }
 

@@ -100,6 +100,7 @@ async fn deploy(
     let names: Vec<PathBuf> = match &gathered {
         Ok(scripts) => scripts
             .files
+            .texts
             .keys()
             .map(|name| directory.path(name))
             .collect(),
@@ -245,7 +246,7 @@ impl ScriptWatcher {
 
 fn is_script(path: &Path) -> bool {
     let ending = path.extension().and_then(|ending| ending.to_str());
-    matches!(ending, Some("js" | "mjs" | "ts" | "mts"))
+    matches!(ending, Some("js" | "mjs" | "cjs" | "ts" | "mts" | "json"))
 }
 
 fn directory(file: &Path) -> &Path {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use compiler::Rejected;
+use compiler::modules::{FileFormat, LinkTarget, LinkedFile, Linker};
 use compiler::typescript::{ErasedModule, Import, erase};
 use sandbox::testing::Script;
 use vm::Diagnostic;
@@ -24,6 +25,8 @@ pub(super) struct Bundle {
     /// The path of the test file.
     pub(super) entry: String,
     pub(super) modules: BTreeMap<String, Module>,
+    /// The files of the packages that the modules import, and CommonJS files, by name.
+    pub(super) packages: BTreeMap<String, LinkedFile>,
     pub(super) scripts: Vec<TestScript>,
     /// Whether the scripts were found by searching the directory, because the test file imports none.
     pub(super) discovered_scripts: bool,
@@ -70,10 +73,13 @@ pub(super) struct LoadError {
 impl Bundle {
     /// Reads a test file and its imports, and compiles the scripts under test.
     pub(super) fn load(path: &Path) -> Result<Bundle, LoadError> {
+        let (root, limits) = (ScriptRoot::file_system(), BuildLimits::default());
         let mut loading = Loader {
+            linker: Linker::new(&root, &limits),
             bundle: Bundle {
                 entry: name_of(path),
                 modules: BTreeMap::new(),
+                packages: BTreeMap::new(),
                 scripts: Vec::new(),
                 discovered_scripts: false,
             },
@@ -88,7 +94,15 @@ impl Bundle {
             loading.discover_scripts(path.parent().unwrap_or(Path::new("")));
         }
         if loading.errors.is_empty() {
-            return Ok(loading.bundle);
+            match packages(loading.linker) {
+                Ok(packages) => {
+                    return Ok(Bundle {
+                        packages,
+                        ..loading.bundle
+                    });
+                }
+                Err(errors) => loading.errors = errors,
+            }
         }
         Err(LoadError {
             files: loading.bundle.files(),
@@ -147,7 +161,8 @@ impl Bundle {
     }
 }
 
-struct Loader {
+struct Loader<'f> {
+    linker: Linker<'f>,
     bundle: Bundle,
     errors: Vec<String>,
     waiting: VecDeque<(PathBuf, Role)>,
@@ -162,7 +177,7 @@ enum Role {
     Part,
 }
 
-impl Loader {
+impl Loader<'_> {
     fn module(&mut self, path: &Path, role: Role) {
         let name = name_of(path);
         if let Some(known) = self.bundle.modules.get(&name) {
@@ -216,11 +231,10 @@ impl Loader {
             if LANGUAGE.contains(&import.specifier.as_str()) {
                 continue;
             }
-            match resolve(path, import) {
+            match self.link(path, import, role) {
                 Ok(target) => {
-                    let link = (import.specifier.clone(), name_of(&target));
-                    module.links.extend([link]);
-                    self.waiting.push_back((target, role));
+                    let link = target.map(|target| (import.specifier.clone(), target));
+                    module.links.extend(link);
                 }
                 // If the module is a script, the compiler has already reported the unresolved import.
                 Err(_) if module.plain.defines_workers => {}
@@ -228,6 +242,34 @@ impl Loader {
             }
         }
         self.bundle.modules.insert(name, module);
+    }
+
+    /// Resolves an import, queues its file, and returns the file's name.
+    fn link(
+        &mut self,
+        from: &Path,
+        import: &Import,
+        role: Role,
+    ) -> Result<Option<String>, Box<Diagnostic>> {
+        let specifier = &import.specifier;
+        let is_relative = specifier.starts_with("./") || specifier.starts_with("../");
+        let target = if is_relative && !specifier.ends_with(".cjs") {
+            resolve(from, import)?
+        } else {
+            let from = std::fs::canonicalize(from).unwrap_or_default();
+            let from = from.to_string_lossy();
+            match self
+                .linker
+                .import(from.trim_start_matches('/'), specifier, import.span)?
+            {
+                Some(LinkTarget::Own(path)) => from_here(&Path::new("/").join(path)),
+                Some(LinkTarget::Linked(name)) => return Ok(Some(name)),
+                None => return Ok(None),
+            }
+        };
+        let name = name_of(&target);
+        self.waiting.push_back((target, role));
+        Ok(Some(name))
     }
 
     /// Reports imports of names that the imported module does not export. For scripts, the compiler does this.
@@ -291,10 +333,8 @@ impl Loader {
         let compiled = compiler::compile_files(&names[0], &directory, &BuildLimits::default());
         let rendered = |rejected: Box<Rejected>| rejected.rendered(output::colours()).collect();
         let compiled = compiled.map_err::<Vec<String>, _>(rendered)?;
-        let here = std::env::current_dir().unwrap_or_default();
         let shown = |source: &Source| {
-            let location = directory.path(&source.name);
-            let name = name_of(location.strip_prefix(&here).unwrap_or(&location));
+            let name = name_of(&from_here(&directory.path(&source.name)));
             Source::new(name, source.text.clone())
         };
         self.bundle.scripts.push(TestScript {
@@ -336,6 +376,33 @@ impl Loader {
     }
 }
 
+/// Returns the linked files by name, with their types erased, or the rendered errors.
+fn packages(linker: Linker<'_>) -> Result<BTreeMap<String, LinkedFile>, Vec<String>> {
+    let rendered =
+        |rejected: Box<Rejected>| -> Vec<String> { rejected.rendered(output::colours()).collect() };
+    let mut packages = BTreeMap::new();
+    for mut file in linker.finish().map_err(rendered)? {
+        if file.format == FileFormat::Module && file.source.is_typescript() {
+            let erased = erase(&file.source, &BuildLimits::default()).map_err(|diagnostics| {
+                let sources = file.source.clone().into();
+                rendered(Box::new(Rejected {
+                    sources,
+                    diagnostics,
+                }))
+            })?;
+            file.source.text = erased.text;
+        }
+        packages.insert(file.source.name.clone(), file);
+    }
+    Ok(packages)
+}
+
+/// Makes an absolute path relative, if it is within the current directory.
+fn from_here(path: &Path) -> PathBuf {
+    let here = std::env::current_dir().unwrap_or_default();
+    path.strip_prefix(here).unwrap_or(path).to_owned()
+}
+
 fn name_of(path: &Path) -> String {
     plain(path).to_string_lossy().into_owned()
 }
@@ -349,19 +416,13 @@ fn read(path: &Path) -> Result<String, String> {
     Ok(text.into_owned())
 }
 
-/// Resolves an import. Tries the path as written, with `.js` or `.ts` added, as a directory with an index file, and
+/// Resolves a relative import. Tries the path as written, with `.js` or `.ts` added, as a directory with an index file, and
 /// with `.js` replaced by `.ts`.
 fn resolve(from: &Path, import: &Import) -> Result<PathBuf, Box<Diagnostic>> {
     let specifier = &import.specifier;
     let refused = |message: String, hint: &str| {
         Box::new(Diagnostic::error(codes::IMPORT, import.span, message).with_hint(hint))
     };
-    if !(specifier.starts_with("./") || specifier.starts_with("../")) {
-        let message = format!("`{specifier}` is not a local module");
-        let hint =
-            "tests can import `troupe` and paths that start with `./` or `../`, but not packages";
-        return Err(refused(message, hint));
-    }
     let target = plain(&from.parent().unwrap_or(Path::new("")).join(specifier));
     let with = |end: &str| PathBuf::from(format!("{}{end}", target.display()));
     let typescript = target.extension().is_some_and(|end| end == "js");

@@ -15,6 +15,7 @@ mod locations;
 mod mock_services;
 mod modules;
 mod outcome;
+mod packages;
 mod recordings;
 pub mod report;
 mod runner;

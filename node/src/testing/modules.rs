@@ -12,6 +12,7 @@ use vm::WorkerDefinition;
 
 use super::bundle::Bundle;
 use super::language::{COMMANDS, LANGUAGE, language_names};
+use super::packages;
 
 /// The built-in modules. Their names cannot collide with file paths.
 const BUILT_IN: [(&str, &str); 11] = [
@@ -69,7 +70,9 @@ impl Resolver for Modules {
             return Ok(name.to_owned());
         }
         let module = self.bundle.modules.get(file_of(base));
-        let target = module.and_then(|module| module.links.get(name));
+        let package = || Some(&self.bundle.packages.get(base)?.imports);
+        let links = module.map(|module| &module.links).or_else(package);
+        let target = links.and_then(|links| links.get(name));
         let hint = "tests support only static imports";
         target
             .cloned()
@@ -88,6 +91,8 @@ impl Loader for Modules {
             (*text).to_owned()
         } else if name == LANGUAGE_MODULE {
             language()
+        } else if let Some(file) = self.bundle.packages.get(name) {
+            packages::module_text(ctx, &self.bundle.packages, file)?
         } else {
             let text = self.text(name);
             text.ok_or_else(|| {

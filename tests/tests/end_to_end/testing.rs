@@ -277,7 +277,7 @@ fn compile_errors_are_shown_with_their_location() {
     import.troupe(&["test"]).expect_code(2).prints(&[
         "cannot find the file `none.js`",
         "a.test.js:1:15",
-        "`fs` is not a local module",
+        "`fs` is a module of Node",
     ]);
     let thrown = Project::new(&[(
         "a.test.js",

@@ -1,14 +1,13 @@
 //! An index of line starts, which locates an offset without scanning the text. Scripts create many stack traces.
 
-use super::{Position, Source, Sources};
+use super::{Lookup, Position, Source, Sources};
 
 /// The line length up to which columns count characters. In longer lines, which are minified, they count bytes.
 const COUNTED_MAX: usize = 512;
 
-/// The offsets at which the files of a program and their lines start.
+/// The offsets at which the lines of a program start.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lines {
-    files: Vec<u32>,
     lines: Vec<u32>,
 }
 
@@ -16,7 +15,6 @@ impl Lines {
     pub(crate) fn of(sources: &Sources) -> Lines {
         let (mut index, mut base) = (Lines::default(), 0u32);
         for source in sources.iter() {
-            index.files.push(base);
             index.lines.push(base);
             let breaks = memchr::memchr_iter(b'\n', source.text.as_bytes());
             index
@@ -33,11 +31,7 @@ impl Lines {
         sources: &'s Sources,
         offset: u32,
     ) -> Option<(&'s Source, Position)> {
-        let file = self
-            .files
-            .partition_point(|base| *base <= offset)
-            .checked_sub(1)?;
-        let (source, base) = (sources.0.get(file)?, self.files[file]);
+        let (source, base) = sources.file_at(offset)?;
         let first = self.lines.partition_point(|start| *start < base);
         let line = self
             .lines

@@ -8,6 +8,9 @@ pub(crate) mod lines;
 
 use serde::{Deserialize, Serialize};
 
+/// The start of the name of a file that belongs to a package, as in `npm:zod/index.js`.
+pub const PACKAGE_PREFIX: &str = "npm:";
+
 /// A script file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
@@ -101,6 +104,11 @@ impl Source {
             .unwrap_or(file)
     }
 
+    /// Returns whether the file belongs to a package.
+    pub fn is_package(&self) -> bool {
+        self.name.starts_with(PACKAGE_PREFIX)
+    }
+
     /// Returns whether the file has a TypeScript extension.
     pub fn is_typescript(&self) -> bool {
         self.name.ends_with(".ts") || self.name.ends_with(".mts")
@@ -109,43 +117,42 @@ impl Source {
 
 /// The files of a program: the entry module, then its imports. Their offset ranges are separated by a gap of one, so
 /// that the end of a file is not also the start of the next.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Sources(Vec<Source>);
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(from = "Vec<Source>")]
+pub struct Sources {
+    files: Vec<Source>,
+    /// The base offset of each file.
+    bases: Vec<u32>,
+}
 
 impl Sources {
     /// Adds a file and returns its base offset.
     pub fn add(&mut self, source: Source) -> u32 {
-        let base = self.base_of(self.0.len());
-        self.0.push(source);
+        let last = self.files.last().zip(self.bases.last());
+        let base = last.map_or(0, |(last, base)| base.saturating_add(extent(last)));
+        self.files.push(source);
+        self.bases.push(base);
         base
-    }
-
-    fn base_of(&self, index: usize) -> u32 {
-        let before = self.0.iter().take(index).map(extent);
-        before.fold(0, u32::saturating_add)
     }
 
     /// Iterates over the files, the entry module first.
     pub fn iter(&self) -> impl Iterator<Item = &Source> {
-        self.0.iter()
+        self.files.iter()
     }
 
     /// Returns the number of files.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.files.len()
     }
 
     /// Returns whether there are no files.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.files.is_empty()
     }
 
     /// Returns the file at an index, with its base offset.
     pub fn file(&self, index: usize) -> Option<(&Source, u32)> {
-        self.0
-            .get(index)
-            .map(|source| (source, self.base_of(index)))
+        Some((self.files.get(index)?, *self.bases.get(index)?))
     }
 
     /// Returns the file, line and column of an offset, or `None` if there are no files.
@@ -165,7 +172,7 @@ impl Sources {
 
     /// Renames each file.
     pub fn rename(&mut self, name: impl Fn(&str) -> String) {
-        for source in &mut self.0 {
+        for source in &mut self.files {
             source.name = name(&source.name);
         }
     }
@@ -185,20 +192,30 @@ impl Lookup for Source {
 
 impl Lookup for Sources {
     fn file_at(&self, offset: u32) -> Option<(&Source, u32)> {
-        let mut base = 0;
-        for (index, source) in self.0.iter().enumerate() {
-            if offset - base < extent(source) || index + 1 == self.0.len() {
-                return Some((source, base));
-            }
-            base += extent(source);
+        let after = self.bases.partition_point(|base| *base <= offset);
+        self.file(after.checked_sub(1)?)
+    }
+}
+
+impl Serialize for Sources {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.files.serialize(serializer)
+    }
+}
+
+impl From<Vec<Source>> for Sources {
+    fn from(files: Vec<Source>) -> Sources {
+        let mut sources = Sources::default();
+        for source in files {
+            sources.add(source);
         }
-        None
+        sources
     }
 }
 
 impl From<Source> for Sources {
     fn from(source: Source) -> Sources {
-        Sources(vec![source])
+        Sources::from(vec![source])
     }
 }
 

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use transport::RunId;
 use vm::program::ProgramHash;
-use vm::{BuildLimits, Program, Source};
+use vm::{BuildLimits, Limits, Program, Source};
 
 use super::{Recording, RecordingError};
 
@@ -15,8 +17,11 @@ use super::{Recording, RecordingError};
 pub struct Script {
     /// The runs that executed this script.
     pub runs: Vec<RunId>,
-    /// The script's source files, starting with the entry file.
+    /// The script's source files, starting with the entry file. Packages are left out.
     pub files: Vec<Source>,
+    /// The encoded program in Base64, if it uses standard JavaScript. Its files do not suffice to compile it again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
 }
 
 /// The distinct scripts of the replayed runs.
@@ -26,9 +31,13 @@ pub(super) struct Scripts(BTreeMap<ProgramHash, Script>);
 impl Scripts {
     /// Adds the program that a run starts with.
     pub(super) fn add(&mut self, run: RunId, program: &Program) {
+        let is_own = |file: &&Source| !file.is_package() && !file.name.starts_with("troupe:");
         let script = self.0.entry(program.hash()).or_insert_with(|| Script {
             runs: Vec::new(),
-            files: program.sources().iter().cloned().collect(),
+            files: program.sources().iter().filter(is_own).cloned().collect(),
+            program: program
+                .is_standard()
+                .then(|| STANDARD.encode(program.encode())),
         });
         script.runs.push(run);
     }
@@ -54,6 +63,17 @@ impl Recording {
 impl Script {
     fn compile(&self) -> Result<Program, RecordingError> {
         let entry = self.files.first().map_or("", |entry| entry.name.as_str());
+        if let Some(encoded) = &self.program {
+            let unreadable = |error: &dyn std::fmt::Display| {
+                RecordingError::Unreadable(format!(
+                    "the recorded program of `{entry}` is invalid: {error}"
+                ))
+            };
+            let bytes = STANDARD
+                .decode(encoded)
+                .map_err(|error| unreadable(&error))?;
+            return Program::decode(&bytes, &Limits::default()).map_err(|error| unreadable(&error));
+        }
         let files = self.files.iter();
         let files: BTreeMap<String, String> = files
             .map(|file| (file.name.clone(), file.text.clone()))

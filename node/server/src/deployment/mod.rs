@@ -7,7 +7,7 @@ mod migrate;
 mod replaced;
 mod rollback;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -31,8 +31,8 @@ pub use replaced::{OutdatedInstances, Replaced};
 pub struct Scripts {
     /// The entry files; each is compiled with its imports into one program.
     pub entries: Vec<String>,
-    /// The source of every file, by its path relative to a common root.
-    pub files: BTreeMap<String, String>,
+    /// Every file, by its path relative to a common root, and the locations of packages.
+    pub files: compiler::modules::FileSet,
 }
 
 /// The result of a deploy.
@@ -60,8 +60,8 @@ impl Deployed {
     ///
     /// # Errors
     /// If a script does not compile or two files define a worker with the same name.
-    pub fn compiled(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
-        let programs = compile(scripts)?;
+    pub async fn compiled(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+        let programs = compile(scripts).await?;
         names(&programs).map(|_| programs)
     }
 }
@@ -94,7 +94,7 @@ impl Deployment {
     ) -> Result<Deploy, GatewayError> {
         let span = operation!("deploy", troupe.namespace = namespace.as_str());
         traced(span, async {
-            let programs = compile(scripts)?;
+            let programs = compile(scripts).await?;
             let names = names(&programs)?;
             let replaced = self.replaced(namespace, &names, &programs).await;
             self.gateway.await_upgrade().await?;
@@ -196,8 +196,8 @@ impl Deployment {
 ///
 /// # Errors
 /// If a script does not compile or none defines the worker.
-pub fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, GatewayError> {
-    let compiled = compile(scripts)?;
+pub async fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, GatewayError> {
+    let compiled = compile(scripts).await?;
     let mut programs = compiled.iter().map(|each| &each.program);
     let found = programs.find(|program| program.worker(worker).is_some());
     let missing =
@@ -207,7 +207,22 @@ pub fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, GatewayErr
         .ok_or_else(missing)
 }
 
-fn compile(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+/// Compiles on a blocking thread, because packages can take seconds, during which raft's tasks must keep running.
+async fn compile(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+    /// Bounds the memory and processor time of concurrent deploys.
+    static PERMITS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
+    let permit = PERMITS.acquire().await;
+    let scripts = scripts.clone();
+    let compiled = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        compile_entries(&scripts)
+    });
+    compiled
+        .await
+        .map_err(|error| GatewayError::Script(vec![format!("the compiler failed: {error}")]))?
+}
+
+fn compile_entries(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
     let (mut deployed, mut errors) = (Vec::new(), Vec::new());
     for entry in &scripts.entries {
         match compiler::compile_files(entry, &scripts.files, &vm::BuildLimits::default()) {

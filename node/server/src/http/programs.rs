@@ -7,10 +7,11 @@ use api::{
 use axum::Json;
 use axum::extract::State;
 use cluster::message::ProgramId;
+use compiler::modules::normalize;
 use transport::{Address, Namespace};
 
 use super::Context;
-use super::request::{Body, PathParameters};
+use super::request::{Body, PathParameters, ScriptsBody};
 use super::views;
 use crate::deployment::{Deployed, MigrationOptions, OutdatedInstances, Replaced, Scripts};
 use crate::gateway::{Gateway, GatewayError};
@@ -19,7 +20,7 @@ use crate::gateway::{Gateway, GatewayError};
 pub(super) async fn deploy(
     State(context): State<Context>,
     path: PathParameters,
-    body: Body,
+    ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<DeployResponse>, GatewayError> {
     let mut request: DeployRequest = body.json()?;
     let namespace = Namespace::new(path.namespace())?;
@@ -70,7 +71,7 @@ async fn dry_run(
     scripts: &Scripts,
     migrate: &MigrateRequest,
 ) -> Result<Json<DeployResponse>, GatewayError> {
-    let programs = Deployed::compiled(scripts)?;
+    let programs = Deployed::compiled(scripts).await?;
     let options = migration_options(migrate)?;
     let moves = context
         .deployment()?
@@ -219,17 +220,29 @@ pub(super) fn scripts(request: DeployRequest) -> Result<Scripts, GatewayError> {
     let mut scripts = Scripts::default();
     let entries = request.files.len();
     for (at, file) in request.files.into_iter().chain(request.modules).enumerate() {
-        let name = compiler::modules::normalize(&file.name);
+        let name = normalize(&file.name);
         if name.is_empty() {
             return Err(GatewayError::BadRequest("a file has no name".to_owned()));
         }
         if at < entries {
             scripts.entries.push(name.clone());
         }
-        if scripts.files.insert(name.clone(), file.source).is_some() {
+        if scripts
+            .files
+            .texts
+            .insert(name.clone(), file.source)
+            .is_some()
+        {
             let detail = format!("duplicate file name `{name}`; give each file its full path");
             return Err(GatewayError::BadRequest(detail));
         }
+    }
+    for link in request.packages {
+        let key = (normalize(&link.from), link.name);
+        scripts
+            .files
+            .packages
+            .insert(key, normalize(&link.directory));
     }
     Ok(scripts)
 }

@@ -13,7 +13,7 @@ use transport::{Address, IdError, Namespace};
 
 use super::authorization::Caller;
 use super::instances::instance_address;
-use super::request::{Body, PAGE_MAX, Parameters, PathParameters, page_default};
+use super::request::{Body, PAGE_MAX, Parameters, PathParameters, ScriptsBody, page_default};
 use super::{Context, programs, views};
 use crate::gateway::{GatewayError, StateExpression, outcomes};
 use crate::inspection::{CutSelection, HistoryPoint, RecordingOptions, StepRange};
@@ -49,10 +49,10 @@ pub(super) async fn show_with(
     State(context): State<Context>,
     path: PathParameters,
     Parameters(parameters): Parameters<PastParameters>,
-    body: Body,
+    ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<PastPage>, GatewayError> {
     let scripts = programs::scripts(body.json()?)?;
-    let program = crate::deployment::program_with(&scripts, path.get("name"))?;
+    let program = crate::deployment::program_with(&scripts, path.get("name")).await?;
     page(&context, &path, &parameters, Some(program)).await
 }
 

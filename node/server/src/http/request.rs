@@ -29,6 +29,8 @@ use crate::gateway::{Delivery, GatewayError, Wait};
 pub(super) const PAGE_MAX: usize = 1000;
 /// The maximum body size, enough for a start with the largest configuration and message.
 const BODY_BYTES_MAX: usize = 18 * 1024 * 1024;
+/// The maximum size of a body with scripts, enough for the largest script and its packages as JSON strings.
+const SCRIPTS_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The size above which reading a body needs one of the [`LARGE_BODIES`] permits.
 const LARGE_BYTES: usize = 256 * 1024;
 /// The number of large bodies processed concurrently. Others wait.
@@ -109,6 +111,25 @@ impl FromRequest<Context> for Body {
     type Rejection = GatewayError;
 
     async fn from_request(request: Request, context: &Context) -> Result<Body, GatewayError> {
+        Body::read(request, context, BODY_BYTES_MAX).await
+    }
+}
+
+/// A request body that contains scripts, and therefore has a higher size limit.
+pub(super) struct ScriptsBody(pub(super) Body);
+
+impl FromRequest<Context> for ScriptsBody {
+    type Rejection = GatewayError;
+
+    async fn from_request(request: Request, context: &Context) -> Result<Self, GatewayError> {
+        Body::read(request, context, SCRIPTS_BYTES_MAX)
+            .await
+            .map(ScriptsBody)
+    }
+}
+
+impl Body {
+    async fn read(request: Request, context: &Context, max: usize) -> Result<Body, GatewayError> {
         let is_declared_form = declares_form(request.headers());
         let content_type = request.headers().get("content-type");
         let content_type = content_type.and_then(|value| value.to_str().ok());
@@ -123,12 +144,11 @@ impl FromRequest<Context> for Body {
             if read > READ_BYTES_MAX {
                 break;
             }
-            if read <= BODY_BYTES_MAX {
+            if read <= max {
                 kept.extend_from_slice(&part);
             }
         }
-        if read > BODY_BYTES_MAX {
-            let max = BODY_BYTES_MAX;
+        if read > max {
             return Err(GatewayError::TooLarge { max });
         }
         Ok(Body {

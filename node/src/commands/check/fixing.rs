@@ -38,6 +38,10 @@ impl Files for Overlay<'_> {
     fn list(&self, directory: &str) -> Vec<String> {
         self.directory.list(directory)
     }
+
+    fn package(&self, directory: &str, name: &str) -> Option<String> {
+        self.directory.package(directory, name)
+    }
 }
 
 /// Fixes the scripts and their imports. Returns the remaining diagnostics and the compiled programs.

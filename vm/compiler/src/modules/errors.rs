@@ -4,37 +4,78 @@ use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
+use super::files::{FileError, Files};
 use super::path::{directory, join, relative};
-use super::{FileError, Files};
+use super::resolve::{Location, Resolver, Unresolved};
 use crate::syntax::ModuleRequest;
 
-pub(super) const EXTENSIONS: &[&str] = &[".js", ".ts", ".mjs", ".mts"];
+const EXTENSIONS: &[&str] = &[".js", ".ts", ".mjs", ".mts"];
 
-/// Returns the error for a bare specifier, such as a package name.
-pub(super) fn bare(request: &ModuleRequest, from: &str, files: &dyn Files) -> Diagnostic {
-    let name = &request.specifier;
-    let diagnostic = Diagnostic::error(
-        codes::IMPORT,
-        request.span,
-        format!("`{name}` is not a local file"),
-    )
-    .with_note("scripts can import only \"troupe\" and other scripts by relative path; packages are not supported");
-    let written = format!("./{name}");
-    match join(from, &written).and_then(|path| guess(&path, files)) {
-        Some(path) => diagnostic.with_hint(format!("did you mean `{}`?", relative(from, &path))),
-        None => diagnostic.with_hint("copy the code that you need into a local file"),
+const USE_A_SERVICE: &str = "workers cannot use Node's APIs; move this code into a service and `call` it, or use a package that runs in browsers";
+
+/// Returns the error for an `import` in the file `from`.
+pub(super) fn unresolved(
+    request: &ModuleRequest,
+    reason: Unresolved,
+    from: &Location,
+    resolver: &Resolver<'_>,
+) -> Diagnostic {
+    let specifier = &request.specifier;
+    let error = |message: String| Diagnostic::error(codes::IMPORT, request.span, message);
+    match reason {
+        Unresolved::File(file, why) if file.package.is_none() => {
+            unreadable(request, &why, &from.path, &file.path, resolver.files)
+        }
+        Unresolved::File(file, why) => {
+            let message = format!("cannot read `{}`: {why}", resolver.name(&file));
+            Diagnostic::error(codes::IMPORT_MISSING, request.span, message)
+                .with_hint("check the path, or install the package again")
+        }
+        Unresolved::Outside if from.package.is_none() => outside(request),
+        Unresolved::Outside => error(format!("`{specifier}` is outside its package")),
+        Unresolved::NotScript => error(format!("`{specifier}` is not a script")).with_hint(
+            "only `.js`, `.mjs`, `.cjs`, `.ts`, `.mts` and `.json` files can be imported",
+        ),
+        Unresolved::NativeAddon => {
+            error(format!("`{specifier}` is a native addon")).with_hint(USE_A_SERVICE)
+        }
+        Unresolved::NodeModule => {
+            error(format!("`{specifier}` is a module of Node")).with_hint(USE_A_SERVICE)
+        }
+        Unresolved::InvalidName => error(format!("`{specifier}` is neither a path nor a package"))
+            .with_hint("write a relative path such as `./name.js`, or the name of a package"),
+        Unresolved::NotInstalled(name) => {
+            let local = join(&from.path, &format!("./{specifier}"));
+            let local = local.filter(|_| from.package.is_none());
+            let hint = match local.and_then(|path| guess(&path, resolver.files)) {
+                Some(path) => format!("did you mean `{}`?", relative(&from.path, &path)),
+                None => format!("run `npm install {name}`"),
+            };
+            error(format!("cannot find the package `{name}`")).with_hint(hint)
+        }
+        Unresolved::NotExported(similar) => {
+            let hint = similar.map_or_else(
+                || "its `exports` need an entry for `worker`, `browser`, `import` or `default`; if it runs only in Node, use it in a service".to_owned(),
+                |similar| format!("did you mean `{similar}`?"),
+            );
+            error(format!("the package does not export `{specifier}`")).with_hint(hint)
+        }
+        Unresolved::NotMapped => error(format!("`{specifier}` is not defined"))
+            .with_hint("add it to `imports` in the nearest `package.json` in the script directory"),
+        Unresolved::Manifest(name, why) => error(format!("`{name}` is invalid: {why}"))
+            .with_hint("correct the file, or install the package again"),
     }
 }
 
 /// Returns the error for an import of a file outside the root directory.
-pub(super) fn outside(request: &ModuleRequest) -> Diagnostic {
+fn outside(request: &ModuleRequest) -> Diagnostic {
     let message = format!("`{}` is outside the script directory", request.specifier);
     Diagnostic::error(codes::IMPORT_OUTSIDE, request.span, message)
         .with_hint("move the file into that directory, or run the command from a directory that contains both files")
 }
 
 /// Returns the error for a missing or unreadable file.
-pub(super) fn unreadable(
+fn unreadable(
     request: &ModuleRequest,
     error: &FileError,
     from: &str,
@@ -68,23 +109,6 @@ pub(super) fn unreadable(
             }
         }
     }
-}
-
-pub(super) fn not_a_script(request: &ModuleRequest) -> Diagnostic {
-    let message = format!("`{}` is not a script", request.specifier);
-    let hint = if request.specifier.ends_with(".json") {
-        "convert it to a `.js` file that contains `export default { … }`"
-    } else {
-        "scripts must have the extension `.js`, `.mjs`, `.ts` or `.mts`"
-    };
-    Diagnostic::error(codes::IMPORT, request.span, message).with_hint(hint)
-}
-
-pub(super) fn cycle(request: &ModuleRequest, paths: &[&str]) -> Diagnostic {
-    let message = format!("import cycle: {}", paths.join(" → "));
-    Diagnostic::error(codes::IMPORT_CYCLE, request.span, message).with_hint(
-        "move the shared code into a separate file, or use `import type` if only types are needed",
-    )
 }
 
 /// Returns the existing script whose name is most similar to `path`.

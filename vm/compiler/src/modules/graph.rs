@@ -1,21 +1,28 @@
 //! Follows imports from the entry file and sorts the files into evaluation order.
 //!
 //! The order is that of ECMAScript: depth first, in import order. The traversal is iterative, so a long import chain
-//! cannot overflow the stack. Unresolved imports are reported and skipped.
+//! cannot overflow the stack. An unresolved `import` is reported and skipped. An unresolved `require` is only skipped,
+//! because it throws when it is reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use vm::bytecode::standard::FileOrigin;
 use vm::codes;
 use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
-use vm::source::{Source, Sources, Span};
+use vm::source::{PACKAGE_PREFIX, Source, Sources, Span};
 
-use super::{FileError, Files, Rejected, errors, path};
-use crate::syntax::{ModuleRequest, requests};
+use super::files::{FileError, Files};
+use super::resolve::{Location, Resolver, Unresolved};
+use super::{Rejected, errors, path};
+use crate::syntax::{ModuleRequest, RequestKind, requests};
+
+/// The start of the names of the runtime's files.
+const RUNTIME_PREFIX: &str = "troupe:";
 
 #[derive(Debug, Default)]
 pub(crate) struct Graph {
-    /// The files, named by their paths from the root. The entry file is first.
+    /// The files. The script's own are named by their paths from the root, and the entry file is first.
     pub(crate) sources: Sources,
     /// For each file, the index of the file that each specifier resolves to.
     pub(crate) imports: Vec<BTreeMap<String, usize>>,
@@ -31,12 +38,12 @@ pub(crate) struct Graph {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FileKind {
     pub(crate) format: FileFormat,
-    pub(crate) origin: vm::bytecode::standard::FileOrigin,
+    pub(crate) origin: FileOrigin,
 }
 
 /// The module system of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum FileFormat {
+pub enum FileFormat {
     /// An ES module.
     #[default]
     Module,
@@ -49,18 +56,30 @@ pub(crate) enum FileFormat {
 /// A file whose imports are being followed.
 struct OpenFile {
     file: usize,
+    location: Location,
     requests: std::vec::IntoIter<ModuleRequest>,
 }
 
-struct Loader<'f> {
-    files: &'f dyn Files,
-    limits: &'f BuildLimits,
-    graph: Graph,
-    numbers: BTreeMap<String, usize>,
+/// The number and total size of the script's own files, or of the files of its packages.
+#[derive(Default)]
+struct Usage {
+    files: u64,
     bytes: u64,
+    /// Whether a limit has been reported.
+    is_full: bool,
+}
+
+pub(super) struct Loader<'f> {
+    pub(super) resolver: Resolver<'f>,
+    limits: &'f BuildLimits,
+    pub(super) graph: Graph,
+    numbers: BTreeMap<Location, usize>,
+    own: Usage,
+    packages: Usage,
     open: Vec<OpenFile>,
-    diagnostics: Vec<Diagnostic>,
-    full: bool,
+    pub(super) diagnostics: Vec<Diagnostic>,
+    /// The packages with a reported import. A package that needs Node usually has many such imports.
+    reported: BTreeSet<usize>,
 }
 
 impl Graph {
@@ -82,176 +101,192 @@ impl Graph {
                 diagnostics: vec![Diagnostic::error(code, Span::default(), message)],
             })
         })?;
-        let mut loader = Loader {
-            files,
-            limits,
-            graph: Graph::default(),
-            numbers: BTreeMap::new(),
-            bytes: 0,
-            open: Vec::new(),
-            diagnostics: Vec::new(),
-            full: false,
+        let mut loader = Loader::new(files, limits);
+        let location = Location {
+            package: None,
+            path: entry.to_owned(),
         };
-        loader.add(entry.to_owned(), text);
+        loader.add(location, text, true);
         loader.follow();
         Ok((loader.graph, loader.diagnostics))
     }
 }
 
-/// Renames the files to be relative to their common directory.
+/// Renames the script's own files to be relative to their common directory.
 pub(crate) fn with_relative_names(mut sources: Sources) -> Sources {
-    let shared = path::common_directory_len(sources.iter().map(|source| source.name.as_str()));
-    sources.rename(|name| name[shared..].to_owned());
+    let is_own =
+        |name: &str| !name.starts_with(PACKAGE_PREFIX) && !name.starts_with(RUNTIME_PREFIX);
+    let names = sources.iter().map(|source| source.name.as_str());
+    let shared = path::common_directory_len(names.filter(|name| is_own(name)));
+    sources.rename(|name| name[if is_own(name) { shared } else { 0 }..].to_owned());
     sources
 }
 
-impl Loader<'_> {
-    fn add(&mut self, path: String, text: String) -> usize {
-        let source = Source::new(path.clone(), text);
-        self.bytes += source.text.len() as u64;
-        let requests = requests(&source, self.limits);
+impl<'f> Loader<'f> {
+    pub(super) fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Loader<'f> {
+        Loader {
+            resolver: Resolver::new(files),
+            limits,
+            graph: Graph::default(),
+            numbers: BTreeMap::new(),
+            own: Usage::default(),
+            packages: Usage::default(),
+            open: Vec::new(),
+            diagnostics: Vec::new(),
+            reported: BTreeSet::new(),
+        }
+    }
+
+    fn add(&mut self, location: Location, text: String, is_entry: bool) -> usize {
+        let source = Source::new(self.resolver.name(&location), text);
+        let (usage, origin) = match location.package {
+            Some(_) => (&mut self.packages, FileOrigin::Package),
+            None => (&mut self.own, FileOrigin::Script),
+        };
+        usage.files += 1;
+        usage.bytes += source.text.len() as u64;
+        let (format, mut requests) = self.scan(&location, &source, is_entry);
+        let kind = FileKind { format, origin };
         let file = self.graph.imports.len();
         let base = self.graph.sources.add(source);
         self.graph.imports.push(BTreeMap::new());
-        self.graph.kinds.push(FileKind::default());
-        self.numbers.insert(path, file);
-        let requests: Vec<ModuleRequest> = requests
-            .into_iter()
-            .map(|request| ModuleRequest {
-                span: request.span.shifted(base),
-                ..request
-            })
-            .collect();
-        let requests = requests.into_iter();
-        self.open.push(OpenFile { file, requests });
+        self.graph.kinds.push(kind);
+        self.graph.needs_standard |= kind != FileKind::default();
+        self.numbers.insert(location.clone(), file);
+        for request in &mut requests {
+            request.span = request.span.shifted(base);
+        }
+        self.open.push(OpenFile {
+            file,
+            location,
+            requests: requests.into_iter(),
+        });
         file
     }
 
-    fn follow(&mut self) {
-        while let Some(open) = self.open.last_mut() {
-            let from = open.file;
-            match open.requests.next() {
-                Some(request) => match self.resolve(from, &request) {
-                    Ok(target) => {
-                        self.graph.imports[from].insert(request.specifier, target);
-                    }
-                    Err(diagnostic) => self.diagnostics.extend(diagnostic.map(|found| *found)),
-                },
-                None => {
-                    self.graph.order.push(from);
-                    self.open.pop();
-                }
-            }
-        }
-    }
-
-    /// Resolves an import, loading the file if it is new.
-    fn resolve(
+    /// Returns the format of a file and its imports. The entry file is a module, whatever its name.
+    fn scan(
         &mut self,
-        from: usize,
-        request: &ModuleRequest,
-    ) -> Result<usize, Option<Box<Diagnostic>>> {
-        let some = |diagnostic| Some(Box::new(diagnostic));
-        let from = self.path(from).to_owned();
-        let specifier = &request.specifier;
-        if specifier.starts_with('/') {
-            return Err(some(errors::outside(request)));
+        location: &Location,
+        source: &Source,
+        is_entry: bool,
+    ) -> (FileFormat, Vec<ModuleRequest>) {
+        let extension = path::extension(&location.path);
+        if extension == Some("json") && !is_entry {
+            return (FileFormat::Json, Vec::new());
         }
-        if !specifier.starts_with("./") && !specifier.starts_with("../") {
-            return Err(some(errors::bare(request, &from, self.files)));
-        }
-        let Some(path) = path::join(&from, specifier) else {
-            return Err(some(errors::outside(request)));
-        };
-        if let Some(known) = self.known(&path) {
-            return self.check_cycle(known, request);
-        }
-        let has_extension = path
-            .rsplit('/')
-            .next()
-            .and_then(|name| name.rsplit_once('.'))
-            .is_some_and(|(_, ending)| !ending.is_empty());
-        let (path, text) = match self.read(&path) {
-            Ok(found) => found,
-            Err(error) => {
-                let found = errors::unreadable(request, &error, &from, &path, self.files);
-                return Err(some(found));
+        let found = requests(source, self.limits);
+        let is_module = match extension {
+            _ if is_entry => true,
+            Some("cjs") => false,
+            Some("mjs" | "mts" | "ts") => true,
+            _ => {
+                location.package.is_none()
+                    || found.has_module_syntax
+                    || self.resolver.is_declared_module(location)
             }
         };
-        let is_script = errors::EXTENSIONS.iter().any(|end| path.ends_with(end));
-        if has_extension && !is_script {
-            return Err(some(errors::not_a_script(request)));
-        }
-        if let Some(known) = self.known(&path) {
-            return self.check_cycle(known, request);
-        }
-        self.check_limits(text.len(), request)?;
-        Ok(self.add(path, text))
-    }
-
-    fn known(&self, path: &str) -> Option<usize> {
-        self.numbers.get(path).copied()
-    }
-
-    /// Reads `path`. If it is missing, tries the alternatives from `fallbacks`, such as the path with an extension.
-    fn read(&self, path: &str) -> Result<(String, String), FileError> {
-        let error = match self.files.read(path) {
-            Ok(text) => return Ok((path.to_owned(), text)),
-            Err(error) => error,
-        };
-        if error == FileError::Missing {
-            for other in path::fallbacks(path) {
-                if let Ok(text) = self.files.read(&other) {
-                    return Ok((other, text));
-                }
-            }
-        }
-        Err(error)
-    }
-
-    /// Fails if the file's imports are still being followed, which indicates a cycle.
-    fn check_cycle(
-        &self,
-        file: usize,
-        request: &ModuleRequest,
-    ) -> Result<usize, Option<Box<Diagnostic>>> {
-        let Some(at) = self.open.iter().position(|open| open.file == file) else {
-            return Ok(file);
-        };
-        let cycle: Vec<&str> = self.open[at..]
-            .iter()
-            .map(|open| open.file)
-            .chain([file])
-            .map(|file| self.path(file))
-            .collect();
-        Err(Some(Box::new(errors::cycle(request, &cycle))))
-    }
-
-    /// Fails if loading one more file would exceed a build limit. Only the first failure carries a diagnostic.
-    fn check_limits(
-        &mut self,
-        bytes: usize,
-        request: &ModuleRequest,
-    ) -> Result<(), Option<Box<Diagnostic>>> {
-        let count = self.graph.imports.len() as u64;
-        let (code, limit) = if count >= u64::from(self.limits.modules) {
-            (codes::LIMIT_MODULES, BuildLimit::Modules)
-        } else if self.bytes + bytes as u64 > self.limits.all_source_bytes {
-            (codes::LIMIT_ALL_SOURCES, BuildLimit::AllSourceBytes)
+        if is_module {
+            (FileFormat::Module, found.imports)
         } else {
-            return Ok(());
-        };
-        if std::mem::replace(&mut self.full, true) {
-            return Err(None);
+            (FileFormat::CommonJs, found.requires)
         }
-        let diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
-        let hint = "split the code into separate programs that communicate through messages";
-        Err(Some(Box::new(diagnostic.with_hint(hint))))
     }
 
-    fn path(&self, file: usize) -> &str {
-        let found = self.graph.sources.file(file);
-        found.map_or("", |(source, _)| source.name.as_str())
+    pub(super) fn follow(&mut self) {
+        while let Some(open) = self.open.last_mut() {
+            let file = open.file;
+            let Some(request) = open.requests.next() else {
+                self.graph.order.push(file);
+                self.open.pop();
+                continue;
+            };
+            let from = open.location.clone();
+            match self.load(&from, &request) {
+                Ok(Some(target)) => {
+                    self.graph.imports[file].insert(request.specifier, target);
+                }
+                Err(reason) if request.kind == RequestKind::Import => {
+                    self.report(&from, &request, reason);
+                }
+                Ok(None) | Err(_) => {}
+            }
+        }
+    }
+
+    /// Resolves an import, loading the file if it is new. Returns `None` if that would exceed a limit.
+    pub(super) fn load(
+        &mut self,
+        from: &Location,
+        request: &ModuleRequest,
+    ) -> Result<Option<usize>, Unresolved> {
+        let target = self
+            .resolver
+            .resolve(from, &request.specifier, request.kind)?;
+        // A restricted program must be reproducible from its own sources, without a `package.json`.
+        self.graph.needs_standard |= !request.specifier.starts_with('.');
+        if let Some(known) = self.numbers.get(&target) {
+            // An import of a file whose own imports are still being followed closes a cycle.
+            self.graph.needs_standard =
+                self.graph.needs_standard || self.open.iter().any(|open| open.file == *known);
+            return Ok(Some(*known));
+        }
+        let text = self.resolver.read(&target);
+        let text = text.map_err(|error| Unresolved::File(target.clone(), error))?;
+        let fits = self.check_limits(&target, text.len() as u64, request);
+        Ok(fits.then(|| self.add(target, text.to_string(), false)))
+    }
+
+    fn report(&mut self, from: &Location, request: &ModuleRequest, reason: Unresolved) {
+        if from
+            .package
+            .is_some_and(|index| !self.reported.insert(index))
+        {
+            return;
+        }
+        let is_about_package = !matches!(
+            reason,
+            Unresolved::File(..) | Unresolved::Outside | Unresolved::NotScript
+        );
+        let mut diagnostic = errors::unresolved(request, reason, from, &self.resolver);
+        if from.package.is_some() || (is_about_package && self.open.len() > 1) {
+            let files = self.open.iter();
+            let chain: Vec<String> = files
+                .map(|open| self.resolver.name(&open.location))
+                .collect();
+            diagnostic = diagnostic.with_note(format!("imported through {}", chain.join(" → ")));
+        }
+        self.diagnostics.push(diagnostic);
+    }
+
+    /// Returns whether one more file fits within the build limits. Only the first that does not is reported.
+    fn check_limits(&mut self, file: &Location, bytes: u64, request: &ModuleRequest) -> bool {
+        let (usage, count, size, hint) = match file.package {
+            Some(_) => (
+                &mut self.packages,
+                BuildLimit::PackageModules,
+                BuildLimit::PackageSourceBytes,
+                "import only the parts of a package that you need, as in `name/part`",
+            ),
+            None => (
+                &mut self.own,
+                BuildLimit::Modules,
+                BuildLimit::AllSourceBytes,
+                "split the code into separate programs that communicate through messages",
+            ),
+        };
+        let (code, limit) = if usage.files >= count.of(self.limits) {
+            (codes::LIMIT_MODULES, count)
+        } else if usage.bytes + bytes > size.of(self.limits) {
+            (codes::LIMIT_ALL_SOURCES, size)
+        } else {
+            return true;
+        };
+        if !std::mem::replace(&mut usage.is_full, true) {
+            let diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
+            self.diagnostics.push(diagnostic.with_hint(hint));
+        }
+        false
     }
 }
 
@@ -363,7 +398,7 @@ mod tests {
     #[test]
     fn a_self_import_is_a_cycle() {
         let (graph, errors) = load(&[("a.js", "import './a.js'")], &BuildLimits::default());
-        assert_eq!(codes_of(&errors), ["E0122"]);
+        assert!(errors.is_empty() && graph.needs_standard);
         assert_eq!(graph.order, [0]);
     }
 

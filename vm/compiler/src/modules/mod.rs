@@ -1,65 +1,32 @@
 //! Resolves imports to find the files of a program.
 //!
-//! Each file appears once in a program. File names are relative, so a program's hash does not depend on the directory
-//! in which it was built. Cyclic imports, imports outside the root and missing files are errors. The caller provides
-//! file access through `Files`.
+//! Each file appears once in a program. The script's own files have relative names, and those of a package are named
+//! `npm:PACKAGE/PATH`, so a program's hash depends neither on the directory in which it was built nor on where its
+//! packages are installed. The caller provides file access through `Files`.
 
 mod errors;
+mod files;
 mod graph;
+mod linker;
+mod manifest;
 mod path;
-
-use std::collections::BTreeMap;
+mod resolve;
+#[cfg(test)]
+mod tests;
 
 use vm::codes;
 use vm::limits::BuildLimits;
 use vm::source::Sources;
 use vm::source::diagnostic::Diagnostic;
 
-pub(crate) use graph::{FileFormat, FileKind, Graph, with_relative_names};
-pub use path::normalize;
+pub use files::{FileError, FileSet, Files};
+pub use graph::FileFormat;
+pub(crate) use graph::{FileKind, Graph, with_relative_names};
+pub use linker::{LinkTarget, LinkedFile, Linker};
+pub use path::{normalize, package_name};
 
 /// The error message for a program that never calls `act`.
 pub(crate) const NO_WORKER: &str = "the module does not define a worker";
-
-/// The files that a script can import, addressed by `/`-separated paths from a root directory.
-pub trait Files {
-    /// Returns the contents of a file.
-    ///
-    /// # Errors
-    /// Returns an error if the file is missing, unreadable, outside the root or not UTF-8.
-    fn read(&self, path: &str) -> Result<String, FileError>;
-
-    /// Returns the paths of the files in a directory, for spelling suggestions. The empty string is the root.
-    fn list(&self, directory: &str) -> Vec<String>;
-}
-
-/// An error reading an imported file.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FileError {
-    /// The file does not exist.
-    #[error("no such file")]
-    Missing,
-    /// A symbolic link points outside the root.
-    #[error("the file is outside the script directory")]
-    Outside,
-    /// The file is not UTF-8.
-    #[error("the file is not valid UTF-8")]
-    NotText,
-    /// The file exists but cannot be read.
-    #[error("{0}")]
-    Unreadable(String),
-}
-
-impl Files for BTreeMap<String, String> {
-    fn read(&self, path: &str) -> Result<String, FileError> {
-        self.get(path).cloned().ok_or(FileError::Missing)
-    }
-
-    fn list(&self, directory: &str) -> Vec<String> {
-        let within = |path: &&String| path::directory(path) == directory;
-        self.keys().filter(within).cloned().collect()
-    }
-}
 
 /// A failed compilation: the diagnostics and the files that they refer to.
 #[derive(Clone, Debug)]
@@ -85,21 +52,27 @@ impl Rejected {
     }
 }
 
-/// Returns the entry file followed by its transitive imports, each once.
+/// Returns the files that are needed to compile each of `entries`.
 ///
 /// # Errors
-/// Fails if an import is missing, outside the root or cyclic, or if a limit is exceeded.
+/// Fails if an import cannot be resolved, or if a limit is exceeded.
 pub fn gather(
-    entry: &str,
+    entries: &[String],
     files: &dyn Files,
     limits: &BuildLimits,
-) -> Result<Sources, Box<Rejected>> {
-    let (graph, diagnostics) = Graph::load(entry, files, limits)?;
-    if diagnostics.is_empty() {
-        return Ok(graph.sources);
+) -> Result<FileSet, Box<Rejected>> {
+    let recorder = files::Recorder {
+        files,
+        set: std::cell::RefCell::default(),
+    };
+    for entry in entries {
+        let (graph, diagnostics) = Graph::load(entry, &recorder, limits)?;
+        if !diagnostics.is_empty() {
+            return Err(Box::new(Rejected {
+                sources: graph.sources,
+                diagnostics,
+            }));
+        }
     }
-    Err(Box::new(Rejected {
-        sources: graph.sources,
-        diagnostics,
-    }))
+    Ok(recorder.set.into_inner())
 }

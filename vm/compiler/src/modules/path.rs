@@ -2,9 +2,58 @@
 //!
 //! Resolved paths are relative to the root and contain no `.`, `..` or repeated slashes.
 
+use vm::source::PACKAGE_PREFIX;
+
 /// Returns the directory of a path, or an empty string for the root.
 pub(super) fn directory(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(directory, _)| directory)
+}
+
+/// Iterates over a directory and its parents, up to the root.
+pub(super) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(path), |path| {
+        (!path.is_empty()).then(|| directory(path))
+    })
+}
+
+/// Returns the path of an entry of a directory.
+pub(super) fn child(directory: &str, name: &str) -> String {
+    match directory {
+        "" => name.to_owned(),
+        directory => format!("{directory}/{name}"),
+    }
+}
+
+/// Returns the extension of a path, without its dot.
+pub(super) fn extension(path: &str) -> Option<&str> {
+    let (_, extension) = path.rsplit('/').next()?.rsplit_once('.')?;
+    (!extension.is_empty()).then_some(extension)
+}
+
+/// Returns the name of the directory of the package `name`, given those of the other packages: `npm:NAME` for the first
+/// installed copy, then `npm:NAME:2` and so on.
+pub fn package_name<'n>(name: &str, others: impl Iterator<Item = &'n str>) -> String {
+    let first = format!("{PACKAGE_PREFIX}{name}");
+    let suffixes = others.filter_map(|other| other.strip_prefix(&first));
+    let copies = suffixes.filter(|suffix| suffix.is_empty() || suffix.starts_with(':'));
+    match copies.count() {
+        0 => first,
+        copies => format!("{first}:{}", copies + 1),
+    }
+}
+
+/// Returns the files that a path in a package can stand for, in order of precedence.
+pub(super) fn with_extensions(path: &str) -> Vec<String> {
+    let added = [".js", ".json", ".mjs", ".cjs", ".ts"].map(|end| format!("{path}{end}"));
+    added.into_iter().chain(typescript_source(path)).collect()
+}
+
+/// Returns the TypeScript file from which a JavaScript file would be generated.
+fn typescript_source(path: &str) -> Option<String> {
+    let typed = |(end, typed)| Some(format!("{}{typed}", path.strip_suffix(end)?));
+    [(".js", ".ts"), (".mjs", ".mts")]
+        .into_iter()
+        .find_map(typed)
 }
 
 /// Normalizes a path: removes `.`, `..` and empty components, and treats `\` as `/`. A `..` at the root is ignored.
@@ -44,17 +93,11 @@ pub(super) fn join(from: &str, specifier: &str) -> Option<String> {
 /// Returns the fallbacks for a missing path: the TypeScript source of a JavaScript name, the path with an extension, or
 /// a directory index. `troupe test` resolves imports in the same way.
 pub(super) fn fallbacks(path: &str) -> Vec<String> {
-    for (extension, typed) in [(".js", ".ts"), (".mjs", ".mts")] {
-        if let Some(stem) = path.strip_suffix(extension) {
-            return vec![format!("{stem}{typed}")];
-        }
+    if let Some(source) = typescript_source(path) {
+        return vec![source];
     }
-    let directory = match path {
-        "" => String::new(),
-        path => format!("{path}/"),
-    };
     let with_extension = [".js", ".ts"].map(|extension| format!("{path}{extension}"));
-    let index = ["index.js", "index.ts"].map(|name| format!("{directory}{name}"));
+    let index = ["index.js", "index.ts"].map(|name| child(path, name));
     let files = with_extension.into_iter().filter(|_| !path.is_empty());
     files.chain(index).collect()
 }

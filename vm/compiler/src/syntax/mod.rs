@@ -16,7 +16,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 pub(crate) use parameters::{HELPERS, parameter_for};
-pub(crate) use requests::{ModuleRequest, requests};
+pub(crate) use requests::{ModuleRequest, RequestKind, requests};
 
 /// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";
@@ -30,6 +30,12 @@ pub(crate) fn source_type(source: &Source) -> SourceType {
     }
 }
 
+/// Returns whether a file's name allows it to be CommonJS, which is parsed as a script instead of a module.
+fn may_be_commonjs(source: &Source) -> bool {
+    let is_module = source.is_typescript() || source.name.ends_with(".mjs");
+    source.name.ends_with(".cjs") || (source.is_package() && !is_module)
+}
+
 /// Returns the parser options used for every file.
 pub(crate) fn parse_options() -> ParseOptions {
     ParseOptions {
@@ -40,15 +46,21 @@ pub(crate) fn parse_options() -> ParseOptions {
 
 /// Checks the size and nesting of a file, so that the parser cannot overflow the stack.
 pub(crate) fn check_nesting(source: &Source, limits: &BuildLimits) -> Result<(), Vec<Diagnostic>> {
-    if source.text.len() > limits.source_bytes as usize {
-        let message = BuildLimit::SourceBytes.message(limits);
+    let limit = if source.is_package() {
+        BuildLimit::PackageSourceBytes
+    } else {
+        BuildLimit::SourceBytes
+    };
+    if source.text.len() as u64 > limit.of(limits) {
+        let message = limit.message(limits);
         return Err(vec![Diagnostic::error(
             codes::LIMIT_PROGRAM,
             Span::new(0, 0),
             message,
         )]);
     }
-    nesting::check(&source.text, limits).map_err(|diagnostic| vec![*diagnostic])
+    nesting::check(&source.text, may_be_commonjs(source), limits)
+        .map_err(|diagnostic| vec![*diagnostic])
 }
 
 /// Converts a parser error to a diagnostic with a matching error code.

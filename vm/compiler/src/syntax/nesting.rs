@@ -22,6 +22,8 @@ enum PreviousToken {
     Operand,
     /// The end of a block, or of an object literal.
     Block,
+    /// The end of a block that is certainly a statement, so that no operator can follow.
+    Statement,
     /// A token that must be followed by an operand.
     Operator,
     /// A dot. The next word is a name even if it is a keyword.
@@ -32,14 +34,32 @@ enum PreviousToken {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bracket {
-    Round { is_header: bool },
+    Round {
+        is_header: bool,
+    },
+    /// The body of a statement or of a function declaration.
+    Body,
     Other,
     Template,
+}
+
+/// The part of a statement that has been scanned, on the way to its body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Introducer {
+    None,
+    /// `function` at the start of a statement.
+    Function,
+    /// A keyword such as `if`, or the name of a declared function. Parentheses follow.
+    BeforeParentheses,
+    /// Those parentheses, or a keyword such as `else`.
+    BeforeBody,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Level {
     bracket: Bracket,
+    /// Whether the bracket holds the parentheses before a [`Bracket::Body`].
+    precedes_body: bool,
     /// The number of prefixes that nest another statement, such as `if (…)`, since the last statement ended.
     heads: u32,
     /// The number of operators since the last comma or end of a statement.
@@ -50,6 +70,19 @@ struct Level {
     in_case: bool,
 }
 
+impl Level {
+    fn new(bracket: Bracket) -> Level {
+        Level {
+            bracket,
+            precedes_body: false,
+            heads: 0,
+            operators: 0,
+            ended: false,
+            in_case: false,
+        }
+    }
+}
+
 struct Scanner<'t> {
     bytes: &'t [u8],
     at: usize,
@@ -57,27 +90,30 @@ struct Scanner<'t> {
     newline: bool,
     /// The last word was `if`, `while`, `for` or `with`.
     header: bool,
+    /// The previous token, if it shows that a brace after it, or after its parentheses, opens a [`Bracket::Body`].
+    introducer: Introducer,
+    /// Whether the text may be parsed as a script, in which `await` and `yield` can be names.
+    may_be_script: bool,
     levels: Vec<Level>,
     total: u32,
     max: u32,
 }
 
 /// Returns an error at the position where the text exceeds the nesting limit, if it does.
-pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnostic>> {
-    let base = Level {
-        bracket: Bracket::Other,
-        heads: 0,
-        operators: 0,
-        ended: false,
-        in_case: false,
-    };
+pub(super) fn check(
+    text: &str,
+    may_be_script: bool,
+    limits: &BuildLimits,
+) -> Result<(), Box<Diagnostic>> {
     let mut scanner = Scanner {
         bytes: text.as_bytes(),
         at: 0,
         previous: PreviousToken::Operator,
-        newline: false,
+        newline: true,
         header: false,
-        levels: vec![base],
+        introducer: Introducer::None,
+        may_be_script,
+        levels: vec![Level::new(Bracket::Other)],
         total: 0,
         max: limits.nesting_depth.saturating_mul(BRACKET_WEIGHT),
     };
@@ -86,6 +122,14 @@ pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnost
     }
     while scanner.at < scanner.bytes.len() {
         let start = scanner.at;
+        if scanner.at_html_comment() {
+            let span = Span::new(start as u32, start as u32 + 3);
+            let diagnostic =
+                Diagnostic::error(codes::SYNTAX, span, "HTML comments are not allowed");
+            return Err(Box::new(
+                diagnostic.with_hint("start the comment with `//`"),
+            ));
+        }
         if !scanner.token() {
             return Err(Box::new(ambiguous_slash(start)));
         }
@@ -113,7 +157,7 @@ fn ambiguous_slash(at: usize) -> Diagnostic {
     )
 }
 
-impl Scanner<'_> {
+impl<'t> Scanner<'t> {
     fn peek(&self, ahead: usize) -> u8 {
         self.bytes.get(self.at + ahead).copied().unwrap_or(0)
     }
@@ -148,13 +192,7 @@ impl Scanner<'_> {
     }
 
     fn open(&mut self, bracket: Bracket) {
-        self.levels.push(Level {
-            bracket,
-            heads: 0,
-            operators: 0,
-            ended: false,
-            in_case: false,
-        });
+        self.levels.push(Level::new(bracket));
         self.total += BRACKET_WEIGHT;
     }
 
@@ -165,7 +203,17 @@ impl Scanner<'_> {
         }
         let level = self.levels.pop()?;
         self.total -= BRACKET_WEIGHT + level.heads + level.operators;
+        if level.precedes_body {
+            self.introducer = Introducer::BeforeBody;
+        }
         Some(level.bracket)
+    }
+
+    /// Returns whether the parser could skip the rest of the line as an HTML comment, which would hide its quotes.
+    fn at_html_comment(&self) -> bool {
+        let rest = &self.bytes[self.at..];
+        (rest.starts_with(b"<!--") && (self.may_be_script || self.newline))
+            || (rest.starts_with(b"-->") && self.may_be_script && self.newline)
     }
 
     fn skip_line(&mut self) {
@@ -201,13 +249,17 @@ impl Scanner<'_> {
                 return true;
             }
             _ if self.unicode_space() => return true,
+            _ => {}
+        }
+        let introducer = std::mem::replace(&mut self.introducer, Introducer::None);
+        match self.peek(0) {
             b'/' => return self.slash(),
             byte @ (b'\'' | b'"') => self.string(byte),
             b'`' => self.template_start(),
             b'0'..=b'9' => self.number(),
             b'.' if self.peek(1).is_ascii_digit() => self.number(),
-            byte if is_name(byte) => self.word(),
-            _ => self.punctuation(),
+            byte if is_name(byte) => self.word(introducer),
+            _ => self.punctuation(introducer),
         }
         self.newline = false;
         true
@@ -241,8 +293,10 @@ impl Scanner<'_> {
     /// Called before a token that starts an operand or a statement.
     fn start_operand(&mut self, continues_statement: bool) {
         let ended = self.level().ended;
-        let boundary = self.previous == PreviousToken::Block
-            || (self.previous == PreviousToken::Operand && self.newline);
+        let boundary = matches!(
+            self.previous,
+            PreviousToken::Block | PreviousToken::Statement
+        ) || (self.previous == PreviousToken::Operand && self.newline);
         if (ended || boundary) && !continues_statement {
             self.end_statement();
         }
@@ -299,7 +353,8 @@ impl Scanner<'_> {
         self.previous = PreviousToken::Operand;
     }
 
-    fn word(&mut self) {
+    /// Skips a name or keyword, and returns it.
+    fn name(&mut self) -> &'t [u8] {
         let start = self.at;
         while is_name(self.peek(0)) && self.at < self.bytes.len() {
             if self.peek(0) == b'\\' && self.peek(2) == b'{' {
@@ -310,13 +365,34 @@ impl Scanner<'_> {
             }
             self.at += 1;
         }
-        let word = self.bytes[start..self.at.min(self.bytes.len())].to_vec();
+        &self.bytes[start..self.at.min(self.bytes.len())]
+    }
+
+    /// Returns how far a word advances a statement towards its body.
+    fn introducer_after(&mut self, word: &[u8], before: Introducer) -> Introducer {
+        let level = *self.level();
+        let follows_semicolon = level.ended && !matches!(level.bracket, Bracket::Round { .. });
+        let follows_block = matches!(
+            self.previous,
+            PreviousToken::Block | PreviousToken::Statement
+        );
+        match word {
+            _ if before == Introducer::Function => Introducer::BeforeParentheses,
+            b"function" if follows_semicolon || follows_block => Introducer::Function,
+            b"if" | b"while" | b"for" | b"switch" | b"catch" => Introducer::BeforeParentheses,
+            b"else" | b"finally" => Introducer::BeforeBody,
+            _ => Introducer::None,
+        }
+    }
+
+    fn word(&mut self, introducer: Introducer) {
+        let word = self.name();
         if self.previous == PreviousToken::Dot {
             self.previous = PreviousToken::Operand;
             return;
         }
         let continues_statement = matches!(
-            &word[..],
+            word,
             b"else"
                 | b"catch"
                 | b"finally"
@@ -328,9 +404,10 @@ impl Scanner<'_> {
                 | b"extends"
         );
         let of = self.of();
+        self.introducer = self.introducer_after(word, introducer);
         self.start_operand(continues_statement);
-        self.header = matches!(&word[..], b"if" | b"while" | b"for" | b"with");
-        match &word[..] {
+        self.header = matches!(word, b"if" | b"while" | b"for" | b"with");
+        match word {
             b"if" | b"else" | b"while" | b"for" | b"do" | b"with" => {
                 self.count_head();
                 self.previous = PreviousToken::Operator;
@@ -338,6 +415,10 @@ impl Scanner<'_> {
             b"case" | b"default" => {
                 self.level().in_case = true;
                 self.previous = PreviousToken::Operator;
+            }
+            b"await" | b"yield" if self.may_be_script => {
+                self.count_operator();
+                self.previous = PreviousToken::Either;
             }
             b"typeof" | b"void" | b"delete" | b"new" | b"in" | b"instanceof" | b"await"
             | b"yield" | b"extends" => {
@@ -374,7 +455,7 @@ impl Scanner<'_> {
                 self.at += 1;
                 self.operator();
             }
-            PreviousToken::Operator => {
+            PreviousToken::Operator | PreviousToken::Statement => {
                 self.start_operand(false);
                 self.regular_expression();
             }
@@ -408,14 +489,21 @@ impl Scanner<'_> {
         self.previous = PreviousToken::Operator;
     }
 
-    fn punctuation(&mut self) {
+    fn punctuation(&mut self, introducer: Introducer) {
         let byte = self.peek(0);
         self.at += 1;
         match byte {
-            b'(' | b'[' => self.opening(byte),
+            b'(' | b'[' => {
+                self.opening(byte);
+                self.level().precedes_body =
+                    byte == b'(' && introducer == Introducer::BeforeParentheses;
+            }
             b'{' => {
                 self.start_operand(false);
-                self.open(Bracket::Other);
+                self.open(match introducer {
+                    Introducer::BeforeBody => Bracket::Body,
+                    _ => Bracket::Other,
+                });
                 self.previous = PreviousToken::Operator;
             }
             b')' | b']' => {
@@ -429,6 +517,7 @@ impl Scanner<'_> {
             }
             b'}' => match self.close() {
                 Some(Bracket::Template) => self.template_text(),
+                Some(Bracket::Body) => self.previous = PreviousToken::Statement,
                 _ => self.previous = PreviousToken::Block,
             },
             b',' => {
@@ -480,9 +569,12 @@ impl Scanner<'_> {
         let is_step = self.peek(0) == byte;
         self.at += usize::from(is_step);
         let is_postfix = is_step && self.previous == PreviousToken::Operand && !self.newline;
+        let may_be_postfix = is_step && self.previous == PreviousToken::Either;
         self.operator();
         if is_postfix {
             self.previous = PreviousToken::Operand;
+        } else if may_be_postfix {
+            self.previous = PreviousToken::Either;
         }
     }
 

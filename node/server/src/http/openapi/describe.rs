@@ -10,7 +10,7 @@ use utoipa::openapi::path::ParameterIn;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::authorization::Caller;
-use crate::http::request::{Body, Parameters, PathParameters};
+use crate::http::request::{Body, Parameters, PathParameters, ScriptsBody};
 
 /// An operation object under construction, and the schemas of the document.
 pub(in crate::http) struct Description<'a> {
@@ -62,6 +62,7 @@ impl Describe for PathParameters {}
 impl Describe for HeaderMap {}
 impl Describe for Caller {}
 impl Describe for Body {}
+impl Describe for ScriptsBody {}
 impl Describe for Response {}
 
 impl<T: IntoParams> Describe for Parameters<T> {
