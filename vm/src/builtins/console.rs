@@ -58,7 +58,11 @@ fn shown<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<String, Tra
 }
 
 /// Returns a version 4 UUID from the host's random generator.
-fn uuid<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Result<Value<'p>, Trap> {
+pub(super) fn uuid<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    _: &[Value<'p>],
+) -> Result<Value<'p>, Trap> {
     let high = (machine.host.random_bits()? & !0xF000) | 0x4000;
     let low = (machine.host.random_bits()? & !(0b11 << 62)) | (0b10 << 62);
     machine.new_text(format!(

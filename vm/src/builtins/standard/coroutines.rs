@@ -96,7 +96,11 @@ fn setup(realm: &mut Realm) {
     }
 }
 
-fn from_source<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Completion<'p> {
+pub(super) fn from_source<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    _: &[Value<'p>],
+) -> Completion<'p> {
     Err(machine.error(ErrorKind::EvalError, "a worker cannot compile source text"))
 }
 

@@ -45,7 +45,19 @@ impl<'p> Machine<'p> {
 
     /// Sets the `stack` property of an object that has an ordinary property table to the current stack.
     pub fn capture_stack(&mut self, error: NodeId) {
+        self.capture_callers(error, &Value::Undefined);
+    }
+
+    /// Like `capture_stack`, but if `function` is running, starts at the caller of its innermost call.
+    pub fn capture_callers(&mut self, error: NodeId, function: &Value<'p>) {
         let mut sites = self.call_sites();
+        if let Some(closure) = self.node_of(function, Class::Closure)
+            && let Some(at) = sites
+                .iter()
+                .position(|(index, _)| index.0 == self.node(closure).word)
+        {
+            sites.drain(..=at);
+        }
         let result = self
             .state
             .resumed

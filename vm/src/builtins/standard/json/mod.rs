@@ -1,8 +1,33 @@
-//! Standard built-ins.
+//! `JSON`, `structuredClone` and `console`, which traverse whole values, and the globals `uuid` and `now`.
+//!
+//! Traversals use an explicit stack, so a deep value does not count against the limit for nested built-ins.
+
+mod clone;
+mod console;
+mod parse;
+mod stringify;
 
 use super::Library;
+use crate::builtins::support::natives;
+use crate::data::value::Value;
+use crate::image::Intrinsic;
+use crate::machine::natives::Family;
+
+static FAMILY: Family = Family {
+    natives: natives! {
+        "JSON.parse" / 2 => parse::parse;
+        "JSON.stringify" / 3 => stringify::stringify;
+        "structuredClone" / 1 => clone::structured_clone;
+        "uuid" / 0 => crate::builtins::console::uuid;
+        "now" / 0 => |machine, _, _| machine.host.now_ms().map(Value::number);
+    },
+    constants: &[],
+};
 
 pub(super) static LIBRARY: Library = Library {
-    families: &[],
-    setup: |_| {},
+    families: &[&FAMILY, &console::FAMILY],
+    setup: |realm| {
+        realm.tag(Intrinsic::Json, "JSON");
+        realm.tag(Intrinsic::Console, "console");
+    },
 };
