@@ -53,7 +53,7 @@ fn new_projects_pass_type_checking() {
 /// Scripts that TypeScript accepts must also pass Troupe's compiler.
 #[test]
 fn typed_scripts_compile() {
-    for name in ["commands.ts", "reactive.ts"] {
+    for name in ["async.ts", "commands.ts", "reactive.ts"] {
         let text = std::fs::read_to_string(repository().join("tests/types").join(name)).unwrap();
         let source = vm::Source::new(name, text);
         let errors = compiler::compile(&source, &vm::BuildLimits::default())

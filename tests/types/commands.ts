@@ -87,3 +87,20 @@ export const Books = act<Deposit>(() => withState(() => ({ sum: 0 }), state =>
   whileLoop(() => waitFor((m: Deposit) => m.type === "DEPOSIT", m => book(state, m)))), { daemon: true });
 
 console.log(structuredClone({ a: 1 }).a);
+
+// A script's own names hide the API of async workers.
+const state = { open: true };
+const sleep = (ms: number): Troupe.Command => delay(ms);
+
+// Commands that return a promise in async code stay interchangeable with all other commands.
+export const Lists: Troupe.Worker<string, string[], { count: number }> = act((self, { config, complete }) => {
+  const steps = [call(Rates, { pair: "EURUSD" })];
+  steps.push(sleep(5), send(Log, state));
+  return sequence([
+    ...steps,
+    forEach(config, item => send(self, readState(item, text => text.trim()))),
+    forEach([{ n: 1 }, { n: 2 }], item => send(Log, readState(item, ({ n }) => n.toFixed()))),
+    forEach([readState(config, c => c.length), 2], item => send(Log, readState(item, n => n.toFixed()))),
+    complete({ count: computeState(config, items => items.filter(item => item !== "").length) }),
+  ]);
+});

@@ -64,3 +64,7 @@ act<Account>(() => noop(), { key: m => m });
 act<string, unknown, { ok: boolean }>((self, { complete }) => complete({ ok: 1 }));
 // @ts-expect-error: `act` needs a command
 act(() => 5);
+// @ts-expect-error: the result differs from that of the declared type
+export const Declared: Troupe.Worker<string, unknown, { ok: boolean }> = act((self, { complete }) => complete({ ok: 1 }));
+// @ts-expect-error: an item is a ref, which has no properties when the script is deployed
+act(() => withState(() => [{ n: 1 }], items => forEach(items, item => delay(item.n))));

@@ -1,5 +1,6 @@
 // Tests of workers: messages and configs are those of the worker under test.
 
+import { Counter, Order, type Bank as BankService } from "./async.ts";
 import { Bank } from "./commands.ts";
 import { Exposure, Watches } from "./reactive.ts";
 
@@ -38,4 +39,24 @@ test("the test says what sources say", async () => {
   const read: string[] = watches.sources;
   // @ts-expect-error: the function returns a number
   await watches.setSource(Exposure("ann"), "much");
+});
+
+test("stubs are answered by objects of methods", async () => {
+  const order = new Order({ config: { id: "o-1", cents: 5 } });
+  await order.answer("Bank", { charge: (id, cents) => ({ receipt: `${id} ${cents}` }) });
+  await order.answer<BankService>("Bank", { charge: (id, cents) => (cents > 5 ? refuse(402) : { receipt: id.trim() }) });
+  await order.answer(Counter, { add: amount => amount + 1 });
+  await order.answer(Http, request => ({ status: 200, body: request.url }));
+  // @ts-expect-error: the class has no such handler
+  await order.answer(Counter, { ad: () => 1 });
+  // @ts-expect-error: the service has no such method
+  await order.answer<BankService>("Bank", { charg: () => null });
+  // @ts-expect-error: the result has no such property
+  expect(order.result?.reciept).toBe("r-1");
+
+  const counter = new Counter({ key: "apples" });
+  await counter.call({ type: "add", args: [3] });
+  await counter.processMessage({ type: "reset" });
+  // @ts-expect-error: the argument has the wrong type
+  await counter.call({ type: "add", args: ["3"] });
 });
