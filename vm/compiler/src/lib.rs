@@ -14,6 +14,7 @@ mod fuzz;
 mod lints;
 mod lowering;
 pub mod modules;
+mod runtime;
 pub mod stage;
 mod syntax;
 #[cfg(test)]

@@ -28,6 +28,8 @@ pub(crate) struct Command {
 /// A command's operation and operands.
 #[derive(Clone, Debug)]
 pub(crate) enum CommandKind {
+    /// An async function or a class.
+    Tasks(Tasks),
     Noop,
     /// Runs commands in order. `exit` is set if a `done()` refers to this sequence.
     Sequence {
@@ -345,4 +347,12 @@ pub(crate) struct Version {
     pub(crate) number: u32,
     /// A function that converts a state saved under another version. If absent, the old state is used unchanged.
     pub(crate) migrate: Option<Operand>,
+}
+
+/// The body of an async or class worker.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Tasks {
+    pub(crate) body: FunctionId,
+    pub(crate) class: Option<vm::commands::instruction::ClassOptions>,
+    pub(crate) migrate: Option<FunctionId>,
 }

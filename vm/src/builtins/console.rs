@@ -63,8 +63,8 @@ pub(super) fn uuid<'p>(
     _: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    let high = (machine.host.random_bits()? & !0xF000) | 0x4000;
-    let low = (machine.host.random_bits()? & !(0b11 << 62)) | (0b10 << 62);
+    let high = (machine.random_bits()? & !0xF000) | 0x4000;
+    let low = (machine.random_bits()? & !(0b11 << 62)) | (0b10 << 62);
     machine.new_text(format!(
         "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
         high >> 32,

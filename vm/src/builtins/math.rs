@@ -254,6 +254,6 @@ fn random<'p>(
     _: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    let bits = machine.host.random_bits()?;
+    let bits = machine.random_bits()?;
     Ok(Value::number((bits >> 11) as f64 / 9_007_199_254_740_992.0))
 }

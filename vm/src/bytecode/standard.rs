@@ -115,6 +115,8 @@ pub struct ModuleVariable {
 pub struct Statement {
     /// The index of its file.
     pub file: u32,
+    /// The source of its file.
+    pub origin: FileOrigin,
     /// Its source range.
     pub span: Span,
     /// A hash of its source text, which the program may not contain.
@@ -123,4 +125,26 @@ pub struct Statement {
     pub declares: Vec<u32>,
     /// The module variables that it or its functions read or assign.
     pub uses: Vec<u32>,
+}
+
+impl Statement {
+    /// Creates a statement whose digest covers `parts`.
+    pub fn new((file, origin): (usize, FileOrigin), span: Span, parts: [&str; 2]) -> Statement {
+        let hash = blake3::Hasher::new()
+            .update(parts[0].as_bytes())
+            .update(parts[1].as_bytes())
+            .finalize();
+        let digest = hash
+            .as_bytes()
+            .first_chunk()
+            .copied()
+            .map_or(0, u64::from_le_bytes);
+        Statement {
+            file: file as u32,
+            origin,
+            span,
+            digest,
+            ..Statement::default()
+        }
+    }
 }

@@ -186,6 +186,26 @@ pub enum Instruction {
     MessageReplace { handle: Handle, by: Handle },
     /// A declaration: the `config` of a run that is started without one.
     UsualConfig { config: OperandIndex },
+    /// Runs an async function or a class, which `turn::tasks` schedules from here on. `migrate` converts the fields of
+    /// another version of the class.
+    RunTasks {
+        body: OperandIndex,
+        class: Option<Box<ClassOptions>>,
+        migrate: Option<OperandIndex>,
+    },
+}
+
+/// The interface and the options of a class worker.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClassOptions {
+    /// The public methods, which messages name.
+    pub handlers: Vec<String>,
+    /// The public getters, which are queries.
+    pub getters: Vec<String>,
+    /// The handlers that neither wait for others nor hold them up.
+    pub concurrent: Vec<String>,
+    /// The version of the fields.
+    pub version: u32,
 }
 
 impl Instruction {

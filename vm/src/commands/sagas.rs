@@ -139,6 +139,7 @@ impl Instruction {
                 ..
             } => [Some(*source), Some(*predicate), time(timeout)],
             I::ActorCancel { target, within } => [Some(*target), *within, None],
+            I::RunTasks { body, .. } => [Some(*body), None, None],
             I::BlockEnter { .. }
             | I::BlockBreak { .. }
             | I::LoopEnter { .. }

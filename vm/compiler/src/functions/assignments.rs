@@ -16,6 +16,13 @@ use super::unsupported::Construct;
 impl<'a> Compiler<'a> {
     /// Compiles an assignment and leaves the assigned value on the stack.
     pub(super) fn assignment(&mut self, assignment: &AssignmentExpression<'a>) {
+        if let Some(target) = assignment
+            .left
+            .as_simple_assignment_target()
+            .filter(|target| self.needs_reference(target))
+        {
+            return self.with_slots(|compiler| compiler.assign_reference(assignment, target));
+        }
         let operator = assignment.operator;
         match &assignment.left {
             AssignmentTarget::AssignmentTargetIdentifier(identifier) => {
@@ -118,7 +125,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Emits the operator of a compound assignment such as `+=`, which replaces the top two values with the result.
-    fn compound(&mut self, assignment: &AssignmentExpression<'a>) {
+    pub(super) fn compound(&mut self, assignment: &AssignmentExpression<'a>) {
         self.set_span(assignment.span);
         if let Some(operator) = assignment.operator.to_binary_operator() {
             self.emit(binary_instruction(operator));
@@ -134,7 +141,14 @@ impl<'a> Compiler<'a> {
         let key = self.key(&member.property.name);
         let operator = assignment.operator;
         if operator == AssignmentOperator::Assign {
-            self.named_expression(&assignment.right, &member.property.name);
+            self.named_expression(
+                &assignment.right,
+                if self.is_standard() {
+                    ""
+                } else {
+                    &member.property.name
+                },
+            );
         } else if let Some(logical) = operator.to_logical_operator() {
             self.set_span(member.span);
             self.emit(Instruction::GetMethod(key));
@@ -210,6 +224,7 @@ impl<'a> Compiler<'a> {
             Some(self.new_slot())
         };
         match &update.argument {
+            target if self.needs_reference(target) => self.update_reference(update, old),
             SimpleAssignmentTarget::AssignmentTargetIdentifier(identifier) => {
                 self.read(identifier);
                 self.step(update, step, old);
@@ -243,17 +258,25 @@ impl<'a> Compiler<'a> {
     }
 
     /// Emits code that adds 1 to the value on top of the stack, or subtracts 1 from it.
-    fn step(&mut self, update: &UpdateExpression<'a>, step: Instruction, old: Option<u16>) {
+    pub(super) fn step(
+        &mut self,
+        update: &UpdateExpression<'a>,
+        step: Instruction,
+        old: Option<u16>,
+    ) {
         self.set_span(update.span);
         if let Some(old) = old {
-            self.emit(Instruction::ToNumber);
+            match self.is_standard() {
+                true => self.operation("#toNumeric", 1),
+                false => drop(self.emit(Instruction::ToNumber)),
+            }
             self.emit(Instruction::TeeSlot(old));
         }
         self.emit(step);
     }
 }
 
-fn step_instruction(operator: UpdateOperator) -> Instruction {
+pub(super) fn step_instruction(operator: UpdateOperator) -> Instruction {
     match operator {
         UpdateOperator::Increment => Instruction::Increment,
         UpdateOperator::Decrement => Instruction::Decrement,

@@ -1,6 +1,6 @@
 //! Compiles calls, method calls, optional calls and `new` on built-ins.
 //!
-//! A direct call to a built-in is one instruction. Only built-ins see the receiver, because scripts have no `this`.
+//! A direct call to a built-in is one instruction. In a standard program, built-ins are ordinary properties.
 
 use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression};
 use oxc_span::{GetSpan, Span};
@@ -27,6 +27,8 @@ enum Callee {
     Method(u32),
     /// Nothing is on the stack. The number is the index of a built-in function.
     Native(u32),
+    /// A constructor and `new.target` are on the stack.
+    Constructor,
 }
 
 impl<'a> Compiler<'a> {
@@ -35,8 +37,19 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn call_link(&mut self, call: &CallExpression<'a>, skips: &mut ChainExits) {
-        self.reject_locale(call);
-        let callee = self.callee(call, skips);
+        if self.is_standard() && call.callee.is_super() {
+            return self.super_call(call);
+        }
+        if self.require(call) {
+            return;
+        }
+        if !self.is_foreign() {
+            self.reject_locale(call);
+        }
+        self.check_built_in_call(&call.callee);
+        let may_read_late =
+            !call.optional && call.arguments.iter().all(is_side_effect_free_argument);
+        let callee = self.callee(&call.callee, may_read_late, skips);
         if call.optional {
             self.set_span(call.callee.span());
             match callee {
@@ -63,7 +76,9 @@ impl<'a> Compiler<'a> {
     fn period_of_clock(&self, call: &CallExpression<'a>) -> Option<u64> {
         let is_clock = match &call.callee {
             Expression::Identifier(name) => {
-                name.name.as_str() == "clock" && self.symbol_of(name).is_none()
+                name.name.as_str() == "clock"
+                    && !self.is_foreign()
+                    && self.symbol_of(name).is_none()
             }
             _ => false,
         };
@@ -103,8 +118,24 @@ impl<'a> Compiler<'a> {
         self.patch_jump(proceed);
     }
 
-    fn callee(&mut self, call: &CallExpression<'a>, skips: &mut ChainExits) -> Callee {
-        let mut callee = &call.callee;
+    /// Emits code that pushes a function, after its receiver if it has one. Returns whether it has.
+    pub(super) fn push_callee(&mut self, callee: &Expression<'a>) -> bool {
+        matches!(
+            self.callee(callee, false, &mut ChainExits::default()),
+            Callee::ReceiverAndFunction
+        )
+    }
+
+    /// Compiles the callee of a call. With `may_read_late`, a method may be read after the arguments.
+    fn callee(
+        &mut self,
+        mut callee: &Expression<'a>,
+        may_read_late: bool,
+        skips: &mut ChainExits,
+    ) -> Callee {
+        if self.is_standard() {
+            callee = callee.get_inner_expression();
+        }
         while let Expression::TSNonNullExpression(inner) = callee {
             callee = &inner.expression;
         }
@@ -116,6 +147,18 @@ impl<'a> Compiler<'a> {
             return self.native_callee(&global, span);
         }
         match callee {
+            _ if self.super_member(callee) => {
+                self.this();
+                self.emit(Instruction::Swap);
+                Callee::ReceiverAndFunction
+            }
+            Expression::PrivateFieldExpression(member) => {
+                self.object_link(&member.object, member.optional, skips);
+                self.private_name(&member.field);
+                self.set_span(member.span);
+                self.emit(Instruction::GetElementMethod);
+                Callee::ReceiverAndFunction
+            }
             Expression::StaticMemberExpression(member) => {
                 let name = member.property.name.as_str();
                 if let Some(global) = self
@@ -125,14 +168,17 @@ impl<'a> Compiler<'a> {
                     let name = format!("{global}.{name}");
                     return self.native_callee(&name, member.span);
                 }
-                if let Some(file) = self.namespace_of(&member.object) {
+                if let Some(file) = self
+                    .namespace_of(&member.object)
+                    .filter(|file| self.linker.linking.is_module(*file) || name == "default")
+                {
                     self.namespace_member(file, name, member.span.into());
                     return Callee::Function;
                 }
                 self.object_link(&member.object, member.optional, skips);
                 let key = self.key(name);
                 // JavaScript reads the method first. Reading it later is safe only if no argument has side effects.
-                if call.optional || !call.arguments.iter().all(is_side_effect_free_argument) {
+                if !may_read_late {
                     self.set_span(member.span);
                     self.emit(Instruction::GetMethod(key));
                     return Callee::ReceiverAndFunction;
@@ -189,6 +235,7 @@ impl<'a> Compiler<'a> {
         self.set_span(span);
         self.emit(match callee {
             Callee::Function => Instruction::Call(count),
+            Callee::Constructor => Instruction::Construct(count),
             Callee::ReceiverAndFunction => Instruction::CallWithReceiver(count),
             Callee::Method(key) => Instruction::CallMethod {
                 arguments: count,
@@ -204,7 +251,7 @@ impl<'a> Compiler<'a> {
     fn spread_arguments(&mut self, arguments: &[Argument<'a>], callee: Callee, span: Span) {
         self.set_span(span);
         let has_receiver = match callee {
-            Callee::Function => false,
+            Callee::Function | Callee::Constructor => false,
             Callee::ReceiverAndFunction => true,
             Callee::Method(key) => {
                 self.emit(Instruction::GetMethod(key));
@@ -232,14 +279,27 @@ impl<'a> Compiler<'a> {
             }
         }
         self.set_span(span);
-        self.emit(if has_receiver {
+        self.emit(if matches!(callee, Callee::Constructor) {
+            Instruction::ConstructSpread
+        } else if has_receiver {
             Instruction::CallWithReceiverSpread
         } else {
             Instruction::CallSpread
         });
     }
 
+    /// Compiles the arguments of `new`, whose constructor and `new.target` are on the stack, and pushes the object.
+    pub(super) fn construct(&mut self, arguments: &[Argument<'a>], span: Span) {
+        self.arguments(arguments, Callee::Constructor, span);
+        self.emit(Instruction::FinishConstruct);
+    }
+
     pub(super) fn new_expression(&mut self, new: &NewExpression<'a>) {
+        if self.is_standard() {
+            self.expression(&new.callee);
+            self.emit(Instruction::Duplicate);
+            return self.construct(&new.arguments, new.span);
+        }
         let Some(global) = self.global_of(&new.callee) else {
             let member = new.callee.as_member_expression();
             let namespace = member.and_then(|member| self.global_of(member.object()));

@@ -13,15 +13,30 @@ use vm::limits::BuildLimit;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
+use super::standard::FunctionSpec;
 use super::unsupported::Construct;
 use super::{Compiler, OpenFunction};
+use vm::bytecode::standard::{Details, FunctionKind};
 
 impl<'a> Compiler<'a> {
     pub(super) fn arrow(&mut self, arrow: &ArrowFunctionExpression<'a>, name: &str) {
-        if arrow.r#async {
+        if arrow.r#async && !self.is_standard() {
             return self.reject_value(Construct::Async, arrow.span);
         }
-        self.start_function(name, arrow.span, arrow.scope_id.get());
+        let kind = if arrow.r#async {
+            FunctionKind::Async
+        } else {
+            FunctionKind::Method
+        };
+        self.start_function(
+            &FunctionSpec {
+                name,
+                kind,
+                ..FunctionSpec::default()
+            },
+            arrow.span,
+            arrow.scope_id.get(),
+        );
         self.parameters(&arrow.params, None);
         match &arrow.body {
             ArrowFunctionBody::FunctionBody(body) => self.function_body(body, arrow.scope_id.get()),
@@ -29,8 +44,11 @@ impl<'a> Compiler<'a> {
                 if let Some(expression) = other.as_expression() {
                     self.enter_scope(arrow.scope_id.get());
                     self.current().function.returns_function = is_function_literal(expression);
+                    if self.is_standard() {
+                        self.begin_statement(oxc_span::GetSpan::span(expression));
+                    }
                     self.expression(expression);
-                    self.emit(Instruction::Return);
+                    self.emit_return();
                 }
             }
         }
@@ -44,21 +62,34 @@ impl<'a> Compiler<'a> {
 
     /// Compiles a function and emits code that pushes its closure.
     pub(super) fn function(&mut self, function: &Function<'a>, name: &str) {
-        if function.r#async {
+        self.function_as(
+            function,
+            &FunctionSpec {
+                name,
+                kind: FunctionKind::Plain,
+                ..FunctionSpec::default()
+            },
+        );
+    }
+
+    /// Like `function`, for a method or a constructor.
+    pub(super) fn function_as(&mut self, function: &Function<'a>, spec: &FunctionSpec<'_>) {
+        let kind = match (function.r#async, function.generator) {
+            (true, true) => FunctionKind::AsyncGenerator,
+            (true, false) => FunctionKind::Async,
+            (false, true) => FunctionKind::Generator,
+            (false, false) => spec.kind,
+        };
+        if !self.is_standard() && (kind != spec.kind || function.this_param.is_some()) {
             return self.reject_value(Construct::Async, function.span);
-        }
-        if function.generator {
-            return self.reject_value(Construct::Generator, function.span);
-        }
-        if let Some(this) = &function.this_param {
-            self.reject(Construct::This, this.span);
         }
         let Some(body) = &function.body else {
             self.emit(Instruction::Undefined);
             return;
         };
-        self.start_function(name, function.span, function.scope_id.get());
-        self.parameters(&function.params, Some(function));
+        let spec = FunctionSpec { kind, ..*spec };
+        self.start_function(&spec, function.span, function.scope_id.get());
+        self.parameters(&function.params, Some((function, &spec)));
         self.function_body(body, function.scope_id.get());
         self.end_function();
     }
@@ -74,7 +105,7 @@ impl<'a> Compiler<'a> {
         if is_own && !self.current().slots.contains_key(&symbol) {
             let slot = self.new_slot();
             let cell = self.variables.storage(symbol).cell;
-            self.current().slots.insert(symbol, (slot, cell));
+            self.declare(symbol, slot, cell);
             self.emit(Instruction::Callee);
             self.emit(if cell {
                 Instruction::InitCell(slot)
@@ -84,18 +115,43 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn start_function(&mut self, name: &str, span: oxc_span::Span, scope: Option<ScopeId>) {
+    pub(super) fn start_function(
+        &mut self,
+        spec: &FunctionSpec<'_>,
+        span: oxc_span::Span,
+        scope: Option<ScopeId>,
+    ) {
         let scope = scope.unwrap_or_else(|| self.variables.semantic.scoping().root_scope_id());
         let function = bytecode::Function {
-            name: Text::from(name),
-            span: span.into(),
+            name: Text::from(spec.name),
+            span: spec.span.unwrap_or(span).into(),
             ..bytecode::Function::default()
         };
-        self.open.push(OpenFunction::new(function, scope));
+        let details = Details {
+            kind: spec.kind,
+            origin: self.file.kind.origin,
+            is_private: spec.is_private,
+            ..Details::default()
+        };
+        self.open.push(OpenFunction {
+            details,
+            outer: self.lexical.clone(),
+            ..OpenFunction::new(function, scope)
+        });
     }
 
     /// Binds the parameters. `own` is the function itself, if default values may refer to it by name.
-    fn parameters(&mut self, parameters: &FormalParameters<'a>, own: Option<&Function<'a>>) {
+    fn parameters(
+        &mut self,
+        parameters: &FormalParameters<'a>,
+        own: Option<(&Function<'a>, &FunctionSpec<'_>)>,
+    ) {
+        let uses = own
+            .filter(|_| self.is_standard())
+            .map(|(function, _)| self.variables.uses(function.span));
+        let all = uses
+            .is_some_and(|uses| uses.arguments)
+            .then(|| self.new_slot());
         let count = parameters.items.len();
         let slots: Vec<u16> = parameters.items.iter().map(|_| self.new_slot()).collect();
         let rest_slot = parameters.rest.as_ref().map(|_| self.new_slot());
@@ -105,9 +161,13 @@ impl<'a> Compiler<'a> {
             .take_while(|item| item.initializer.is_none())
             .count();
         let function = &mut self.current().function;
-        function.parameters = count.min(usize::from(u16::MAX)) as u16;
+        function.parameters = if all.is_some() {
+            0
+        } else {
+            count.min(usize::from(u16::MAX)) as u16
+        };
         function.length = simple.min(usize::from(u16::MAX)) as u16;
-        function.has_rest = rest_slot.is_some();
+        function.has_rest = rest_slot.or(all).is_some();
         // Plain parameters use their argument's slot.
         for (item, slot) in parameters.items.iter().zip(&slots) {
             self.claim_slot(&item.pattern, *slot);
@@ -115,8 +175,19 @@ impl<'a> Compiler<'a> {
         if let (Some(rest), Some(slot)) = (&parameters.rest, rest_slot) {
             self.claim_slot(&rest.rest.argument, slot);
         }
-        if let Some(function) = own {
+        if let (Some((_, spec)), Some(uses)) = (own, uses) {
+            self.bind_receiver(spec, uses);
+        }
+        if let Some(all) = all {
+            self.unpack_arguments(all, &slots, rest_slot);
+        }
+        if let Some((function, _)) = own {
             self.bind_own_name(function);
+        }
+        // An error in a default value rejects the promise of an async function, but a generator throws it at once.
+        let kind = self.current().details.kind;
+        if kind == FunctionKind::Async {
+            self.begin_coroutine();
         }
         // Allocate slots for destructured variables before any default is evaluated.
         let scope = self.current().scope;
@@ -130,6 +201,11 @@ impl<'a> Compiler<'a> {
         if let (Some(rest), Some(slot)) = (&parameters.rest, rest_slot) {
             self.parameter(&rest.rest.argument, None, slot);
         }
+        if kind.is_generator() {
+            self.begin_coroutine();
+        } else if kind.is_class() {
+            self.declare_parameter_properties(parameters);
+        }
     }
 
     fn claim_slot(&mut self, pattern: &BindingPattern<'a>, slot: u16) {
@@ -137,7 +213,7 @@ impl<'a> Compiler<'a> {
             && let Some(symbol) = identifier.symbol_id.get()
         {
             let cell = self.variables.storage(symbol).cell;
-            self.current().slots.insert(symbol, (slot, cell));
+            self.declare(symbol, slot, cell);
         }
     }
 
@@ -187,7 +263,12 @@ impl<'a> Compiler<'a> {
     /// redeclared parameter starts with the argument's value and then changes independently.
     fn split_parameters(&mut self, body: &FunctionBody<'a>) {
         let variables = self.variables;
-        let slots = self.current().slots.iter();
+        let declared = variables.semantic.scoping().symbols_len();
+        let slots = self
+            .current()
+            .slots
+            .iter()
+            .filter(|(symbol, _)| symbol.index() < declared);
         let shared: Vec<(SymbolId, u16)> = slots
             .filter(|(symbol, _)| variables.is_split_by(**symbol, body.span))
             .map(|(symbol, (slot, _))| (*symbol, *slot))
@@ -205,7 +286,7 @@ impl<'a> Compiler<'a> {
             });
             self.emit(Instruction::MakeCell(own));
             self.emit(Instruction::InitCell(own));
-            self.current().slots.insert(symbol, (own, true));
+            self.declare(symbol, own, true);
         }
     }
 
@@ -218,12 +299,14 @@ impl<'a> Compiler<'a> {
         }
         self.statements(&body.statements);
         self.emit(Instruction::Undefined);
-        self.emit(Instruction::Return);
+        self.emit_return();
     }
 
     /// Finishes the innermost function and emits its closure in the enclosing function.
-    fn end_function(&mut self) {
+    pub(super) fn end_function(&mut self) {
+        self.end_coroutine();
         let Some(open) = self.open.pop() else { return };
+        self.lexical = open.outer;
         if self.linker.code.functions.len() >= self.limits.functions as usize {
             let message = BuildLimit::Functions.message(self.limits);
             self.report(Diagnostic::error(
@@ -233,6 +316,9 @@ impl<'a> Compiler<'a> {
             ));
         } else {
             self.linker.code.functions.push(open.function);
+            if let Some(standard) = &mut self.linker.code.standard {
+                standard.functions.push(open.details);
+            }
         }
         let index = self.linker.code.functions.len() as u32 - 1;
         self.emit(Instruction::Closure(index));

@@ -28,6 +28,10 @@ pub(super) enum Binding {
     },
     /// All exports of a file.
     Namespace(usize),
+    /// A module variable of a standard program.
+    Variable(u32),
+    /// The `module.exports` of a CommonJS or JSON file, or one of its properties.
+    Required(usize, Option<String>),
     /// A name from the `troupe` module.
     Language(String),
     /// A type, which has no value.
@@ -44,13 +48,15 @@ impl Binding {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Exports {
     pub(super) names: BTreeMap<String, Binding>,
     /// Files re-exported with `export *`. The file's own exports take precedence.
     pub(super) stars: Vec<(usize, Span)>,
     /// The set of exports is incomplete, so missing exports are not reported.
     pub(super) unknown: bool,
+    /// A CommonJS file that is re-exported with `export *`, and may have any name.
+    pub(super) required: Option<usize>,
 }
 
 impl<'a> Compiler<'a> {
@@ -162,7 +168,7 @@ impl<'a> Compiler<'a> {
             }
             ExportDefaultDeclarationKind::ClassDeclaration(class) => {
                 self.export(ExportKind::Default, span, Binding::Invalid);
-                return self.reject_class(class);
+                return self.reject(super::unsupported::Construct::Class, class.span);
             }
             ExportDefaultDeclarationKind::FunctionDeclaration(function) => {
                 if let Some(symbol) = function.id.as_ref().and_then(|id| id.symbol_id.get()) {
@@ -276,7 +282,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-fn kind_of(name: String) -> ExportKind {
+pub(super) fn kind_of(name: String) -> ExportKind {
     if name == "default" {
         ExportKind::Default
     } else {

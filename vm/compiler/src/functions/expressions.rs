@@ -52,6 +52,7 @@ impl<'a> Compiler<'a> {
             Expression::TSTypeAssertion(inner) => self.expression(&inner.expression),
             Expression::TSNonNullExpression(inner) => self.expression(&inner.expression),
             Expression::TSInstantiationExpression(inner) => self.expression(&inner.expression),
+            other if self.is_standard() && self.standard_expression(other) => {}
             other => self.reject_expression(other),
         }
     }
@@ -95,6 +96,7 @@ impl<'a> Compiler<'a> {
             Expression::FunctionExpression(function) if function.id.is_none() => {
                 self.function_expression(function, name);
             }
+            Expression::ClassExpression(class) => self.class(class, name),
             Expression::ParenthesizedExpression(inner) => {
                 self.named_expression(&inner.expression, name);
             }

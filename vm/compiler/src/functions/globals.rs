@@ -51,7 +51,7 @@ pub(super) const NAMES: &[&str] = &[
 ];
 
 /// Returns the suggested alternative to an unsupported global.
-fn unsupported_global_hint(name: &str) -> Option<&'static str> {
+pub(super) fn unsupported_global_hint(name: &str) -> Option<&'static str> {
     Some(match name {
         "Promise" | "queueMicrotask" => {
             "use commands for asynchronous work: `call(F, msg, m => …)`, `parallel([…])`"
@@ -179,7 +179,9 @@ impl Compiler<'_> {
             return None;
         };
         let name = identifier.name.as_str();
-        let is_global = self.symbol_of(identifier).is_none() && !self.names.is_ambient(name);
+        let is_global = !self.is_standard()
+            && self.symbol_of(identifier).is_none()
+            && !self.names.is_ambient(name);
         (is_global && (NAMES.contains(&name) || unsupported_global_hint(name).is_some()))
             .then_some(name)
     }

@@ -57,6 +57,9 @@ impl<'a> Compiler<'a> {
             Binding::Language(name) => {
                 self.imports.insert(symbol, name);
             }
+            Binding::Variable(_) | Binding::Required(..) => {
+                drop(self.bindings.insert(symbol, binding))
+            }
             Binding::Type => {}
             Binding::Invalid | Binding::Ambiguous => {
                 self.imports.insert(symbol, "undefined".to_owned());
@@ -97,16 +100,18 @@ impl<'a> Compiler<'a> {
 
     /// Resolves a named export of a file.
     fn export_of(&mut self, target: usize, wanted: &str, span: Span) -> Binding {
-        let Some(exports) = self.linker.finished.get(&target) else {
-            return Binding::Invalid;
-        };
-        match exports.names.get(wanted) {
+        let is_unknown = self
+            .linker
+            .finished
+            .get(&target)
+            .is_none_or(|exports| exports.unknown);
+        match self.linker.export(target, wanted) {
             Some(Binding::Ambiguous) => {
                 self.report(ambiguous(wanted, span));
                 Binding::Invalid
             }
-            Some(binding) => binding.clone(),
-            None if exports.unknown => Binding::Invalid,
+            Some(binding) => binding,
+            None if is_unknown => Binding::Invalid,
             None => {
                 let diagnostic = self.missing_export(target, wanted, span);
                 self.report(diagnostic);
@@ -158,7 +163,9 @@ impl<'a> Compiler<'a> {
     /// as a value.
     fn bind_namespace(&mut self, symbol: SymbolId, target: usize) {
         self.namespaces.insert(symbol, target);
-        if let Some(use_as_value) = self.use_as_value(symbol) {
+        if !self.is_standard()
+            && let Some(use_as_value) = self.use_as_value(symbol)
+        {
             self.set_span(use_as_value);
             self.namespace_object(target, use_as_value.into());
             if let Binding::Slot { slot, cell, .. } = self.keep_in_slot() {
@@ -222,8 +229,11 @@ impl<'a> Compiler<'a> {
     pub(super) fn read_binding(&mut self, binding: &Binding, name: &str, span: Span) {
         match binding {
             Binding::Slot { slot, cell, .. } => self.read_root_slot(*slot, *cell, name, span),
+            Binding::Namespace(target) if self.is_standard() => self.read_namespace(*target),
             Binding::Namespace(target) => self.namespace_object(*target, span),
-            Binding::Language(name) => self.read_free(name, span),
+            Binding::Variable(variable) => drop(self.emit(Instruction::GetModule(*variable))),
+            Binding::Required(file, name) => self.read_required(*file, name.as_deref()),
+            Binding::Language(name) => self.read_imported_api(name, span),
             Binding::Type | Binding::Ambiguous | Binding::Invalid => {
                 self.emit(Instruction::Undefined);
             }
@@ -251,7 +261,10 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pushes `ns.name`, where `ns` is the namespace import of file `target`.
     pub(super) fn namespace_member(&mut self, target: usize, name: &str, span: Span) {
-        let binding = self.export_of(target, name, span);
+        let binding = match self.is_foreign() {
+            true => self.linker.export(target, name).unwrap_or(Binding::Invalid),
+            false => self.export_of(target, name, span),
+        };
         self.set_span(oxc_span::Span::new(span.start, span.end));
         if binding == Binding::Type {
             let message = format!("`{name}` is a type, not a value");

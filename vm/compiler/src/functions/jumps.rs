@@ -33,6 +33,8 @@ pub(super) enum Context {
     Handler,
     /// The `try` and `catch` blocks before a `finally`. Exiting them runs the `finally` block.
     Finally(Finally),
+    /// The iterator of a `for…of` loop in a standard program. Exiting the loop closes it.
+    Iterator { cursor: u16, is_async: bool },
 }
 
 /// The state of a `try … finally`.
@@ -99,6 +101,11 @@ impl Compiler<'_> {
             }
             let through = match &mut self.current().contexts[at] {
                 Context::Handler => None,
+                &mut Context::Iterator { cursor, is_async } => {
+                    self.emit(Instruction::PopHandler);
+                    self.close_iterator(cursor, is_async);
+                    continue;
+                }
                 Context::Finally(finally) => {
                     let known = finally.exits.iter().position(|known| known == exit);
                     let index = known.unwrap_or_else(|| {
@@ -125,7 +132,7 @@ impl Compiler<'_> {
             self.emit(Instruction::PopHandler);
         }
         if *exit == Exit::Return {
-            self.emit(Instruction::Return);
+            self.emit_return();
         } else {
             self.report(Diagnostic::error(
                 codes::BAD_JUMP,

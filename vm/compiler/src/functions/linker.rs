@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use vm::builtins;
 use vm::bytecode::verify::VerifyError;
-use vm::bytecode::{Code, Function};
+use vm::bytecode::{Code, Function, Instruction};
 use vm::codes;
 use vm::data::Data;
 use vm::source::diagnostic::{Diagnostic, Severity};
@@ -34,6 +34,7 @@ pub(super) struct Linker {
     /// The exports of the files compiled so far.
     pub(super) finished: BTreeMap<usize, Exports>,
     pub(super) instructions: usize,
+    pub(super) linking: super::standard::Linking,
     keys: BTreeMap<Text, u32>,
     texts: BTreeMap<Text, u32>,
     numbers: BTreeMap<u64, u32>,
@@ -50,6 +51,7 @@ pub(super) struct Mark {
     ignores: usize,
     exported: usize,
     root_spans: usize,
+    statements: usize,
 }
 
 impl Linker {
@@ -81,6 +83,25 @@ impl Linker {
         self
     }
 
+    /// Records an access to a module variable in the current top-level statement.
+    pub(super) fn note_variable(&mut self, instruction: Instruction) {
+        let statement = self
+            .code
+            .standard
+            .as_mut()
+            .and_then(|standard| standard.statements.last_mut());
+        if let (Some(statement), Some(variable)) = (statement, instruction.module_variable()) {
+            let list = if matches!(instruction, Instruction::InitModule(_)) {
+                &mut statement.declares
+            } else {
+                &mut statement.uses
+            };
+            if let Err(at) = list.binary_search(&variable) {
+                list.insert(at, variable);
+            }
+        }
+    }
+
     pub(super) fn mark(&self) -> Mark {
         let root = self.root.as_ref();
         Mark {
@@ -90,6 +111,11 @@ impl Linker {
             ignores: self.ignores.len(),
             exported: self.exported.len(),
             root_spans: root.map_or(0, |root| root.function.spans.len()),
+            statements: self
+                .code
+                .standard
+                .as_ref()
+                .map_or(0, |standard| standard.statements.len()),
         }
     }
 
@@ -111,6 +137,14 @@ impl Linker {
             .iter_mut()
             .for_each(|(_, span)| shift(span));
         self.ignores[since.ignores..].iter_mut().for_each(shift);
+        let statements = self
+            .code
+            .standard
+            .iter_mut()
+            .flat_map(|standard| &mut standard.statements);
+        statements
+            .skip(since.statements)
+            .for_each(|statement| shift(&mut statement.span));
         self.exported[since.exported..]
             .iter_mut()
             .for_each(|(export, _)| shift(&mut export.span));
@@ -151,7 +185,7 @@ impl Linker {
         let named = |maker: &&str| {
             self.keys.contains_key(&Text::from(*maker)) || self.natives.contains_key(*maker)
         };
-        if builtins::BARE_OBJECT_SOURCES.iter().any(named) {
+        if self.code.standard.is_none() && builtins::BARE_OBJECT_SOURCES.iter().any(named) {
             self.native(builtins::REMOVE_PROTOTYPE);
         }
     }
@@ -171,7 +205,8 @@ impl Linker {
             Err(error) => Err(error.to_string()),
             Ok(()) => {
                 let linked = self.code.link();
-                linked.map_err(|name| format!("unknown built-in `{name}`"))
+                let linked = linked.map_err(|name| format!("unknown built-in `{name}`"));
+                linked.and_then(|()| self.code.link_base().map_err(|error| error.to_string()))
             }
         };
         checked.map_err(|error| {

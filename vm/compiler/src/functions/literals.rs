@@ -99,7 +99,11 @@ impl<'a> Compiler<'a> {
         let constant = self.constant(data);
         self.emit(Instruction::Constant(constant));
         self.set_span(literal.span);
-        let native = self.native("new RegExp");
+        let native = self.native(if self.is_standard() {
+            "#regexp"
+        } else {
+            "new RegExp"
+        });
         self.emit(Instruction::CallNative {
             arguments: 1,
             native,
@@ -131,6 +135,7 @@ impl<'a> Compiler<'a> {
     fn element(&mut self, element: &ArrayExpressionElement<'a>) {
         match element.as_expression() {
             Some(expression) => self.expression(expression),
+            None if self.is_standard() => self.operation("#hole", 0),
             None => {
                 self.emit(Instruction::Undefined);
             }
@@ -138,6 +143,9 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn object(&mut self, object: &ObjectExpression<'a>) {
+        if self.standard_object(object) {
+            return;
+        }
         let plain: Option<Vec<Text>> = object.properties.iter().map(plain_key).collect();
         // An object can be built by a single instruction only if its keys are distinct and number at most 1,000.
         let is_template = |keys: &Vec<Text>| {
@@ -200,7 +208,18 @@ impl<'a> Compiler<'a> {
         if name == "__proto__" && !property.shorthand && !property.method && !property.computed {
             return self.reject_value(Construct::PrototypeKey, property.key.span());
         }
-        self.named_expression(&property.value, name);
+        match &property.value {
+            Expression::FunctionExpression(method) if property.method && self.is_standard() => self
+                .function_as(
+                    method,
+                    &super::standard::FunctionSpec {
+                        name,
+                        span: Some(property.span),
+                        ..Default::default()
+                    },
+                ),
+            value => self.named_expression(value, name),
+        }
     }
 
     /// Returns the key of a property. Rejects private names.

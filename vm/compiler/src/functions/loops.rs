@@ -1,7 +1,7 @@
 //! Compiles `while`, `do`, `for`, `for…in` and `for…of` loops.
 //!
 //! Each iteration of a `for` loop gets fresh `let` variables if closures capture them. Iterators live in slots, so
-//! exiting a loop needs no cleanup.
+//! exiting a loop leaves nothing on the stack.
 
 use oxc_ast::ast::{
     DoWhileStatement, Expression, ForInStatement, ForOfStatement, ForStatement, ForStatementInit,
@@ -119,14 +119,16 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn for_of_loop(&mut self, for_of: &ForOfStatement<'a>, labels: Vec<String>) {
-        if for_of.r#await {
-            self.reject(Construct::ForAwait, for_of.span);
+        let is_async = for_of.r#await && self.current().coroutine.is_some();
+        if for_of.r#await && !is_async {
+            self.reject(Construct::Await, for_of.span);
         }
         let parts = IterationParts {
             left: &for_of.left,
             right: &for_of.right,
             body: &for_of.body,
             scope: for_of.scope_id.get(),
+            is_async,
         };
         self.iteration_loop(&parts, Instruction::Iterate, labels);
     }
@@ -137,6 +139,7 @@ impl<'a> Compiler<'a> {
             right: &for_in.right,
             body: &for_in.body,
             scope: for_in.scope_id.get(),
+            is_async: false,
         };
         self.iteration_loop(&parts, Instruction::IterateKeys, labels);
     }
@@ -155,16 +158,31 @@ impl<'a> Compiler<'a> {
                 compiler.clear_scope(parts.scope);
             });
             compiler.set_span(parts.right.span());
-            compiler.emit(iterate);
+            match parts.is_async {
+                true => compiler.operation("#asyncIterator", 1),
+                false => drop(compiler.emit(iterate)),
+            }
             let iterator = compiler.new_slot();
             compiler.emit(Instruction::SetSlot(iterator));
+            let guard = (iterate == Instruction::Iterate)
+                .then(|| compiler.guard_iterator())
+                .flatten();
+            if guard.is_some() {
+                compiler.current().contexts.push(Context::Iterator {
+                    cursor: iterator,
+                    is_async: parts.is_async,
+                });
+            }
             compiler.open_loop(labels);
             let start = compiler.jump_target();
             compiler.set_span(parts.left.span());
-            let end = compiler.emit(Instruction::IterateNext {
-                slot: iterator,
-                target: u32::MAX,
-            });
+            let end = match parts.is_async {
+                true => compiler.next_async(iterator),
+                false => compiler.emit(Instruction::IterateNext {
+                    slot: iterator,
+                    target: u32::MAX,
+                }),
+            };
             compiler.scoped(parts.scope, |compiler| {
                 compiler.bind_left(parts.left);
                 compiler.statement(parts.body);
@@ -173,6 +191,10 @@ impl<'a> Compiler<'a> {
             compiler.jump_back(start);
             compiler.patch_jump(end);
             compiler.close_loop();
+            if guard.is_some() {
+                compiler.current().contexts.pop();
+            }
+            compiler.release_iterator(guard, iterator, parts.is_async);
         });
     }
 
@@ -207,5 +229,6 @@ struct IterationParts<'e, 'a> {
     left: &'e ForStatementLeft<'a>,
     right: &'e Expression<'a>,
     body: &'e Statement<'a>,
+    is_async: bool,
     scope: Option<ScopeId>,
 }

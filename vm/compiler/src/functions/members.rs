@@ -43,9 +43,7 @@ impl<'a> Compiler<'a> {
                     &mut skips,
                 );
             }
-            ChainElement::PrivateFieldExpression(member) => {
-                self.reject_value(Construct::PrivateName, member.span);
-            }
+            ChainElement::PrivateFieldExpression(member) => self.private_link(member, &mut skips),
         }
         self.skip_to(Instruction::Undefined, &skips);
     }
@@ -64,6 +62,7 @@ impl<'a> Compiler<'a> {
     /// Compiles one access or call in an optional chain and pushes its value. Adds short-circuit jumps to `skips`.
     pub(super) fn link(&mut self, expression: &Expression<'a>, skips: &mut ChainExits) {
         match expression {
+            _ if self.super_member(expression) => {}
             Expression::StaticMemberExpression(member) => {
                 let name = member.property.name.as_str();
                 self.static_link(&member.object, name, member.optional, member.span, skips);
@@ -77,14 +76,23 @@ impl<'a> Compiler<'a> {
                     skips,
                 );
             }
-            Expression::PrivateFieldExpression(member) => {
-                self.reject_value(Construct::PrivateName, member.span);
-            }
+            Expression::PrivateFieldExpression(member) => self.private_link(member, skips),
             Expression::CallExpression(call) => self.call_link(call, skips),
             Expression::TSNonNullExpression(inner) => self.link(&inner.expression, skips),
             Expression::ParenthesizedExpression(inner) => self.expression(&inner.expression),
             other => self.expression(other),
         }
+    }
+
+    fn private_link(
+        &mut self,
+        member: &oxc_ast::ast::PrivateFieldExpression<'a>,
+        skips: &mut ChainExits,
+    ) {
+        self.object_link(&member.object, member.optional, skips);
+        self.private_name(&member.field);
+        self.set_span(member.span);
+        self.emit(Instruction::GetElement);
     }
 
     fn static_link(
@@ -152,7 +160,20 @@ impl<'a> Compiler<'a> {
         while let Expression::TSNonNullExpression(inner) = argument {
             argument = &inner.expression;
         }
+        if self.is_standard() {
+            argument = argument.get_inner_expression();
+        }
         match argument {
+            _ if self.is_standard()
+                && argument
+                    .as_member_expression()
+                    .is_some_and(|member| member.object().is_super()) =>
+            {
+                self.emit_failure(
+                    vm::data::ErrorKind::ReferenceError,
+                    "cannot delete a property of `super`",
+                )
+            }
             Expression::ChainExpression(chain) => match &chain.expression {
                 ChainElement::StaticMemberExpression(member) => {
                     self.object_link(&member.object, member.optional, &mut skips);
@@ -171,6 +192,12 @@ impl<'a> Compiler<'a> {
             Expression::ComputedMemberExpression(member) => {
                 self.expression(&member.object);
                 self.delete_computed(&member.expression, unary.span);
+            }
+            other if self.is_standard() => {
+                if !other.is_identifier_reference() {
+                    self.discarded(other);
+                }
+                self.emit(Instruction::True);
             }
             _ => self.reject_value(Construct::DeleteName, unary.span),
         }

@@ -21,6 +21,7 @@ mod names;
 mod operators;
 mod parse;
 mod patterns;
+mod standard;
 mod statements;
 mod switches;
 mod tries;
@@ -39,11 +40,13 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 use vm::text::Text;
 
-use crate::modules::Graph;
-use exports::Exports;
+use crate::modules::{FileKind, Graph};
+use exports::{Binding, Exports};
 use jumps::Context;
 use linker::Linker;
+use standard::Lexical;
 use variables::Variables;
+use vm::bytecode::standard::{Details, FileOrigin};
 
 /// Resolves free identifiers other than JavaScript globals, capitalized worker names and `…Handle` shorthands.
 pub trait Names {
@@ -105,7 +108,36 @@ pub fn compile_module(
     let alone = BTreeMap::from([(source.name.clone(), source.text.clone())]);
     let loaded = Graph::load(&source.name, &alone, limits);
     let (graph, import_errors) = loaded.map_err(|rejected| rejected.diagnostics)?;
-    parse::compile(&graph, import_errors, names, limits)
+    parse::compile(&graph, import_errors, names, limits, false)
+}
+
+/// Compiles a single file without the script API as standard JavaScript.
+pub fn compile_standard(
+    source: &Source,
+    origin: FileOrigin,
+    limits: &BuildLimits,
+) -> Result<Module, Vec<Diagnostic>> {
+    struct NoNames;
+    impl Names for NoNames {
+        fn is_ambient(&self, _: &str) -> bool {
+            false
+        }
+        fn hint(&self, _: &str) -> Option<String> {
+            None
+        }
+    }
+    let mut graph = Graph {
+        sources: source.clone().into(),
+        imports: vec![BTreeMap::new()],
+        order: vec![0],
+        kinds: vec![FileKind {
+            origin,
+            ..FileKind::default()
+        }],
+        ..Graph::default()
+    };
+    crate::runtime::add_to(&mut graph);
+    parse::compile(&graph, Vec::new(), &NoNames, limits, true)
 }
 
 /// Compiles the files of a program. `import_errors` are included in the diagnostics.
@@ -114,8 +146,9 @@ pub(crate) fn compile_graph(
     import_errors: Vec<Diagnostic>,
     names: &dyn Names,
     limits: &BuildLimits,
+    is_standard: bool,
 ) -> Result<Module, Vec<Diagnostic>> {
-    parse::compile(graph, import_errors, names, limits)
+    parse::compile(graph, import_errors, names, limits, is_standard)
 }
 
 /// The state of compiling one file.
@@ -133,6 +166,15 @@ struct Compiler<'a> {
     /// Namespace imports and the files that they refer to.
     namespaces: BTreeMap<SymbolId, usize>,
     exports: Exports,
+    /// In a standard program, the top-level variables and the imports of an ES module.
+    bindings: BTreeMap<SymbolId, Binding>,
+    /// The names of the hidden variables, whose symbols follow those of the source.
+    hidden: Vec<String>,
+    lexical: Lexical,
+    /// The private names of the enclosing classes, outermost first.
+    private_names: Vec<(String, SymbolId)>,
+    /// The variables `module` and `exports` of a CommonJS module.
+    common_js: Option<(SymbolId, SymbolId)>,
 }
 
 /// The file that is being compiled.
@@ -140,6 +182,7 @@ struct Compiler<'a> {
 struct File<'a> {
     index: usize,
     source: &'a Source,
+    kind: FileKind,
     /// The file index for each import specifier.
     imports: &'a BTreeMap<String, usize>,
 }
@@ -157,6 +200,13 @@ struct OpenFunction {
     span: Span,
     /// The index of the latest jump target. Instructions on opposite sides of it must not be merged into one.
     last_jump_target: usize,
+    details: Details,
+    /// The slot of the coroutine, in an async function or a generator.
+    coroutine: Option<u16>,
+    /// The `PushHandler` instruction around the body of such a function.
+    coroutine_handler: Option<usize>,
+    /// The hidden variables of the enclosing function.
+    outer: Lexical,
 }
 
 impl OpenFunction {
@@ -171,6 +221,10 @@ impl OpenFunction {
             contexts: Vec::new(),
             span,
             last_jump_target: 0,
+            details: Details::default(),
+            coroutine: None,
+            coroutine_handler: None,
+            outer: Lexical::default(),
         }
     }
 }
@@ -237,13 +291,20 @@ impl<'a> Compiler<'a> {
             imports: BTreeMap::new(),
             namespaces: BTreeMap::new(),
             exports: Exports::default(),
+            bindings: BTreeMap::new(),
+            hidden: Vec::new(),
+            lexical: Lexical::default(),
+            private_names: Vec::new(),
+            common_js: None,
         }
     }
 
     /// Compiles the file and appends it to the program.
     fn compile(mut self, program: &Program<'a>) -> Linker {
         self.module(program);
-        self.linker.finished.insert(self.file.index, self.exports);
+        if !self.is_standard() {
+            self.linker.finished.insert(self.file.index, self.exports);
+        }
         self.linker
     }
 
@@ -262,6 +323,18 @@ impl<'a> Compiler<'a> {
         self.current().span = span.into();
     }
 
+    /// Sets the span for a statement, and records where it starts for the debugger.
+    fn begin_statement(&mut self, span: oxc_span::Span) {
+        self.set_span(span);
+        if self.is_standard() && !self.is_foreign() {
+            let start = self.jump_target();
+            let statements = &mut self.current().details.statements;
+            if statements.last() != Some(&start) {
+                statements.push(start);
+            }
+        }
+    }
+
     fn emit(&mut self, instruction: Instruction) -> usize {
         self.linker.instructions += 1;
         if self.linker.instructions == self.limits.program_instructions as usize + 1 {
@@ -269,6 +342,7 @@ impl<'a> Compiler<'a> {
             let location = self.current().span;
             self.report(Diagnostic::error(codes::LIMIT_PROGRAM, location, message));
         }
+        self.linker.note_variable(instruction);
         let open = self.current();
         let instruction = open.fuse(instruction);
         let at = open.function.instructions.len();
@@ -327,7 +401,16 @@ impl<'a> Compiler<'a> {
     fn with_slots<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.current().next_slot;
         let result = run(self);
-        self.current().next_slot = before;
+        let open = self.current();
+        open.next_slot = before;
+        let end = open.function.instructions.len() as u32;
+        let inner = open
+            .details
+            .variables
+            .iter_mut()
+            .rev()
+            .take_while(|variable| u32::from(variable.slot) >= before);
+        inner.for_each(|variable| variable.end = variable.end.min(end));
         result
     }
 

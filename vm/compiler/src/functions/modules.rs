@@ -13,6 +13,10 @@ use super::{Compiler, ExportKind, OpenFunction};
 impl<'a> Compiler<'a> {
     pub(super) fn module(&mut self, program: &Program<'a>) {
         self.start_module(program);
+        if self.is_standard() {
+            self.standard_module(program);
+            return self.end_module();
+        }
         for statement in &program.body {
             if let Statement::ImportDeclaration(import) = statement {
                 self.import(import);
@@ -26,6 +30,10 @@ impl<'a> Compiler<'a> {
             self.module_statement(statement, is_named);
         }
         self.export_stars();
+        self.end_module();
+    }
+
+    fn end_module(&mut self) {
         if self.is_entry() {
             self.return_exports();
         } else {
@@ -48,6 +56,9 @@ impl<'a> Compiler<'a> {
     }
 
     fn return_exports(&mut self) {
+        if self.is_standard() {
+            self.list_entry_exports();
+        }
         let exported = std::mem::take(&mut self.linker.exported);
         for (export, binding) in &exported {
             let name = match &export.kind {
@@ -59,6 +70,9 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::NewArray(exported.len() as u32));
         self.emit(Instruction::Return);
         self.linker.exported = exported;
+        if self.is_standard() {
+            self.end_declarations();
+        }
         if let Some(open) = self.open.pop() {
             self.linker.code.functions[0] = open.function;
         }
@@ -108,7 +122,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-fn is_export(statement: &Statement<'_>) -> bool {
+pub(super) fn is_export(statement: &Statement<'_>) -> bool {
     matches!(
         statement,
         Statement::ExportDeclaration(_)

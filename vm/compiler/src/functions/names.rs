@@ -13,6 +13,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
 use super::Compiler;
+use super::exports::Binding;
 
 /// The location of a variable relative to the function being compiled.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +43,16 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn read_symbol(&mut self, symbol: SymbolId, offset: u32) {
         if let Some(ambient) = self.imports.get(&symbol).cloned() {
-            return self.read_free(&ambient, Span::new(offset, offset + ambient.len() as u32));
+            return self
+                .read_imported_api(&ambient, Span::new(offset, offset + ambient.len() as u32));
+        }
+        let namespace = self
+            .namespaces
+            .get(&symbol)
+            .filter(|_| self.is_standard())
+            .map(|file| Binding::Namespace(*file));
+        if let Some(binding) = self.bindings.get(&symbol).cloned().or(namespace) {
+            return self.read_binding(&binding, "", Span::default());
         }
         if self.namespaces.contains_key(&symbol) && !self.open[0].slots.contains_key(&symbol) {
             return self.reject_namespace_write(symbol, offset);
@@ -61,6 +71,39 @@ impl<'a> Compiler<'a> {
             Some(Location::Cell(slot)) => Instruction::GetCell { slot, name },
             Some(Location::Capture(capture)) => Instruction::GetCapture { capture, name },
             None => Instruction::Undefined,
+        };
+        self.emit(instruction);
+    }
+
+    /// Emits code that pushes a variable that is known to be initialised, or `undefined` if there is none.
+    pub(super) fn read_hidden(&mut self, symbol: Option<SymbolId>) {
+        let name = self.key(
+            &symbol
+                .map(|symbol| self.symbol_name(symbol))
+                .unwrap_or_default(),
+        );
+        let instruction = match symbol.and_then(|symbol| self.locate(symbol, 0)) {
+            Some(Location::Slot(slot)) => Instruction::GetSlot(slot),
+            Some(Location::Cell(slot)) => Instruction::GetCell { slot, name },
+            Some(Location::Capture(capture)) => Instruction::GetCapture { capture, name },
+            None => Instruction::Undefined,
+        };
+        self.emit(instruction);
+    }
+
+    /// Emits code that pops a value into a hidden variable that closures share.
+    pub(super) fn write_hidden(&mut self, symbol: Option<SymbolId>) {
+        let name = self.key(
+            &symbol
+                .map(|symbol| self.symbol_name(symbol))
+                .unwrap_or_default(),
+        );
+        let instruction = match symbol.and_then(|symbol| self.locate(symbol, 0)) {
+            Some(Location::Slot(slot) | Location::Cell(slot)) => {
+                Instruction::SetCell { slot, name }
+            }
+            Some(Location::Capture(capture)) => Instruction::SetCapture { capture, name },
+            None => Instruction::Pop,
         };
         self.emit(instruction);
     }
@@ -100,6 +143,9 @@ impl<'a> Compiler<'a> {
         let span: Span = identifier.span.into();
         let Some(symbol) = self.symbol_of(identifier) else {
             let name = identifier.name.as_str();
+            if self.is_foreign() || self.common_js.is_some() {
+                return self.write_global(name);
+            }
             let message = format!("cannot assign to undeclared variable `{name}`");
             let diagnostic = Diagnostic::error(codes::UNKNOWN_NAME, span, message);
             self.report(diagnostic.with_hint(format!("declare it with `let {name}`")));
@@ -109,24 +155,14 @@ impl<'a> Compiler<'a> {
         let fixed = SymbolFlags::ConstVariable | SymbolFlags::Import | SymbolFlags::Enum;
         let is_own_name =
             self.variables.is_own_name(symbol) && !self.variables.is_redeclared(symbol);
-        if flags.intersects(fixed) || is_own_name {
-            let name = self.variables.name(symbol).to_owned();
-            let declared = self.variables.semantic.scoping().symbol_span(symbol);
-            let diagnostic = Diagnostic::error(
-                codes::CONSTANT_ASSIGNED,
-                span,
-                format!("cannot assign to constant `{name}`"),
-            );
-            let diagnostic = diagnostic
-                .with_label("assigned here")
-                .with_related(declared.into(), "declared here");
-            let hint = if flags.contains(SymbolFlags::Import) {
-                "imports are read-only; export a function that makes the change, and call it here"
-                    .to_owned()
-            } else {
-                format!("declare it with `let {name}`")
-            };
-            self.report(diagnostic.with_hint(hint));
+        if flags.intersects(fixed)
+            || is_own_name
+            || self.variables.is_inside_own_class(symbol, span.start)
+        {
+            return self.reject_assignment(symbol, span);
+        }
+        if let Some(Binding::Variable(variable)) = self.bindings.get(&symbol) {
+            self.emit(Instruction::SetModule(*variable));
             return;
         }
         let name = self.key(identifier.name.as_str());
@@ -144,6 +180,37 @@ impl<'a> Compiler<'a> {
         self.emit(instruction);
     }
 
+    /// Reports an assignment to a constant. In a package, it throws when it runs.
+    fn reject_assignment(&mut self, symbol: SymbolId, span: Span) {
+        let flags = self.variables.flags(symbol);
+        if self.is_foreign() {
+            self.emit(Instruction::Pop);
+            self.read_symbol(symbol, span.start);
+            self.emit(Instruction::Pop);
+            self.emit_failure(vm::data::ErrorKind::TypeError, "assignment to a constant");
+            self.emit(Instruction::Pop);
+            return;
+        }
+
+        let name = self.variables.name(symbol).to_owned();
+        let declared = self.variables.semantic.scoping().symbol_span(symbol);
+        let diagnostic = Diagnostic::error(
+            codes::CONSTANT_ASSIGNED,
+            span,
+            format!("cannot assign to constant `{name}`"),
+        );
+        let diagnostic = diagnostic
+            .with_label("assigned here")
+            .with_related(declared.into(), "declared here");
+        let hint = if flags.contains(SymbolFlags::Import) {
+            "imports are read-only; export a function that makes the change, and call it here"
+                .to_owned()
+        } else {
+            format!("declare it with `let {name}`")
+        };
+        self.report(diagnostic.with_hint(hint));
+    }
+
     /// Records the assignment in every function that captures the variable.
     fn note_assigned(&mut self, symbol: SymbolId, span: Span) {
         for open in &mut self.open {
@@ -159,7 +226,7 @@ impl<'a> Compiler<'a> {
             .rev()
             .find(|at| self.open[*at].slots.contains_key(&symbol));
         let Some(owner) = owner else {
-            let name = self.variables.name(symbol).to_owned();
+            let name = self.symbol_name(symbol);
             let span = Span::new(offset, offset + name.len() as u32);
             let message = format!("`{name}` is a type, not a value");
             self.report(Diagnostic::error(codes::UNKNOWN_NAME, span, message));
@@ -174,11 +241,15 @@ impl<'a> Compiler<'a> {
             });
         }
         let mut source = CaptureSource::Slot(slot);
+        let name = self
+            .is_standard()
+            .then(|| self.key(&self.symbol_name(symbol)));
         for at in owner + 1..=innermost {
             let open = &mut self.open[at];
             let captures = &mut open.function.captures;
             let capture = *open.captured.entry(symbol).or_insert_with(|| {
                 captures.push(source);
+                open.details.captures.extend(name);
                 captures.len() as u16 - 1
             });
             source = CaptureSource::Capture(capture);
@@ -203,17 +274,14 @@ impl<'a> Compiler<'a> {
         symbols.sort_unstable();
         for symbol in symbols {
             let flags = variables.flags(symbol);
-            let is_value =
-                flags.intersects(SymbolFlags::Variable | SymbolFlags::Function | SymbolFlags::Enum);
-            if !is_value
-                || flags.contains(SymbolFlags::Ambient)
-                || self.current().slots.contains_key(&symbol)
-            {
+            if !variables.has_storage(symbol) || self.current().slots.contains_key(&symbol) {
                 continue;
             }
             let slot = self.new_slot();
             let storage = variables.storage(symbol);
-            self.current().slots.insert(symbol, (slot, storage.cell));
+            self.declare(symbol, slot, storage.cell);
+            // A suspended call must not keep the value that an earlier scope has left in the slot.
+            let is_resumable = self.current().coroutine.is_some();
             let is_function = flags.contains(SymbolFlags::Function);
             match (storage.cell, storage.hoisted) {
                 (true, true) if !is_function => {
@@ -222,7 +290,7 @@ impl<'a> Compiler<'a> {
                 (true, _) => {
                     self.emit(Instruction::ClearCell(slot));
                 }
-                (false, false) if storage.marked => {
+                (false, false) if storage.marked || is_resumable => {
                     self.emit(Instruction::ClearSlot(slot));
                 }
                 _ => {}
@@ -232,6 +300,12 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pops a value and initializes a declared variable with it.
     pub(super) fn initialise(&mut self, symbol: Option<SymbolId>) {
+        if let Some(Binding::Variable(variable)) =
+            symbol.and_then(|symbol| self.bindings.get(&symbol))
+        {
+            self.emit(Instruction::InitModule(*variable));
+            return;
+        }
         let slot = symbol.and_then(|symbol| self.current().slots.get(&symbol).copied());
         let Some((slot, cell)) = slot else {
             self.emit(Instruction::Pop);
@@ -246,10 +320,11 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pushes the value of an identifier that the script does not declare.
     pub(super) fn read_free(&mut self, name: &str, span: Span) {
-        if self.names.is_ambient(name) {
-            let ambient = self.ambient(name);
-            self.emit(Instruction::Ambient(ambient));
-        } else if self.read_global(name, span) {
+        if self.names.is_ambient(name) && !self.is_foreign() {
+            self.read_imported_api(name, span);
+        } else if (self.is_standard() && self.read_standard_global(name))
+            || self.read_global(name, span)
+        {
             // `read_global` has emitted the read or reported an error.
         } else if name.starts_with(|first: char| first.is_uppercase()) {
             if !self
@@ -269,6 +344,15 @@ impl<'a> Compiler<'a> {
             self.unknown_name(name, span);
             self.emit(Instruction::Undefined);
         }
+    }
+
+    /// Emits code that pushes a name of the script API, or `undefined` for an invalid import.
+    pub(super) fn read_imported_api(&mut self, name: &str, span: Span) {
+        if !self.names.is_ambient(name) {
+            return self.read_free(name, span);
+        }
+        let ambient = self.ambient(name);
+        self.emit(Instruction::Ambient(ambient));
     }
 
     fn unknown_name(&mut self, name: &str, span: Span) {

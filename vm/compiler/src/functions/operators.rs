@@ -21,7 +21,10 @@ impl<'a> Compiler<'a> {
         {
             return self.emit_number(-literal.value);
         }
-        self.expression(&unary.argument);
+        if !(unary.operator == UnaryOperator::Typeof && self.read_optional_global(&unary.argument))
+        {
+            self.expression(&unary.argument);
+        }
         self.set_span(unary.span);
         match unary.operator {
             UnaryOperator::UnaryPlus => self.emit(Instruction::ToNumber),
@@ -77,6 +80,11 @@ impl<'a> Compiler<'a> {
     }
 
     fn instance_of(&mut self, binary: &BinaryExpression<'a>) {
+        if self.is_standard() {
+            self.expression(&binary.right);
+            self.set_span(binary.span);
+            return self.operation("#instanceof", 2);
+        }
         // `instanceof String`, `Number` or `Boolean` is always false, because primitives have no wrapper objects.
         let known = [
             "Object", "Array", "Map", "Set", "Date", "Function", "RegExp", "String", "Number",

@@ -16,8 +16,11 @@ use super::linker::Linker;
 use super::unsupported::Construct;
 use super::variables::Variables;
 use super::{Compiler, File, Module, Names};
-use crate::modules::Graph;
+use crate::modules::{FileFormat, FileKind, Graph};
 use crate::syntax::{self, check_nesting, parse_options, source_type, syntax_error};
+use oxc_ast::ast::Program;
+use oxc_span::SourceType;
+use vm::source::Source;
 
 /// Compiles the files in evaluation order. `import_errors` are included in the diagnostics.
 pub(super) fn compile(
@@ -25,8 +28,12 @@ pub(super) fn compile(
     import_errors: Vec<Diagnostic>,
     names: &dyn Names,
     limits: &BuildLimits,
+    is_standard: bool,
 ) -> Result<Module, Vec<Diagnostic>> {
     let mut linked = Linker::new(graph.sources.clone());
+    if is_standard {
+        linked.link_exports(graph, limits);
+    }
     for file in &graph.order {
         let Some((source, base)) = graph.sources.file(*file) else {
             continue;
@@ -35,6 +42,7 @@ pub(super) fn compile(
         let file = File {
             index: *file,
             source,
+            kind: graph.kinds[*file],
             imports: &graph.imports[*file],
         };
         linked = compile_file(file, names, limits, linked);
@@ -46,38 +54,58 @@ pub(super) fn compile(
     linked.finish()
 }
 
+/// Parses a file. A JSON file has no statements.
+pub(super) fn parse<'a>(
+    allocator: &'a Allocator,
+    source: &'a Source,
+    kind: FileKind,
+    limits: &BuildLimits,
+) -> Result<Program<'a>, Vec<Diagnostic>> {
+    let (text, source_type) = match kind.format {
+        FileFormat::Json => ("", SourceType::mjs()),
+        FileFormat::CommonJs => (source.text.as_str(), SourceType::cjs()),
+        FileFormat::Module => (source.text.as_str(), source_type(source)),
+    };
+    if kind.format != FileFormat::Json {
+        check_nesting(source, limits)?;
+    }
+    let parsed = Parser::new(allocator, text, source_type)
+        .with_options(parse_options())
+        .parse();
+    let mut errors: Vec<Diagnostic> = parsed
+        .diagnostics
+        .errors()
+        .map(|error| parser_diagnostic(error, &source.text))
+        .collect();
+    if parsed.panicked && errors.is_empty() {
+        errors.push(Diagnostic::error(
+            codes::SYNTAX,
+            Span::new(0, 0),
+            "cannot parse this file",
+        ));
+    }
+    if errors.is_empty() {
+        Ok(parsed.program)
+    } else {
+        Err(errors)
+    }
+}
+
 fn compile_file(
     file: File<'_>,
     names: &dyn Names,
     limits: &BuildLimits,
     mut linked: Linker,
 ) -> Linker {
-    let source = file.source;
-    if let Err(errors) = check_nesting(source, limits) {
-        return linked.skip_file(file.index, errors);
-    }
-    let allocator = Allocator::default();
-    let parsed = Parser::new(&allocator, &source.text, source_type(source))
-        .with_options(parse_options())
-        .parse();
-    if parsed.diagnostics.has_errors() || parsed.panicked {
-        let errors = parsed.diagnostics.errors();
-        let mut errors: Vec<Diagnostic> = errors
-            .map(|error| parser_diagnostic(error, &source.text))
-            .collect();
-        if errors.is_empty() {
-            errors.push(Diagnostic::error(
-                codes::SYNTAX,
-                Span::new(0, 0),
-                "cannot parse this file",
-            ));
-        }
-        return linked.skip_file(file.index, errors);
-    }
+    let (source, allocator) = (file.source, Allocator::default());
+    let program = match parse(&allocator, source, file.kind, limits) {
+        Ok(program) => program,
+        Err(errors) => return linked.skip_file(file.index, errors),
+    };
     let builder = SemanticBuilder::new()
         .with_build_nodes(true)
         .with_check_syntax_error(true);
-    let built = builder.with_enum_eval(true).build(&parsed.program);
+    let built = builder.with_enum_eval(true).build(&program);
     let errors = built.diagnostics.errors();
     let errors: Vec<Diagnostic> = errors
         .map(|error| parser_diagnostic(error, &source.text))
@@ -85,12 +113,12 @@ fn compile_file(
     if !errors.is_empty() {
         return linked.skip_file(file.index, errors);
     }
-    let comments = parsed.program.comments.iter();
+    let comments = program.comments.iter();
     let ignores = comments.map(|comment| Span::from(comment.span));
     let ignores = ignores.filter(|span| source.slice(*span).contains(syntax::IGNORE));
     linked.ignores.extend(ignores);
     let variables = Variables::new(&built.semantic);
-    linked = Compiler::new(file, names, limits, &variables, linked).compile(&parsed.program);
+    linked = Compiler::new(file, names, limits, &variables, linked).compile(&program);
     linked
 }
 

@@ -120,6 +120,7 @@ impl<'a> Compiler<'a> {
 
     fn bind_array(&mut self, array: &ArrayPattern<'a>) {
         let iterator = self.start_iteration(array.span);
+        let guard = self.guard_iterator();
         for element in &array.elements {
             self.set_span(array.span);
             self.emit(Instruction::IterateNextOrUndefined(iterator));
@@ -135,6 +136,7 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::IterateRest(iterator));
             self.bind(&rest.argument);
         }
+        self.release_iterator(guard, iterator, false);
     }
 
     /// Emits code that pops an iterable and stores its iterator in a new slot. Returns that slot.
@@ -155,7 +157,13 @@ impl<'a> Compiler<'a> {
     }
 
     /// If the assignment target is `object.name` or `object[key]`, evaluates the object and key into slots.
-    fn member_of(&mut self, target: &AssignmentTarget<'a>) -> Option<Member> {
+    fn member_of<'e>(&mut self, target: &'e AssignmentTarget<'a>) -> Option<Member<'e, 'a>> {
+        if let Some(simple) = target
+            .as_simple_assignment_target()
+            .filter(|simple| self.needs_reference(simple))
+        {
+            return Some(Member::Reference(self.reference(simple)));
+        }
         let (object, key) = match target {
             AssignmentTarget::StaticMemberExpression(member) => (&member.object, None),
             AssignmentTarget::ComputedMemberExpression(member) => {
@@ -169,18 +177,25 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::SetSlot(slot));
             slot
         };
-        Some(Member {
+        Some(Member::Slots {
             object: kept(object),
             key: key.map(kept),
         })
     }
 
     /// Emits code that pops a value and assigns it to `target`. `member` is the result of `member_of` for that target.
-    fn put(&mut self, target: &AssignmentTarget<'a>, member: Option<Member>) {
+    fn put(&mut self, target: &AssignmentTarget<'a>, member: Option<Member<'_, 'a>>) {
         match (target, member) {
             (AssignmentTarget::AssignmentTargetIdentifier(identifier), _) => self.write(identifier),
-            (AssignmentTarget::StaticMemberExpression(target), Some(member)) => {
-                self.emit(Instruction::GetSlot(member.object));
+            (_, Some(Member::Reference(reference))) => {
+                self.store(&reference);
+                self.emit(Instruction::Pop);
+            }
+            (
+                AssignmentTarget::StaticMemberExpression(target),
+                Some(Member::Slots { object, .. }),
+            ) => {
+                self.emit(Instruction::GetSlot(object));
                 self.emit(Instruction::Swap);
                 let key = self.key(&target.property.name);
                 self.set_span(target.span);
@@ -189,7 +204,7 @@ impl<'a> Compiler<'a> {
             }
             (
                 _,
-                Some(Member {
+                Some(Member::Slots {
                     object,
                     key: Some(key),
                 }),
@@ -218,6 +233,7 @@ impl<'a> Compiler<'a> {
 
     fn assign_array(&mut self, array: &ArrayAssignmentTarget<'a>) {
         let iterator = self.start_iteration(array.span);
+        let guard = self.guard_iterator();
         let next = |compiler: &mut Self| {
             compiler.set_span(array.span);
             compiler.emit(Instruction::IterateNextOrUndefined(iterator));
@@ -237,6 +253,7 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::IterateRest(iterator));
             self.put(&rest.target, member);
         }
+        self.release_iterator(guard, iterator, false);
     }
 
     fn assign_object(&mut self, object: &ObjectAssignmentTarget<'a>) {
@@ -302,9 +319,9 @@ impl<'a> Compiler<'a> {
 }
 
 /// The slots that hold `object` and `key` for an assignment to `object.name` or `object[key]`.
-struct Member {
-    object: u16,
-    key: Option<u16>,
+enum Member<'e, 'a> {
+    Slots { object: u16, key: Option<u16> },
+    Reference(super::standard::Reference<'e, 'a>),
 }
 
 /// Keys that a rest element must exclude.

@@ -51,7 +51,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn labelled_statement(&mut self, statement: &Statement<'a>, labels: Vec<String>) {
-        self.set_span(statement.span());
+        self.begin_statement(statement.span());
         match statement {
             Statement::DoWhileStatement(do_while) => self.do_while_loop(do_while, labels),
             Statement::WhileStatement(while_loop) => self.while_loop(while_loop, labels),
@@ -87,7 +87,14 @@ impl<'a> Compiler<'a> {
             Statement::IfStatement(if_statement) => self.if_statement(if_statement),
             Statement::ReturnStatement(return_statement) => {
                 match &return_statement.argument {
-                    Some(argument) => self.expression(argument),
+                    Some(argument) => {
+                        self.expression(argument);
+                        if self.current().details.kind
+                            == vm::bytecode::standard::FunctionKind::AsyncGenerator
+                        {
+                            self.await_top();
+                        }
+                    }
                     None => {
                         self.emit(Instruction::Undefined);
                     }
@@ -121,7 +128,7 @@ impl<'a> Compiler<'a> {
             | Statement::TSExternalModuleDeclaration(_) => {}
             Statement::WithStatement(with) => self.reject(Construct::With, with.span),
             Statement::ClassDeclaration(class) if class.declare => {}
-            Statement::ClassDeclaration(class) => self.reject_class(class),
+            Statement::ClassDeclaration(class) => self.class_declaration(class),
             Statement::TSNamespaceDeclaration(namespace) if namespace.declare => {}
             Statement::TSNamespaceDeclaration(namespace) => {
                 self.reject(Construct::Namespace, namespace.span);
@@ -138,6 +145,11 @@ impl<'a> Compiler<'a> {
                 ));
             }
         }
+    }
+
+    fn class_declaration(&mut self, class: &oxc_ast::ast::Class<'a>) {
+        self.class(class, "");
+        self.emit(Instruction::Pop);
     }
 
     pub(super) fn block(&mut self, block: &BlockStatement<'a>) {
@@ -201,7 +213,7 @@ impl<'a> Compiler<'a> {
         match declaration {
             Declaration::VariableDeclaration(variables) => self.variable_declaration(variables),
             Declaration::TSEnumDeclaration(declaration) => self.enum_declaration(declaration),
-            Declaration::ClassDeclaration(class) if !class.declare => self.reject_class(class),
+            Declaration::ClassDeclaration(class) if !class.declare => self.class_declaration(class),
             Declaration::TSNamespaceDeclaration(namespace) if !namespace.declare => {
                 self.reject(Construct::Namespace, namespace.span);
             }

@@ -17,9 +17,6 @@ fn first(text: &str) -> (String, String, String) {
 #[test]
 fn unsupported_constructs_are_rejected_by_name() {
     for (text, code, word) in [
-        ("const f = async () => 1", "E0102", "async"),
-        ("function* f() {}", "E0102", "generators"),
-        ("class A {}", "E0102", "classes"),
         ("const f = function () { return this.x }", "E0102", "this"),
         (
             "const f = function () { return arguments[0] }",

@@ -18,8 +18,12 @@ impl<'a> Compiler<'a> {
             (Some(handler), None) => self.try_catch(&try_statement.block, handler),
             (handler, Some(finalizer)) => {
                 let span = try_statement.span.into();
-                self.with_slots(|compiler| {
-                    compiler.try_finally(&try_statement.block, handler.as_deref(), finalizer, span);
+                let body = |compiler: &mut Self| match handler {
+                    Some(handler) => compiler.try_catch(&try_statement.block, handler),
+                    None => compiler.block(&try_statement.block),
+                };
+                self.try_finally(span, body, |compiler, thrown| {
+                    compiler.cleanup(thrown, span, |compiler| compiler.block(finalizer))
                 });
             }
             (None, None) => self.block(&try_statement.block),
@@ -34,6 +38,40 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::PopHandler);
         let end = self.jump(Instruction::Jump);
         self.patch_jump(to_catch);
+        let kind = self.current().details.kind;
+        if kind.is_generator() {
+            self.operation("#catch", 1);
+        }
+        if kind.is_async() {
+            self.with_slots(|compiler| {
+                let thrown = compiler.pop_temporary();
+                compiler.cleanup(thrown, handler.span.into(), |compiler| {
+                    compiler.emit(Instruction::GetSlot(thrown));
+                    compiler.catch_clause(handler);
+                });
+            });
+        } else {
+            self.catch_clause(handler);
+        }
+        self.patch_jump(end);
+    }
+
+    /// Compiles a `catch` or `finally` block. In an async function, however the block ends, a cancellation in the slot
+    /// `thrown` is thrown again, so that no loop can swallow it.
+    fn cleanup(&mut self, thrown: u16, span: Span, block: impl FnOnce(&mut Self)) {
+        if !self.current().details.kind.is_async() {
+            return block(self);
+        }
+        self.try_finally(span, block, |compiler, _| {
+            compiler.emit(Instruction::GetSlot(thrown));
+            compiler.operation("#cancellation", 1);
+            compiler.operation("#rethrow", 1);
+            compiler.emit(Instruction::Pop);
+        });
+    }
+
+    /// Compiles a `catch` clause, with the thrown value on the stack.
+    fn catch_clause(&mut self, handler: &CatchClause<'a>) {
         self.scoped(handler.scope_id.get(), |compiler| {
             // The parameter may belong to the scope of the clause or to that of its body.
             compiler.enter_scope(handler.body.scope_id.get());
@@ -48,7 +86,6 @@ impl<'a> Compiler<'a> {
             }
             compiler.statements(&handler.body.body);
         });
-        self.patch_jump(end);
     }
 
     /// Rejects a `var` that redeclares the `catch` parameter: ECMAScript defines two variables, but scope analysis sees
@@ -58,7 +95,7 @@ impl<'a> Compiler<'a> {
             let Some(symbol) = identifier.symbol_id.get() else {
                 continue;
             };
-            if self.variables.is_redeclared(symbol) {
+            if self.variables.is_redeclared(symbol) && !self.is_foreign() {
                 let name = &identifier.name;
                 let message = format!(
                     "redeclaring the `catch` parameter `{name}` with `var` is not supported"
@@ -69,14 +106,30 @@ impl<'a> Compiler<'a> {
         }
     }
 
+    /// Compiles `body`, and `finalizer` to run on every path out of it. The finalizer gets the slot of the thrown value.
     fn try_finally(
         &mut self,
-        block: &BlockStatement<'a>,
-        handler: Option<&CatchClause<'a>>,
-        finalizer: &BlockStatement<'a>,
         span: Span,
+        body: impl FnOnce(&mut Self),
+        finalizer: impl FnOnce(&mut Self, u16),
+    ) {
+        self.with_slots(|compiler| compiler.protect(span, body, finalizer));
+    }
+
+    fn protect(
+        &mut self,
+        span: Span,
+        body: impl FnOnce(&mut Self),
+        finalizer: impl FnOnce(&mut Self, u16),
     ) {
         let (kind, value) = (self.new_slot(), self.new_slot());
+        if self.current().coroutine.is_some() {
+            // A suspended call must not keep what an earlier scope has left in these slots.
+            for slot in [kind, value] {
+                self.emit(Instruction::Undefined);
+                self.emit(Instruction::SetSlot(slot));
+            }
+        }
         let to_throw = self.jump(Instruction::PushHandler);
         let finally = Finally {
             kind,
@@ -85,10 +138,7 @@ impl<'a> Compiler<'a> {
             jumps: Vec::new(),
         };
         self.current().contexts.push(Context::Finally(finally));
-        match handler {
-            Some(handler) => self.try_catch(block, handler),
-            None => self.block(block),
-        }
+        body(self);
         let finally = match self.current().contexts.pop() {
             Some(Context::Finally(finally)) => finally,
             _ => return,
@@ -103,7 +153,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::SetSlot(kind));
         self.patch_jump(ended);
         self.patch_jumps(&finally.jumps);
-        self.block(finalizer);
+        finalizer(self, value);
         self.on_completion(1, kind, |compiler| {
             compiler.emit(Instruction::GetSlot(value));
             compiler.emit(Instruction::Throw);

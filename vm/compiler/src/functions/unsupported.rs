@@ -49,8 +49,8 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::Await,
-        "`await`",
-        "replace `const m = await f()` with `call(F, msg, m => …)`",
+        "`await` outside an async function",
+        "move it into a worker: `act(async self => …)`",
     ),
     (
         Construct::Generator,
@@ -225,15 +225,13 @@ impl Construct {
 
 impl Compiler<'_> {
     pub(super) fn reject(&mut self, construct: Construct, span: Span) {
-        self.report(construct.diagnostic(span.into()));
-    }
-
-    /// Reports a class and its decorators as unsupported.
-    pub(super) fn reject_class(&mut self, class: &oxc_ast::ast::Class<'_>) {
-        for decorator in &class.decorators {
-            self.reject(Construct::Decorator, decorator.span);
+        let diagnostic = construct.diagnostic(span.into());
+        if !self.is_foreign() {
+            return self.report(diagnostic);
         }
-        self.reject(Construct::Class, class.span);
+        // A package may contain code that it never runs in a worker.
+        self.emit_failure(vm::data::ErrorKind::SyntaxError, &diagnostic.message);
+        self.emit(Instruction::Pop);
     }
 
     /// Reports an unsupported expression and emits a placeholder value so that compilation can continue.

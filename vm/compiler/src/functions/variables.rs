@@ -3,6 +3,8 @@
 //! A captured variable is copied if it never changes after the closure is created; otherwise it needs a cell. Reads
 //! that may precede the declaration are checked at run time.
 
+use std::collections::BTreeMap;
+
 use oxc_ast::AstKind;
 use oxc_ast::ast::{BindingPattern, Expression};
 use oxc_semantic::{NodeId, ScopeId, Semantic, SymbolFlags, SymbolId};
@@ -24,6 +26,55 @@ pub(super) struct Variables<'a> {
     pub(super) semantic: &'a Semantic<'a>,
     /// The innermost enclosing function of each scope.
     function_of: Vec<ScopeId>,
+    /// The keywords that each function other than an arrow function uses, by its start offset.
+    uses: BTreeMap<u32, Uses>,
+    /// The field initialisers and static blocks, which are functions although scope analysis does not treat them so.
+    initialisers: Vec<oxc_span::Span>,
+}
+
+/// The keywords that a function uses, including in its arrow functions.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Uses {
+    pub(super) this: bool,
+    pub(super) new_target: bool,
+    pub(super) arguments: bool,
+    /// `super`
+    pub(super) home: bool,
+}
+
+/// Returns the source range of a field's initialiser or of a static block.
+fn initialiser_span(kind: AstKind<'_>) -> Option<oxc_span::Span> {
+    match kind {
+        AstKind::PropertyDefinition(field) => field.value.as_ref().map(GetSpan::span),
+        AstKind::StaticBlock(block) => Some(block.span),
+        _ => None,
+    }
+}
+
+fn find_uses(semantic: &Semantic<'_>) -> BTreeMap<u32, Uses> {
+    let mut found: BTreeMap<u32, Uses> = BTreeMap::new();
+    for node in semantic.nodes().iter() {
+        let mark: fn(&mut Uses) = match node.kind() {
+            AstKind::ThisExpression(_) => |uses| uses.this = true,
+            AstKind::Super(_) => |uses| (uses.this, uses.home) = (true, true),
+            AstKind::NewTarget(_) => |uses| uses.new_target = true,
+            AstKind::IdentifierReference(name) if name.name == "arguments" => {
+                |uses| uses.arguments = true
+            }
+            _ => continue,
+        };
+        let span = node.kind().span();
+        let is_owner = |kind: &AstKind<'_>| {
+            matches!(kind, AstKind::Function(_))
+                || initialiser_span(*kind).is_some_and(|outer| outer.contains_inclusive(span))
+        };
+        if let Some(AstKind::Function(function)) =
+            semantic.nodes().ancestor_kinds(node.id()).find(is_owner)
+        {
+            mark(found.entry(function.span.start).or_default());
+        }
+    }
+    found
 }
 
 impl<'a> Variables<'a> {
@@ -40,10 +91,41 @@ impl<'a> Variables<'a> {
             };
             function_of.push(function);
         }
+        let initialisers = semantic
+            .nodes()
+            .iter()
+            .filter_map(|node| initialiser_span(node.kind()))
+            .collect();
         Variables {
             semantic,
             function_of,
+            uses: find_uses(semantic),
+            initialisers,
         }
+    }
+
+    pub(super) fn uses(&self, function: oxc_span::Span) -> Uses {
+        self.uses.get(&function.start).copied().unwrap_or_default()
+    }
+
+    /// Returns whether a symbol is a variable of this file, as opposed to a type or an import.
+    pub(super) fn has_storage(&self, symbol: SymbolId) -> bool {
+        let values =
+            SymbolFlags::Variable | SymbolFlags::Function | SymbolFlags::Enum | SymbolFlags::Class;
+        self.flags(symbol).intersects(values) && !self.flags(symbol).contains(SymbolFlags::Ambient)
+    }
+
+    /// Returns whether `offset` is inside the class that a symbol names. There, the name is a constant.
+    pub(super) fn is_inside_own_class(&self, symbol: SymbolId, offset: u32) -> bool {
+        matches!(self.kind(self.semantic.scoping().symbol_declaration(symbol)), AstKind::Class(class) if (class.span.start..class.span.end).contains(&offset))
+    }
+
+    /// Returns whether `offset` is in a field initialiser or static block that does not declare the symbol.
+    fn is_in_initialiser(&self, symbol: SymbolId, offset: u32) -> bool {
+        let declared = self.semantic.scoping().symbol_span(symbol);
+        self.initialisers.iter().any(|span| {
+            (span.start..span.end).contains(&offset) && !span.contains_inclusive(declared)
+        })
     }
 
     pub(super) fn function_of(&self, scope: ScopeId) -> ScopeId {
@@ -186,6 +268,10 @@ impl<'a> Variables<'a> {
             .filter(|reference| reference.is_value())
         {
             let offset = self.kind(reference.node_id()).span().start;
+            if self.is_in_initialiser(symbol, offset) {
+                (captured, copyable) = (true, false);
+                continue;
+            }
             if self.function_of(reference.scope_id()) == owner {
                 marked |= self.needs_check(symbol, offset);
                 continue;

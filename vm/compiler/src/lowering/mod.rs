@@ -92,6 +92,7 @@ fn command(assembler: &mut Assembler<'_>, command: &Command) -> Result<(), Lower
         CommandKind::WaitForValue(wait) => waits::wait_for_value(assembler, wait, span),
         CommandKind::React { function } => simple::react(assembler, *function, span),
         CommandKind::Noop => Ok(()),
+        CommandKind::Tasks(tasks) => simple::run_tasks(assembler, tasks, span),
         CommandKind::Sequence { exit, body } => branches::sequence(assembler, *exit, body, span),
         CommandKind::Break { label } => loops::break_block(assembler, *label, span),
         CommandKind::Continue { label } => loops::continue_loop(assembler, *label, span),

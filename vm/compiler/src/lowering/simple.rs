@@ -76,3 +76,25 @@ pub(super) fn fail(assembler: &mut Assembler<'_>, error: &Operand, span: Span) -
     assembler.emit(Instruction::TaskFail { error }, span);
     Ok(())
 }
+
+pub(super) fn run_tasks(
+    assembler: &mut Assembler<'_>,
+    tasks: &crate::tree::Tasks,
+    span: Span,
+) -> Result<(), LowerError> {
+    let mut function = |function| assembler.operand(&Operand::Function(function), span);
+    let (body, migrate) = (
+        function(tasks.body)?,
+        tasks.migrate.map(function).transpose()?,
+    );
+    let class = tasks.class.clone().map(Box::new);
+    assembler.emit(
+        Instruction::RunTasks {
+            body,
+            class,
+            migrate,
+        },
+        span,
+    );
+    Ok(())
+}

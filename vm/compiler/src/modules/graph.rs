@@ -20,7 +20,7 @@ use crate::syntax::{ModuleRequest, RequestKind, requests};
 /// The start of the names of the runtime's files.
 const RUNTIME_PREFIX: &str = "troupe:";
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Graph {
     /// The files. The script's own are named by their paths from the root, and the entry file is first.
     pub(crate) sources: Sources,

@@ -69,6 +69,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             Value::Object(_) => "an object".to_owned(),
             Value::Array(_) => "an array".to_owned(),
             Value::Closure(_) | Value::Native(_) => "a function".to_owned(),
+            Value::Node(_) | Value::Symbol(_) | Value::BigInt(_) => self.machine.describe(value),
             value => match value.as_data() {
                 Some(data) => vm::data::describe(&data),
                 None => "an internal value".to_owned(),
@@ -105,9 +106,9 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             )));
         };
         match value {
-            Value::Frozen(Data::Function(_)) | Value::Closure(_) | Value::Native(_) => Ok(
-                OperandSpec::Function(self.stage.tables.borrow_mut().function(*value, self.span)),
-            ),
+            _ if value.is_function() => Ok(OperandSpec::Function(
+                self.stage.tables.borrow_mut().function(*value, self.span),
+            )),
             Value::Host(host) => self.host_operand(*host),
             Value::Array(id) => {
                 let items = self.machine.heap.array(*id).to_vec();

@@ -62,6 +62,26 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
             })
     }
 
+    fn api(
+        &self,
+        machine: &mut Machine<'p>,
+        name: &Text,
+        arguments: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
+        if !AMBIENT.iter().any(|known| *name == **known) {
+            let diagnostic = vm::Diagnostic::error(
+                codes::STAGE,
+                current_span(machine),
+                format!("`{name}` cannot be used at deployment or in a command tree"),
+            );
+            return Err(Trap::rejected(diagnostic.with_hint(
+                "call it inside an async worker: `act(async self => …)`",
+            )));
+        }
+        let function = self.ambient(machine, name)?;
+        machine.call(&function, arguments)
+    }
+
     fn shorthand(&self, machine: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
         let span = current_span(machine);
         Ok(self.tables.borrow_mut().reference(RefSpec::Closest {
@@ -77,6 +97,11 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
         let span = current_span(machine);
+        let arguments = arguments
+            .iter()
+            .map(|argument| machine.to_literal(*argument))
+            .collect::<Result<Vec<_>, _>>()?;
+        let arguments = &arguments[..];
         let index = callee.index() as usize;
         match Kind::of(callee) {
             Some(Kind::Function) => {
@@ -132,8 +157,8 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         match Kind::of(value)? {
             Kind::Worker => {
                 let worker = tables.workers.get(index)?;
-                worker
-                    .exported
+                // An async worker needs the address of an unexported worker to spawn it.
+                (worker.exported || self.is_standard)
                     .then(|| Data::from(Address::bare(worker.name.clone())))
             }
             Kind::Address => match tables.addresses.get(index)? {

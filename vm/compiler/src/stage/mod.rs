@@ -12,6 +12,7 @@ mod host;
 mod misuse;
 mod names;
 mod options;
+mod pruning;
 mod runtime_functions;
 mod spans;
 mod tables;
@@ -40,7 +41,7 @@ use crate::modules::{Files, Graph, Rejected, with_relative_names};
 use crate::tree::{Command, CommandKind, FunctionId};
 use build_errors::BuildErrors;
 use expand::Expander;
-use tables::{Tables, WorkerSpec};
+use tables::{FunctionSpec, Tables, WorkerSpec};
 
 /// A compiled program and its lints.
 #[derive(Clone, Debug)]
@@ -62,12 +63,14 @@ struct Stage<'s, 'p> {
     errors: RefCell<BuildErrors>,
     /// Set once the module has been evaluated. No workers can be added after that.
     sealed: Cell<bool>,
+    is_standard: bool,
 }
 
 impl<'s, 'p> Stage<'s, 'p> {
-    fn new(sources: &'s Sources) -> Stage<'s, 'p> {
+    fn new(code: &'s vm::bytecode::Code) -> Stage<'s, 'p> {
         Stage {
-            sources,
+            sources: &code.sources,
+            is_standard: code.standard.is_some(),
             tables: RefCell::new(Tables::default()),
             lints: RefCell::new(Vec::new()),
             errors: RefCell::new(BuildErrors::default()),
@@ -125,25 +128,42 @@ pub fn compile_files(
     files: &dyn Files,
     limits: &BuildLimits,
 ) -> Result<Compiled, Box<Rejected>> {
-    let (graph, import_errors) = Graph::load(entry, files, limits)?;
-    build(&graph, import_errors, limits).map_err(|mut diagnostics| {
-        fixes::attach(&mut diagnostics, &graph.sources);
-        Box::new(Rejected {
-            sources: graph.sources.clone(),
-            diagnostics,
+    let (mut graph, import_errors) = Graph::load(entry, files, limits)?;
+    // A script that the restricted object model can run keeps using it, and with it its hash and instruction counts.
+    let restricted = (!graph.needs_standard).then(|| {
+        compile_graph(
+            &graph,
+            import_errors.clone(),
+            &names::ScriptApi(names::AMBIENT),
+            limits,
+            false,
+        )
+    });
+    let module = restricted.filter(Result::is_ok).unwrap_or_else(|| {
+        crate::runtime::add_to(&mut graph);
+        compile_graph(
+            &graph,
+            import_errors,
+            &names::ScriptApi(vm::builtins::standard::API_NAMES),
+            limits,
+            true,
+        )
+    });
+    module
+        .and_then(|module| build(&graph, module, limits))
+        .map_err(|mut diagnostics| {
+            fixes::attach(&mut diagnostics, &graph.sources);
+            Box::new(Rejected {
+                sources: graph.sources.clone(),
+                diagnostics,
+            })
         })
-    })
 }
 
-fn build(
-    graph: &Graph,
-    import_errors: Vec<Diagnostic>,
-    limits: &BuildLimits,
-) -> Result<Compiled, Vec<Diagnostic>> {
-    let module = compile_graph(graph, import_errors, &names::ScriptApi, limits)?;
+fn build(graph: &Graph, module: Module, limits: &BuildLimits) -> Result<Compiled, Vec<Diagnostic>> {
     let memory = Memory::default();
-    let stage = Stage::new(&module.code.sources);
-    let (workers, cells) =
+    let stage = Stage::new(&module.code);
+    let (mut workers, cells, deployed) =
         evaluate(&module, &stage, limits, &memory).map_err(BuildErrors::sorted)?;
     let mut lints = stage.lints.take();
     lints.extend(unused_commands(&stage.tables.borrow()));
@@ -161,6 +181,9 @@ fn build(
     code.cells = cells;
     let sources = code.sources.clone();
     code.sources = with_relative_names(code.sources);
+    if let Some(deployed) = deployed {
+        deployed.store(&mut code, &mut workers, &graph.kinds);
+    }
     let everything = Span::new(
         0,
         code.sources
@@ -188,7 +211,7 @@ fn build(
     })
 }
 
-type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>), BuildErrors>;
+type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>, Option<pruning::Deployed>), BuildErrors>;
 
 /// Evaluates the module, expands its workers, and freezes the values that their functions captured. Independent errors
 /// are all reported.
@@ -222,7 +245,11 @@ fn evaluate<'p>(
         }
     }
     if errors.is_empty() {
-        Ok((workers, machine.take_cells()))
+        let deployed = machine
+            .is_standard()
+            .then(|| machine.to_base())
+            .map(|(base, is_used)| pruning::Deployed { base, is_used });
+        Ok((workers, machine.take_cells(), deployed))
     } else {
         Err(errors)
     }
@@ -230,12 +257,12 @@ fn evaluate<'p>(
 
 /// Returns the source span of a script function.
 fn function_span<'p>(machine: &Machine<'p>, function: &Value<'p>) -> Option<Span> {
-    let index = match function {
-        Value::Closure(id) => machine.heap.closure(*id).function(),
-        Value::Frozen(Data::Function(function)) => function.function,
-        _ => return None,
-    };
-    Some(machine.code.function(index).span)
+    Some(
+        machine
+            .code
+            .function(machine.function_index(function)?)
+            .span,
+    )
 }
 
 /// Runs the lints on the trees of all workers.
@@ -248,17 +275,21 @@ fn lint_trees<'p>(
     let tables = stage.tables.borrow();
     let functions = tables.functions.iter();
     let functions = functions.map(|function| function_span(machine, &function.value));
-    let workers = specs.iter().zip(trees).map(|(spec, tree)| lints::Worker {
-        name: &spec.name,
-        options: &spec.options,
-        keyed: spec.key.is_some(),
-        has_explicit_reuse: spec.has_explicit_reuse,
-        queried: !spec.prologue.queries.is_empty(),
-        labelled: spec.prologue.labels.is_some(),
-        limit: spec.prologue.limit.as_ref().map(|(_, rule)| rule),
-        span: spec.span,
-        tree,
-    });
+    let workers = specs
+        .iter()
+        .zip(trees)
+        .filter(|(spec, _)| spec.tasks.is_none())
+        .map(|(spec, tree)| lints::Worker {
+            name: &spec.name,
+            options: &spec.options,
+            keyed: spec.key.is_some(),
+            has_explicit_reuse: spec.has_explicit_reuse,
+            queried: !spec.prologue.queries.is_empty(),
+            labelled: spec.prologue.labels.is_some(),
+            limit: spec.prologue.limit.as_ref().map(|(_, rule)| rule),
+            span: spec.span,
+            tree,
+        });
     lints::check(&lints::Trees {
         workers: workers.collect(),
         functions: functions.collect(),
@@ -282,8 +313,11 @@ fn expand_all<'p>(
     let mut expander = Expander::new(stage, machine, limits);
     let mut trees = Vec::with_capacity(specs.len());
     for spec in &specs {
-        if let Some(function) = spec.computes {
-            let kind = CommandKind::React { function };
+        if let Some(kind) = spec
+            .computes
+            .map(|function| CommandKind::React { function })
+            .or(spec.tasks.clone().map(CommandKind::Tasks))
+        {
             let span = spec.span;
             trees.push(Command { kind, span });
             continue;
@@ -300,17 +334,16 @@ fn freeze_functions<'p>(
     stage: &Stage<'_, 'p>,
     errors: &mut BuildErrors,
 ) -> Vec<Data> {
-    let (pending, reactive): (Vec<(Value<'p>, Span)>, Vec<FunctionId>) = {
+    let (pending, reactive): (Vec<FunctionSpec<'p>>, Vec<FunctionId>) = {
         let tables = stage.tables.borrow();
-        let functions = tables.functions.iter();
-        let pending = functions.map(|function| (function.value, function.span));
+
         let reactive = tables.workers.iter().filter_map(|worker| worker.computes);
-        (pending.collect(), reactive.collect())
+        (tables.functions.clone(), reactive.collect())
     };
     let mut frozen = Vec::with_capacity(pending.len());
-    for (at, (value, span)) in pending.into_iter().enumerate() {
+    for (at, function) in pending.into_iter().enumerate() {
         let reactive = reactive.contains(&FunctionId(at as u32));
-        match freeze_function(machine, &value, span, reactive) {
+        match freeze_function(machine, &function, reactive) {
             Ok(function) => frozen.push(function),
             Err(error) => {
                 let is_last = build_errors::is_fatal(&error);
@@ -326,18 +359,29 @@ fn freeze_functions<'p>(
 
 fn freeze_function<'p>(
     machine: &mut Machine<'p>,
-    value: &Value<'p>,
-    span: Span,
+    FunctionSpec {
+        value,
+        span,
+        is_body,
+    }: &FunctionSpec<'p>,
     reactive: bool,
 ) -> Result<Data, Box<Diagnostic>> {
-    runtime_functions::check(machine, value, reactive)?;
-    machine.freeze(value, Purpose::Capture).map_err(|trap| {
-        let mut diagnostic = errors::diagnostic(machine, trap);
-        if diagnostic.span == Span::default() {
-            diagnostic.span = span;
+    let checked = match is_body {
+        true => Ok(()),
+        false => {
+            runtime_functions::check(machine, value, reactive)?;
+            runtime_functions::check_captures(machine, value)
         }
-        Box::new(diagnostic)
-    })
+    };
+    checked
+        .and_then(|()| machine.freeze(value, Purpose::Capture))
+        .map_err(|trap| {
+            let mut diagnostic = errors::diagnostic(machine, trap);
+            if diagnostic.span == Span::default() {
+                diagnostic.span = *span;
+            }
+            Box::new(diagnostic)
+        })
 }
 
 fn define<'p>(

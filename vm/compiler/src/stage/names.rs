@@ -39,15 +39,15 @@ pub(super) const AMBIENT: &[&str] = &[
 ];
 
 /// Resolves script API names for the bytecode compiler.
-pub(super) struct ScriptApi;
+pub(super) struct ScriptApi(pub(super) &'static [&'static str]);
 
 impl Names for ScriptApi {
     fn is_ambient(&self, name: &str) -> bool {
-        AMBIENT.contains(&name)
+        self.0.contains(&name)
     }
 
     fn all(&self) -> &[&str] {
-        AMBIENT
+        self.0
     }
 
     fn hint(&self, name: &str) -> Option<String> {

@@ -5,9 +5,10 @@
 //! functions are detected at run time.
 
 use vm::bytecode::Instruction;
+use vm::bytecode::standard::FileOrigin;
 use vm::codes;
+use vm::data::FunctionIndex;
 use vm::data::value::Value;
-use vm::data::{Data, FunctionIndex};
 use vm::machine::Machine;
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
@@ -37,11 +38,14 @@ pub(super) fn check<'p>(
     function: &Value<'p>,
     reactive: bool,
 ) -> Result<(), Box<Diagnostic>> {
-    let index = match function {
-        Value::Closure(id) => machine.heap.closure(*id).function(),
-        Value::Frozen(Data::Function(function)) => function.function,
-        _ => return Ok(()),
+    let Some(index) = machine.function_index(function) else {
+        return Ok(());
     };
+    match machine.code.details(index) {
+        Some(details) if details.kind.is_async() => return Err(async_in_tree(machine, function)),
+        Some(details) if details.origin != FileOrigin::Script => return Ok(()),
+        _ => {}
+    }
     let mut open = vec![index];
     while let Some(index) = open.pop() {
         let function = machine.code.function(index);
@@ -53,6 +57,7 @@ pub(super) fn check<'p>(
                 }
                 Instruction::Ambient(name) => command(machine, *name),
                 Instruction::Shorthand(key) => Some(shorthand(machine, *key)),
+                Instruction::SetModule(variable) => Some(assignment(machine, *variable)),
                 Instruction::CallNative { arguments, native } if reactive => {
                     impure(machine, *native, *arguments)
                 }
@@ -109,4 +114,60 @@ fn impure<'p>(machine: &Machine<'p>, native: u32, arguments: u16) -> Option<Diag
         "cannot use `{name}` in a reactive function, which has no direct access to {resource}"
     );
     Some(Diagnostic::error(codes::IMPURE, Span::default(), message).with_hint(*hint))
+}
+
+fn assignment(machine: &Machine<'_>, variable: u32) -> Diagnostic {
+    let message = format!(
+        "a run-time function assigns to the module variable `{}`",
+        machine.code.variable_name(variable)
+    );
+    Diagnostic::error(codes::CAPTURE_ASSIGNED, Span::default(), message)
+        .with_note("only async and class workers have their own copy of module state")
+        .with_hint("store changing values in state: `withState(() => …, handle => …)`")
+}
+
+/// Returns the error for an async function where a command tree or an option needs a synchronous one.
+pub(super) fn async_in_tree<'p>(machine: &Machine<'p>, function: &Value<'p>) -> Box<Diagnostic> {
+    let span = machine
+        .function_index(function)
+        .map(|index| machine.code.function(index).span);
+    let diagnostic = Diagnostic::error(
+        codes::BAD_ARGUMENT,
+        span.unwrap_or_default(),
+        "this function cannot be async",
+    );
+    Box::new(diagnostic.with_hint("remove `async`; to await, make the whole worker async (`act(async self => …)`) or spawn an async child"))
+}
+
+/// Applies the rules for captured variables to a closure of a standard program: it must not assign to them, and they
+/// must not be refs or commands.
+pub(super) fn check_captures<'p>(
+    machine: &mut Machine<'p>,
+    function: &Value<'p>,
+) -> Result<(), vm::error::Trap> {
+    let (Some(closure), Some(index)) = (function.as_node(), machine.function_index(function))
+    else {
+        return Ok(());
+    };
+    if machine
+        .code
+        .details(index)
+        .is_some_and(|details| details.origin == FileOrigin::Script)
+    {
+        machine.check_assignments(index)?;
+    }
+    for (at, captured) in (0..).zip(machine.fields(closure, 0)?) {
+        let captured = if let Value::Variable(id) = captured {
+            machine.field(id, 0)
+        } else {
+            captured
+        };
+        if let Value::Host(_) = captured {
+            machine.focus = machine.first_read(index, at);
+            let kept = machine.freeze(&captured, vm::machine::freeze::Purpose::Capture);
+            machine.focus = None;
+            kept?;
+        }
+    }
+    Ok(())
 }

@@ -70,8 +70,10 @@ pub(super) struct Tables<'p> {
 }
 
 /// A function that a worker calls at run time. It is frozen only later, once its captured variables are final.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct FunctionSpec<'p> {
+    /// Whether it is the body of an async or class worker, which the rules for the functions of trees do not bind.
+    pub(super) is_body: bool,
     pub(super) value: Value<'p>,
     /// The span of the command that it was passed to.
     pub(super) span: Span,
@@ -329,6 +331,8 @@ pub(super) struct WorkerSpec<'p> {
     pub(super) factory: Value<'p>,
     /// The body of a reactive function, which has no factory.
     pub(super) computes: Option<FunctionId>,
+    /// The async function or class of a worker that has no command tree.
+    pub(super) tasks: Option<crate::tree::Tasks>,
     pub(super) options: WorkerOptions,
     pub(super) key: Option<FunctionId>,
     /// The options that are compiled to instructions placed before the worker's body.
@@ -374,7 +378,21 @@ impl<'p> Tables<'p> {
 
     /// Registers a run-time function.
     pub(super) fn function(&mut self, value: Value<'p>, span: Span) -> FunctionId {
-        self.functions.push(FunctionSpec { value, span });
+        self.functions.push(FunctionSpec {
+            value,
+            span,
+            is_body: false,
+        });
+        FunctionId(self.functions.len() as u32 - 1)
+    }
+
+    /// Registers the body of an async or class worker.
+    pub(super) fn async_function(&mut self, value: Value<'p>, span: Span) -> FunctionId {
+        self.functions.push(FunctionSpec {
+            value,
+            span,
+            is_body: true,
+        });
         FunctionId(self.functions.len() as u32 - 1)
     }
 

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use vm::codes;
+use vm::data::PropertyTable;
 use vm::data::spellings;
 use vm::data::value::Value;
-use vm::data::{Data, FunctionIndex, PropertyTable};
 use vm::machine::Machine;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Lookup, Source, Span};
@@ -27,14 +27,9 @@ pub(super) fn evaluate_module<'p>(
     machine: &mut Machine<'p>,
     module: &Module,
 ) -> Result<Vec<Value<'p>>, Box<Diagnostic>> {
-    let function = Data::function(FunctionIndex(0), Vec::new()).unwrap_or_default();
-    let function = machine.value(function);
-    let exports = machine.call(&function, &[]);
-    let exports = exports.map_err(|trap| Box::new(diagnostic(machine, trap)))?;
-    match exports {
-        Value::Array(id) if machine.heap.array(id).len() == module.exports.len() => {
-            Ok(machine.heap.array(id).to_vec())
-        }
+    let exports = machine.run_modules();
+    match exports.map_err(|trap| Box::new(diagnostic(machine, trap)))? {
+        exports if exports.len() == module.exports.len() => Ok(exports),
         _ => Err(Box::new(Diagnostic::error(
             codes::NO_WORKERS,
             Span::default(),

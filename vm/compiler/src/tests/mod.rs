@@ -9,4 +9,5 @@ mod migration_proof;
 mod migration_steps;
 mod random_migration;
 mod resume;
+mod standard;
 mod verify;

@@ -71,7 +71,7 @@ pub(super) fn as_function<'p>(
     _: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    let now = machine.host.now_ms()?;
+    let now = machine.now_ms()?;
     machine.new_text(date_text(now))
 }
 
@@ -80,7 +80,7 @@ pub(super) fn now<'p>(
     _: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    machine.host.now_ms().map(Value::number)
+    machine.now_ms().map(Value::number)
 }
 
 fn new_date<'p>(
@@ -89,7 +89,7 @@ fn new_date<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let time = match arguments {
-        [] => machine.host.now_ms()?,
+        [] => machine.now_ms()?,
         [only] => match time_of(machine, only) {
             Some(time) => time,
             None => match machine.to_primitive(only, Preferred::Either)? {

@@ -44,6 +44,7 @@ pub(super) static LIBRARY: Library = Library {
             "#iterator" / 1 => iterator;
             "#asyncIterator" / 1 => async_iterator;
             "#next" / 1 => next;
+            "#checkResult" / 1 => |machine, _, arguments| internal(machine, arguments, 0).map(Value::Node);
             "#isDone" / 1 => is_done;
             "#value" / 2 => |machine, _, arguments| with_node(machine, arguments, value);
             "#callReturn" / 1 => call_return;

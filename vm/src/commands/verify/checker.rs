@@ -38,6 +38,7 @@ impl Checker<'_> {
             | Instruction::Delay { .. }
             | Instruction::TaskComplete { .. }
             | Instruction::TaskFail { .. }
+            | Instruction::RunTasks { .. }
             | Instruction::React { .. } => self.simple(),
             Instruction::BlockEnter { .. }
             | Instruction::LoopEnter { .. }
@@ -116,6 +117,10 @@ impl Checker<'_> {
             Instruction::Delay { milliseconds } => self.operand(*milliseconds),
             Instruction::TaskComplete { result } => self.operand(*result),
             Instruction::TaskFail { error } => self.operand(*error),
+            Instruction::RunTasks { body, migrate, .. } => {
+                self.operand(*body)?;
+                migrate.map_or(Ok(()), |migrate| self.operand(migrate))
+            }
             Instruction::React { function } if self.at == 0 => self.operand(*function),
             Instruction::React { .. } => {
                 Err(self.error("a reactive function is not the first instruction"))

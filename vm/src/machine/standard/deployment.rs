@@ -2,6 +2,7 @@
 
 use super::{Completion, Machine};
 use crate::bytecode::Instruction;
+use crate::bytecode::standard::FileOrigin;
 use crate::data::value::{NodeId, Value};
 use crate::data::{Capture, Data, FunctionIndex, PropertyTable};
 use crate::error::Trap;
@@ -10,6 +11,67 @@ use crate::image::{Base, Class, Origin, Slot};
 use crate::machine::freeze::Purpose;
 
 impl<'p> Machine<'p> {
+    /// Evaluates the modules of a program, and the jobs that they queue. Returns the values of the entry file's exports.
+    pub fn run_modules(&mut self) -> Result<Vec<Value<'p>>, Trap> {
+        let body = match self.is_standard() {
+            true => self.new_closure(0, Vec::new())?,
+            false => self.value(Data::function(FunctionIndex(0), Vec::new()).unwrap_or_default()),
+        };
+        let exports = self.call(&body, &[])?;
+        while self.run_job()? {}
+        match exports {
+            Value::Array(id) => Ok(self.heap.array(id).to_vec()),
+            Value::Node(id) => self.fields(id, 0),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns whether a package is running at deployment. It then sees fixed values for the time and for randomness,
+    /// because many packages read them when they load.
+    fn is_deploying_package(&self) -> bool {
+        let (Some(standard), true) = (
+            &self.code.standard,
+            self.heap.nodes.base().origins.is_empty(),
+        ) else {
+            return false;
+        };
+        let statement = self
+            .state
+            .rare
+            .as_ref()
+            .and_then(|rare| rare.statements.last());
+        let origin = match self.frame.code.index {
+            FunctionIndex(0) => statement
+                .and_then(|(_, at)| standard.statements.get(*at as usize))
+                .map(|statement| statement.origin),
+            function => self.code.details(function).map(|details| details.origin),
+        };
+        origin == Some(FileOrigin::Package)
+    }
+
+    /// Returns the time in milliseconds since 1970.
+    pub fn now_ms(&self) -> Result<f64, Trap> {
+        self.host.now_ms().or_else(|trap| {
+            if self.is_deploying_package() {
+                Ok(0.0)
+            } else {
+                Err(trap)
+            }
+        })
+    }
+
+    /// Returns the next 64 random bits.
+    pub fn random_bits(&self) -> Result<u64, Trap> {
+        let fixed = || self.used().instructions.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.host.random_bits().or_else(|trap| {
+            if self.is_deploying_package() {
+                Ok(fixed())
+            } else {
+                Err(trap)
+            }
+        })
+    }
+
     /// Returns the index of a script function in either object model.
     pub fn function_index(&self, function: &Value<'p>) -> Option<FunctionIndex> {
         match function {

@@ -9,8 +9,8 @@ use vm::machine::freeze::Purpose;
 
 use super::super::arguments::Arguments;
 use super::super::tables::{Kind, WorkerSpec, host};
-use super::{command_options, lifecycle, limit};
-use crate::tree::{FunctionId, Prologue, UnmatchedPolicy};
+use super::{command_options, lifecycle, limit, tasks};
+use crate::tree::{FunctionId, Prologue, Tasks, UnmatchedPolicy};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
@@ -52,12 +52,14 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
             "declare the worker at the top level of the module, and `spawn` it here",
         ));
     }
-    let read = options(arguments)?;
+    let mut tasks = tasks::tasks(arguments, &factory)?;
+    let read = options(arguments, &mut tasks)?;
     let mut tables = arguments.stage.tables.borrow_mut();
     let span = arguments.span;
     tables.workers.push(WorkerSpec {
         factory,
         computes: None,
+        tasks,
         options: read.options,
         key: read.key,
         prologue: read.prologue,
@@ -90,12 +92,29 @@ impl ActOptions {
     }
 }
 
-fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<ActOptions, Trap> {
-    let Some(given) = arguments.optional(1) else {
-        return Ok(ActOptions::new(WorkerOptions::defaults(false, false)));
-    };
-    let mut given = arguments.options(&given, OPTIONS)?;
+fn options<'p>(
+    arguments: Arg<'_, '_, '_, '_, 'p>,
+    tasks: &mut Option<Tasks>,
+) -> Result<ActOptions, Trap> {
+    let is_class = tasks.as_ref().is_some_and(|tasks| tasks.class.is_some());
+    let known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
+    let given = arguments
+        .optional(1)
+        .map(|given| arguments.options(&given, &known));
+    let mut given = given.transpose()?.unwrap_or_default();
     given.retain(|(_, value)| !value.is_undefined());
+    if is_class {
+        // A class is a daemon with an instance for each key.
+        let defaults = [
+            ("daemon", Value::boolean(true)),
+            ("key", arguments.machine.new_native("#defaultKey", [])?),
+        ];
+        for (name, value) in defaults {
+            if !given.iter().any(|(known, _)| known == name) {
+                given.push((name.to_owned(), value));
+            }
+        }
+    }
     let has = |wanted: &str, fits: fn(&Value<'p>) -> bool| {
         let mut found = given.iter();
         found.any(|(name, value)| name == wanted && fits(value))
@@ -107,44 +126,55 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<ActOptions, Trap> {
     let keyed = has("key", Value::is_function);
     let mut parsed = ActOptions::new(WorkerOptions::defaults(daemon, keyed));
     for (name, value) in &given {
-        let read = match name.as_str() {
-            "daemon" if !matches!(value, Value::Boolean(_)) => {
-                Err(arguments.bad_option("daemon", "true or false", value))
+        let read = match tasks {
+            Some(tasks) if tasks::CLASS_OPTIONS.contains(&name.as_str()) => {
+                tasks::class_option(arguments, (name, value), tasks)
             }
-            "key" => {
-                let expected = "a function that returns the key of a message";
-                option_function(arguments, ("key", expected), value)
-                    .map(|function| parsed.key = Some(function))
-            }
-            "others" => {
-                command_options::others(arguments, value).map(|others| parsed.others = others)
-            }
-            "reuse" => reuse(arguments, value).map(|reuse| {
-                parsed.options.reuse = reuse;
-                parsed.has_explicit_reuse = true;
-            }),
-            "restart" => restart(arguments, value, &mut parsed),
-            "limit" => limit::limit(arguments, value).map(|rule| {
-                let handle = arguments.stage.tables.borrow_mut().new_handle();
-                parsed.prologue.limit = Some((handle, rule));
-            }),
-            "query" => queries(arguments, value, &mut parsed.prologue.queries),
-            "config" => arguments
-                .machine
-                .freeze(value, Purpose::Message)
-                .map(|config| parsed.prologue.config = Some(config)),
-            "labels" => {
-                let expected = "a function that computes labels from the state";
-                option_function(arguments, ("labels", expected), value)
-                    .map(|function| parsed.prologue.labels = Some(function))
-            }
-            _ => lifecycle::read(arguments, name, value, &mut parsed.options),
+            _ => option(arguments, (name, value), &mut parsed),
         };
         arguments.recover(read)?;
     }
     let fits = lifecycle::validate(arguments, &given, &mut parsed.options);
     arguments.recover(fits)?;
     Ok(parsed)
+}
+
+fn option<'p>(
+    arguments: Arg<'_, '_, '_, '_, 'p>,
+    (name, value): (&str, &Value<'p>),
+    parsed: &mut ActOptions,
+) -> Result<(), Trap> {
+    match name {
+        "daemon" if !matches!(value, Value::Boolean(_)) => {
+            Err(arguments.bad_option("daemon", "true or false", value))
+        }
+        "key" => {
+            let expected = "a function that returns the key of a message";
+            option_function(arguments, ("key", expected), value)
+                .map(|function| parsed.key = Some(function))
+        }
+        "others" => command_options::others(arguments, value).map(|others| parsed.others = others),
+        "reuse" => reuse(arguments, value).map(|reuse| {
+            parsed.options.reuse = reuse;
+            parsed.has_explicit_reuse = true;
+        }),
+        "restart" => restart(arguments, value, parsed),
+        "limit" => limit::limit(arguments, value).map(|rule| {
+            let handle = arguments.stage.tables.borrow_mut().new_handle();
+            parsed.prologue.limit = Some((handle, rule));
+        }),
+        "query" => queries(arguments, value, &mut parsed.prologue.queries),
+        "config" => arguments
+            .machine
+            .freeze(value, Purpose::Message)
+            .map(|config| parsed.prologue.config = Some(config)),
+        "labels" => {
+            let expected = "a function that computes labels from the state";
+            option_function(arguments, ("labels", expected), value)
+                .map(|function| parsed.prologue.labels = Some(function))
+        }
+        _ => lifecycle::read(arguments, name, value, &mut parsed.options),
+    }
 }
 
 fn option_function<'p>(

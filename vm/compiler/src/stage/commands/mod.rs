@@ -12,6 +12,7 @@ mod limit;
 mod messages;
 pub(super) mod reactive;
 mod state;
+pub(super) mod tasks;
 mod workers;
 
 use vm::codes;

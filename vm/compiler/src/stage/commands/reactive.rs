@@ -53,6 +53,7 @@ pub(super) fn reactive<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     options.reactive = true;
     tables.workers.push(WorkerSpec {
         factory: function,
+        tasks: None,
         computes: Some(computes),
         options,
         key: None,

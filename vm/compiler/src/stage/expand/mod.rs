@@ -116,9 +116,12 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             }),
             Ok(value) if is_command(&value) => self.command_of(&value, span),
             Ok(value) => {
-                let body = match factory {
-                    Value::Closure(id) => self.machine.heap.closure(*id).function(),
-                    _ => return self.command_of(&value, span),
+                let Some(body) = self
+                    .machine
+                    .function_index(factory)
+                    .filter(|_| !matches!(factory, Value::Frozen(_)))
+                else {
+                    return self.command_of(&value, span);
                 };
                 let body = self.machine.code.function(body).span;
                 let error = self.not_called(&value, span, Repair::Body(body));
@@ -162,7 +165,18 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
     }
 
     fn call(&mut self, factory: &Value<'p>, arguments: &[Value<'p>]) -> Expanded<Value<'p>> {
-        let result = self.machine.call(factory, arguments);
+        if super::commands::tasks::kind_of(self.machine, factory)
+            .is_some_and(|kind| kind.is_async())
+        {
+            return Err(super::runtime_functions::async_in_tree(
+                self.machine,
+                factory,
+            ));
+        }
+        let result = self
+            .machine
+            .call(factory, arguments)
+            .and_then(|value| self.machine.to_literal(value));
         result.map_err(|trap| Box::new(diagnostic(self.machine, trap)))
     }
 

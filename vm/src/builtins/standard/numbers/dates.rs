@@ -34,7 +34,7 @@ fn construct<'p>(
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let time = match arguments {
-        [] => machine.host.now_ms()?,
+        [] => machine.now_ms()?,
         [only] => match time_of(machine, only) {
             Some(time) => time,
             None => match machine.to_primitive_value(only, Preferred::Either)? {

@@ -1,0 +1,339 @@
+//! Compiles classes.
+//!
+//! The fields of instances are initialised by one hidden method, and the static fields and blocks by another.
+
+use oxc_ast::ast::{
+    Class, ClassElement, MethodDefinition, MethodDefinitionKind, PrivateIdentifier,
+    PropertyDefinition, PropertyKey, TSAccessibility,
+};
+use oxc_semantic::SymbolId;
+use oxc_span::GetSpan;
+use vm::bytecode::Instruction;
+use vm::bytecode::standard::FunctionKind;
+
+use super::super::Compiler;
+use super::super::literals::static_key;
+use super::super::unsupported::Construct;
+use super::super::variables::Uses;
+use super::FunctionSpec;
+
+/// The hidden variables for the instances of a class, or for its static members.
+#[derive(Clone, Copy)]
+struct Side {
+    is_static: bool,
+    /// The prototype, or the class itself.
+    holder: SymbolId,
+    /// The private name that marks the objects that have the private methods.
+    brand: Option<SymbolId>,
+}
+
+/// Returns the methods and accessors that exist at run time.
+fn methods<'c, 'a>(class: &'c Class<'a>) -> impl Iterator<Item = &'c MethodDefinition<'a>> {
+    class.body.body.iter().filter_map(|element| match element {
+        ClassElement::MethodDefinition(method) if method.value.body.is_some() => Some(&**method),
+        _ => None,
+    })
+}
+
+fn is_field(field: &PropertyDefinition<'_>) -> bool {
+    !field.declare && !field.r#type.is_abstract()
+}
+
+fn has_initialiser(class: &Class<'_>, side: Side) -> bool {
+    side.brand.is_some()
+        || class.body.body.iter().any(|element| match element {
+            ClassElement::PropertyDefinition(field) => {
+                is_field(field) && field.r#static == side.is_static
+            }
+            ClassElement::StaticBlock(_) => side.is_static,
+            _ => false,
+        })
+}
+
+impl<'a> Compiler<'a> {
+    /// Compiles a class, initialises its name, and pushes its constructor.
+    pub(in super::super) fn class(&mut self, class: &Class<'a>, name: &str) {
+        if !self.is_standard() {
+            return self.reject_value(Construct::Class, class.span);
+        }
+        let name = class.id.as_ref().map_or(name, |id| id.name.as_str());
+        let outer_names = self.private_names.len();
+        self.scoped(class.scope_id.get(), |compiler| {
+            compiler.reject_decorators(class);
+            let parent = class.heritage_expression().map(|parent| {
+                compiler.expression(parent);
+                compiler.pop_temporary()
+            });
+            compiler.set_span(class.span);
+            let sides = [false, true].map(|is_static| compiler.declare_side(class, is_static));
+            compiler.constructor(class, name, sides);
+            compiler.emit(Instruction::Duplicate);
+            compiler.initialise(Some(sides[1].holder));
+            if let Some(parent) = parent {
+                compiler.emit(Instruction::GetSlot(parent));
+            }
+            compiler.operation("#class", 1 + u16::from(parent.is_some()));
+            compiler.initialise(Some(sides[0].holder));
+            compiler.members(class, sides);
+            compiler.read_hidden(Some(sides[1].holder));
+        });
+        self.private_names.truncate(outer_names);
+    }
+
+    fn reject_decorators(&mut self, class: &Class<'a>) {
+        let of_members = class.body.body.iter().filter_map(|element| match element {
+            ClassElement::MethodDefinition(method) => method.decorators.first().map(GetSpan::span),
+            ClassElement::PropertyDefinition(field) => field.decorators.first().map(GetSpan::span),
+            ClassElement::AccessorProperty(accessor) => Some(accessor.span),
+            _ => None,
+        });
+        for span in class.decorators.iter().map(GetSpan::span).chain(of_members) {
+            self.reject(Construct::Decorator, span);
+        }
+    }
+
+    /// Declares the holder, the private names and the brand of one side.
+    fn declare_side(&mut self, class: &Class<'a>, is_static: bool) -> Side {
+        let own = self.private_names.len();
+        for element in class
+            .body
+            .body
+            .iter()
+            .filter(|element| element.r#static() == is_static)
+        {
+            if let Some(PropertyKey::PrivateIdentifier(name)) = element.property_key()
+                && !self.private_names[own..]
+                    .iter()
+                    .any(|(known, _)| known == name.name.as_str())
+            {
+                let symbol = self.new_private_name(&format!("#{}", name.name));
+                self.private_names.push((name.name.to_string(), symbol));
+            }
+        }
+        let is_branded = methods(class)
+            .any(|method| method.r#static == is_static && method.key.is_private_identifier());
+        let (brand, holder) = if is_static {
+            ("#static brand", "(class)")
+        } else {
+            ("#instance brand", "(prototype)")
+        };
+        let brand = is_branded.then(|| self.new_private_name(brand));
+        Side {
+            is_static,
+            holder: self.new_hidden(holder, true),
+            brand,
+        }
+    }
+
+    fn new_private_name(&mut self, name: &str) -> SymbolId {
+        self.emit_text(name.into());
+        self.operation("#privateName", 1);
+        self.pop_hidden(name)
+    }
+
+    /// Emits code that pushes a private name, which works like a computed key.
+    pub(in super::super) fn private_name(&mut self, name: &PrivateIdentifier<'a>) {
+        if !self.is_standard() {
+            return self.reject_value(Construct::Class, name.span);
+        }
+        let known = self
+            .private_names
+            .iter()
+            .rfind(|(known, _)| known == name.name.as_str());
+        self.read_hidden(known.map(|(_, symbol)| *symbol));
+    }
+
+    fn constructor(&mut self, class: &Class<'a>, name: &str, [instance, statics]: [Side; 2]) {
+        let is_derived = class.heritage_expression().is_some();
+        let spec = FunctionSpec {
+            name,
+            kind: if is_derived {
+                FunctionKind::DerivedClass
+            } else {
+                FunctionKind::Class
+            },
+            span: Some(class.span),
+            home: Some(instance.holder),
+            class: Some(statics.holder),
+            has_fields: has_initialiser(class, instance),
+            is_private: false,
+        };
+        if let Some(method) =
+            methods(class).find(|method| method.kind == MethodDefinitionKind::Constructor)
+        {
+            return self.function_as(&method.value, &spec);
+        }
+        self.start_function(&spec, class.span, class.scope_id.get());
+        let arguments = is_derived.then(|| self.new_slot());
+        self.current().function.has_rest = is_derived;
+        self.bind_receiver(&spec, Uses::default());
+        if let Some(arguments) = arguments {
+            self.begin_super_call();
+            self.emit(Instruction::GetSlot(arguments));
+            self.emit(Instruction::ConstructSpread);
+            self.emit(Instruction::FinishConstruct);
+            self.end_super_call();
+        } else {
+            self.emit(Instruction::Undefined);
+        }
+        self.emit(Instruction::Return);
+        self.end_function();
+    }
+
+    fn members(&mut self, class: &Class<'a>, sides: [Side; 2]) {
+        let mut computed_keys = Vec::new();
+        for element in &class.body.body {
+            match element {
+                ClassElement::MethodDefinition(method)
+                    if method.value.body.is_some()
+                        && method.kind != MethodDefinitionKind::Constructor =>
+                {
+                    self.class_method(method, sides[usize::from(method.r#static)]);
+                }
+                ClassElement::PropertyDefinition(field) if is_field(field) && field.computed => {
+                    self.member_key(&field.key, true);
+                    computed_keys.push((field.span.start, self.pop_hidden("(key)")));
+                }
+                _ => {}
+            }
+        }
+        let [instance, statics] = sides;
+        if has_initialiser(class, instance) {
+            self.read_hidden(Some(statics.holder));
+            self.initialiser(class, instance, &computed_keys);
+            self.operation("#setFields", 2);
+            self.emit(Instruction::Pop);
+        }
+        if let Some(id) = &class.id {
+            self.read_hidden(Some(statics.holder));
+            self.initialise(id.symbol_id.get());
+        }
+        if has_initialiser(class, statics) {
+            self.read_hidden(Some(statics.holder));
+            self.initialiser(class, statics, &computed_keys);
+            self.emit(Instruction::CallWithReceiver(0));
+            self.emit(Instruction::Pop);
+        }
+    }
+
+    fn class_method(&mut self, method: &MethodDefinition<'a>, side: Side) {
+        self.set_span(method.span);
+        let is_private_name = method.key.is_private_identifier();
+        if !is_private_name {
+            self.read_hidden(Some(side.holder));
+        }
+        let name = self.member_key(&method.key, method.computed);
+        let (kind, prefix) = match method.kind {
+            MethodDefinitionKind::Get => (1, "get "),
+            MethodDefinitionKind::Set => (2, "set "),
+            _ => (0, ""),
+        };
+        let spec = FunctionSpec {
+            name: &name
+                .map(|name| format!("{prefix}{name}"))
+                .unwrap_or_default(),
+            span: Some(method.span),
+            home: Some(side.holder),
+            is_private: matches!(
+                method.accessibility,
+                Some(TSAccessibility::Private | TSAccessibility::Protected)
+            ),
+            ..FunctionSpec::default()
+        };
+        self.function_as(&method.value, &spec);
+        self.emit(Instruction::Integer(kind));
+        if is_private_name {
+            self.read_hidden(side.brand);
+            self.operation("#privateMethod", 4);
+        } else {
+            self.emit(Instruction::False);
+            self.operation("#method", 5);
+        }
+        self.emit(Instruction::Pop);
+    }
+
+    /// Emits code that pushes the key of a member. Returns its name unless it is computed.
+    pub(super) fn member_key(&mut self, key: &PropertyKey<'a>, computed: bool) -> Option<String> {
+        if let PropertyKey::PrivateIdentifier(name) = key {
+            self.private_name(name);
+            return Some(format!("#{}", name.name));
+        }
+        if let Some(text) = static_key(key, computed) {
+            self.emit_text(text.clone());
+            return Some(text.to_string());
+        }
+        self.expression(key.as_expression()?);
+        self.emit(Instruction::ToPropertyKey);
+        None
+    }
+
+    /// Compiles the method that initialises the fields of one side, and pushes it.
+    fn initialiser(&mut self, class: &Class<'a>, side: Side, computed_keys: &[(u32, SymbolId)]) {
+        let name = if side.is_static {
+            "(static fields)"
+        } else {
+            "(fields)"
+        };
+        let spec = FunctionSpec {
+            name,
+            home: Some(side.holder),
+            ..FunctionSpec::default()
+        };
+        self.start_function(&spec, class.body.span, class.scope_id.get());
+        self.bind_receiver(
+            &spec,
+            Uses {
+                this: true,
+                ..Uses::default()
+            },
+        );
+        if side.brand.is_some() {
+            self.this();
+            self.read_hidden(side.brand);
+            self.emit(Instruction::Undefined);
+            self.emit(Instruction::DefineElement);
+            self.emit(Instruction::Pop);
+        }
+        for element in &class.body.body {
+            match element {
+                ClassElement::PropertyDefinition(field)
+                    if is_field(field) && field.r#static == side.is_static =>
+                {
+                    let key = computed_keys
+                        .iter()
+                        .find(|(start, _)| *start == field.span.start);
+                    self.field(field, key.map(|(_, symbol)| *symbol));
+                }
+                ClassElement::StaticBlock(block) if side.is_static => {
+                    self.scoped(block.scope_id.get(), |compiler| {
+                        compiler.statements(&block.body)
+                    });
+                }
+                _ => {}
+            }
+        }
+        self.emit(Instruction::Undefined);
+        self.emit(Instruction::Return);
+        self.end_function();
+    }
+
+    fn field(&mut self, field: &PropertyDefinition<'a>, computed_key: Option<SymbolId>) {
+        self.begin_statement(field.span);
+        self.this();
+        let name = match computed_key {
+            Some(_) => {
+                self.read_hidden(computed_key);
+                None
+            }
+            None => self.member_key(&field.key, false),
+        };
+        match (&field.value, name) {
+            (Some(value), Some(name)) => self.named_expression(value, &name),
+            (Some(value), None) => self.value_for_computed_key(value),
+            (None, _) => drop(self.emit(Instruction::Undefined)),
+        }
+        self.set_span(field.span);
+        self.emit(Instruction::DefineElement);
+        self.emit(Instruction::Pop);
+    }
+}

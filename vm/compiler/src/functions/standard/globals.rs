@@ -1,0 +1,193 @@
+//! Resolves the names that a file of a standard program does not declare.
+//!
+//! In a package every such name is a property of the global object. In the script's own files it must be known, so that
+//! a typing error is still found before the deployment.
+
+use oxc_ast::ast::{CallExpression, Expression};
+use vm::builtins::standard::REALM;
+use vm::bytecode::Instruction;
+use vm::bytecode::standard::FileOrigin;
+use vm::codes;
+use vm::data::ErrorKind;
+use vm::image::{Intrinsic, Key, Node, data_property};
+use vm::source::Span;
+use vm::source::diagnostic::Diagnostic;
+use vm::text::closest;
+
+use super::super::Compiler;
+use super::super::globals::unsupported_global_hint;
+use crate::modules::FileFormat;
+
+fn built_in(name: &str) -> Option<&'static Node> {
+    let global = REALM.get(Intrinsic::GlobalObject.id().index() as usize)?;
+    let entry = global.properties.get(Key::from(name).slot())?;
+    Some(
+        entry
+            .value
+            .as_node()
+            .and_then(|id| REALM.get(id.index() as usize))
+            .unwrap_or(global),
+    )
+}
+
+fn is_global(name: &str) -> bool {
+    built_in(name).is_some() || crate::runtime::defines(name)
+}
+
+impl<'a> Compiler<'a> {
+    /// Emits code that pushes a global. Returns false if the name is to be resolved as in a restricted program.
+    pub(in super::super) fn read_standard_global(&mut self, name: &str) -> bool {
+        if matches!(name, "undefined" | "NaN" | "Infinity") {
+            return false;
+        }
+        if self.read_special(name) {
+            return true;
+        }
+        let is_global = self.is_foreign() || is_global(name);
+        if is_global {
+            let key = self.key(name);
+            self.emit(Instruction::GetGlobal(key));
+        }
+        is_global
+    }
+
+    /// Emits code that pushes a name that is neither declared nor a property of the global object.
+    fn read_special(&mut self, name: &str) -> bool {
+        let is_common_js = self.file.kind.format == FileFormat::CommonJs;
+        match (name, self.file.kind.origin) {
+            ("arguments", _) if self.lexical.arguments.is_some() => {
+                self.read_hidden(self.lexical.arguments)
+            }
+            ("module", _) if is_common_js => {
+                self.read_hidden(self.common_js.map(|(module, _)| module))
+            }
+            ("exports", _) if is_common_js => {
+                self.read_hidden(self.common_js.map(|(_, exports)| exports))
+            }
+            ("require", _) if is_common_js => self.read_runtime(name),
+            ("process", FileOrigin::Package) => self.read_runtime(name),
+            ("self" | "global", FileOrigin::Package) => self.operation("#global", 0),
+            ("runtime", FileOrigin::Runtime) => self.operation("#runtime", 0),
+            _ => return false,
+        }
+        true
+    }
+
+    fn read_runtime(&mut self, name: &str) {
+        self.operation("#runtime", 0);
+        let key = self.key(name);
+        self.emit(Instruction::GetProperty(key));
+    }
+
+    /// Emits code that pushes the operand of `typeof` if it is a global that may be missing.
+    pub(in super::super) fn read_optional_global(&mut self, operand: &Expression<'a>) -> bool {
+        let Expression::Identifier(identifier) = operand else {
+            return false;
+        };
+        let name = identifier.name.as_str();
+        let may_be_missing = self.is_foreign() || unsupported_global_hint(name).is_some();
+        if !self.is_standard() || !may_be_missing || self.symbol_of(identifier).is_some() {
+            return false;
+        }
+        if !self.read_special(name) {
+            self.operation("#global", 0);
+            let key = self.key(name);
+            self.emit(Instruction::GetProperty(key));
+        }
+        true
+    }
+
+    /// Emits code that pops a value and assigns it to an undeclared name in a package or a CommonJS module.
+    pub(in super::super) fn write_global(&mut self, name: &str) {
+        match (name, self.common_js) {
+            ("module", Some((symbol, _))) | ("exports", Some((_, symbol))) => {
+                self.write_hidden(Some(symbol))
+            }
+            _ => {
+                let scope = self.current().scope;
+                let is_strict = self
+                    .variables
+                    .semantic
+                    .scoping()
+                    .scope_flags(scope)
+                    .is_strict_mode();
+                self.emit_text(name.into());
+                self.emit(if is_strict {
+                    Instruction::False
+                } else {
+                    Instruction::True
+                });
+                self.operation("#setGlobal", 3);
+                self.emit(Instruction::Pop);
+            }
+        }
+    }
+
+    /// Compiles `require("literal")` in a CommonJS module. Returns false for any other call.
+    pub(in super::super) fn require(&mut self, call: &CallExpression<'a>) -> bool {
+        let is_require = matches!(&call.callee, Expression::Identifier(name) if name.name == "require" && self.symbol_of(name).is_none());
+        let Some(specifier) = call
+            .common_js_require()
+            .filter(|_| is_require && self.common_js.is_some())
+        else {
+            return false;
+        };
+        self.set_span(call.span);
+        match self.file.imports.get(specifier.value.as_str()).copied() {
+            Some(file) if self.linker.linking.is_module(file) => self.read_namespace(file),
+            Some(file) => self.read_required(file, None),
+            None => {
+                let message = format!(
+                    "cannot find module '{}'; a worker has no Node.js modules, so move this work to a service",
+                    specifier.value
+                );
+                self.emit_failure(ErrorKind::Error, &message);
+            }
+        }
+        true
+    }
+
+    /// Reports a call such as `Math.flor(…)` in the script's own files.
+    pub(in super::super) fn check_built_in_call(&mut self, callee: &Expression<'a>) {
+        let Expression::StaticMemberExpression(member) = callee else {
+            return;
+        };
+        let Expression::Identifier(holder) = &member.object else {
+            return;
+        };
+        let is_checked = self.is_standard()
+            && !self.is_foreign()
+            && holder.name != "globalThis"
+            && self.symbol_of(holder).is_none();
+        let (Some(node), Some(intrinsic)) = (
+            built_in(holder.name.as_str()).filter(|_| is_checked),
+            Intrinsic::named(holder.name.as_str()),
+        ) else {
+            return;
+        };
+        let name = member.property.name.as_str();
+        if data_property(
+            |id| REALM.get(id.index() as usize),
+            intrinsic.id(),
+            &Key::from(name),
+        )
+        .is_some()
+        {
+            return;
+        }
+        let known: Vec<String> = node
+            .properties
+            .iter()
+            .filter_map(|entry| Some(entry.key.as_text()?.to_string()))
+            .collect();
+        let message = format!("`{}.{name}` is not supported", holder.name);
+        let mut diagnostic = Diagnostic::error(
+            codes::UNSUPPORTED_BUILT_IN,
+            Span::from(member.span),
+            message,
+        );
+        diagnostic.hint = closest(name, known.iter().map(String::as_str))
+            .map(|guess| format!("did you mean `{}.{guess}`?", holder.name));
+        self.report(diagnostic);
+    }
+}

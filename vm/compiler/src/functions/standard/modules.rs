@@ -1,0 +1,407 @@
+//! Compiles the top level of each file of a standard program into the module body (function 0).
+//!
+//! The body first instantiates the function declarations of all files, as import cycles require, and then runs the
+//! files' statements. A CommonJS or JSON file becomes a function that runs when the file is first required.
+
+use oxc_ast::ast::{
+    Declaration, ExportDefaultDeclarationKind, Function, ModuleExportName, Program, Statement,
+};
+use oxc_semantic::SymbolFlags;
+use oxc_span::{GetSpan, Span};
+use vm::bytecode::{Instruction, standard};
+use vm::codes;
+use vm::source::diagnostic::Diagnostic;
+
+use super::super::exports::{Binding, ambiguous, kind_of};
+use super::super::modules::is_export;
+use super::super::variables::Uses;
+use super::super::{Compiler, Export, ExportKind};
+use super::FunctionSpec;
+use crate::modules::FileFormat;
+
+/// The module variable that holds the `module` object of a CommonJS or JSON file.
+const MODULE: &str = "(module)";
+/// The module variable that holds the namespace object of an ES module.
+const NAMESPACE: &str = "(namespace)";
+
+/// Returns the function that a top-level statement declares.
+fn declared_function<'s, 'a>(statement: &'s Statement<'a>) -> Option<&'s Function<'a>> {
+    let function = match statement {
+        Statement::FunctionDeclaration(function) => function,
+        Statement::ExportDeclaration(export)
+            if let Declaration::FunctionDeclaration(function) = &export.declaration =>
+        {
+            function
+        }
+        Statement::ExportDefaultDeclaration(export)
+            if let ExportDefaultDeclarationKind::FunctionDeclaration(function) =
+                &export.declaration =>
+        {
+            function
+        }
+        _ => return None,
+    };
+    function.body.as_ref().map(|_| &**function)
+}
+
+impl<'a> Compiler<'a> {
+    pub(in super::super) fn standard_module(&mut self, program: &Program<'a>) {
+        let pending = self.linker.linking.next_declarations.take();
+        pending.into_iter().for_each(|jump| self.patch_jump(jump));
+        let whole = Span::new(0, self.file.source.text.len() as u32);
+        self.begin_unit(whole, "declarations");
+        match self.file.kind.format {
+            FileFormat::Module => self.module_declarations(program),
+            _ => self.required_module(program),
+        }
+        self.linker.linking.next_declarations = Some(self.jump(Instruction::Jump));
+        if self.file.kind.format == FileFormat::Module {
+            let (pending, start) = (
+                self.linker.linking.next_statements.take(),
+                self.jump_target(),
+            );
+            self.linker.linking.first_statement.get_or_insert(start);
+            pending.into_iter().for_each(|jump| self.patch_jump(jump));
+            self.module_statements(program, whole);
+            self.linker.linking.next_statements =
+                (!self.is_entry()).then(|| self.jump(Instruction::Jump));
+        }
+    }
+
+    /// Starts a unit of top-level code, to which a migration attributes the objects that it creates. Outside the
+    /// script's own files, only a whole file is a unit.
+    fn begin_unit(&mut self, span: Span, role: &str) {
+        let is_whole = span.size() as usize == self.file.source.text.len();
+        if !is_whole && self.is_foreign() {
+            return;
+        }
+        let text = if self.is_foreign() || !is_whole || role == "statement" {
+            self.file.source.slice(span.into())
+        } else {
+            ""
+        };
+        let unit = standard::Statement::new(
+            (self.file.index, self.file.kind.origin),
+            span.into(),
+            [role, text],
+        );
+        let statements = &mut self.linker.code.standard.get_or_insert_default().statements;
+        statements.push(unit);
+        let index = statements.len() as i32 - 1;
+        self.set_span(span);
+        self.emit(Instruction::Integer(index));
+        self.operation("#statement", 1);
+        self.emit(Instruction::Pop);
+    }
+
+    fn module_declarations(&mut self, program: &Program<'a>) {
+        let scoping = self.variables.semantic.scoping();
+        let mut symbols: Vec<_> = scoping
+            .get_bindings(scoping.root_scope_id())
+            .values()
+            .copied()
+            .collect();
+        symbols.sort_unstable();
+        for symbol in symbols
+            .into_iter()
+            .filter(|symbol| self.variables.has_storage(*symbol))
+        {
+            let variable = self
+                .linker
+                .variable(self.file.index, self.variables.name(symbol));
+            self.bindings.insert(symbol, Binding::Variable(variable));
+            if self
+                .variables
+                .flags(symbol)
+                .contains(SymbolFlags::FunctionScopedVariable)
+            {
+                self.emit(Instruction::Undefined);
+                self.emit(Instruction::InitModule(variable));
+            }
+        }
+        for statement in &program.body {
+            if let Statement::ImportDeclaration(import) = statement {
+                self.import(import);
+            }
+        }
+        for function in program.body.iter().filter_map(declared_function) {
+            self.begin_unit(function.span, "statement");
+            match function.id {
+                Some(_) => self.declare_function(function),
+                None => {
+                    self.function(function, "default");
+                    self.initialise_default();
+                }
+            }
+        }
+    }
+
+    fn initialise_default(&mut self) {
+        let variable = self.linker.variable(self.file.index, "default");
+        self.emit(Instruction::InitModule(variable));
+    }
+
+    fn module_statements(&mut self, program: &Program<'a>, whole: Span) {
+        let requested = program.body.iter().filter_map(|statement| match statement {
+            Statement::ImportDeclaration(import) => Some(&import.source),
+            Statement::ExportFromDeclaration(export) => Some(&export.source),
+            Statement::ExportAllDeclaration(export) => Some(&export.source),
+            _ => None,
+        });
+        self.begin_unit(whole, "statements");
+        for source in requested {
+            let file = self.file.imports.get(source.value.as_str()).copied();
+            if let Some(file) = file.filter(|file| !self.linker.linking.is_module(*file)) {
+                self.begin_unit(source.span, "import");
+                self.read_required(file, None);
+                self.emit(Instruction::Pop);
+            }
+        }
+        let exports_statements =
+            self.is_entry() && !self.is_foreign() && !program.body.iter().any(is_export);
+        for statement in program
+            .body
+            .iter()
+            .filter(|statement| declared_function(statement).is_none())
+        {
+            self.begin_unit(statement.span(), "statement");
+            match statement {
+                Statement::ExpressionStatement(inner) if exports_statements => {
+                    let variable = self
+                        .linker
+                        .variable(0, &format!("(statement {})", self.linker.exported.len()));
+                    self.expression(&inner.expression);
+                    self.emit(Instruction::InitModule(variable));
+                    let export = Export {
+                        kind: ExportKind::Statement,
+                        span: inner.expression.span().into(),
+                    };
+                    self.linker
+                        .exported
+                        .push((export, Binding::Variable(variable)));
+                }
+                other => self.top_level_statement(other),
+            }
+        }
+    }
+
+    /// Compiles a statement of an ES module. Its exports are already known, so they are only checked.
+    fn top_level_statement(&mut self, statement: &Statement<'a>) {
+        match statement {
+            Statement::ImportDeclaration(_) | Statement::ExportAllDeclaration(_) => {}
+            Statement::ExportDeclaration(export) => self.declaration(&export.declaration),
+            Statement::ExportNamedDeclaration(export) => {
+                for specifier in export.specifiers.iter().filter(|specifier| {
+                    !export.export_kind.is_type() && !specifier.export_kind.is_type()
+                }) {
+                    if !matches!(&specifier.local, ModuleExportName::IdentifierReference(name) if self.symbol_of(name).is_some())
+                    {
+                        let message = format!(
+                            "`{}` is not declared in this module",
+                            specifier.local.name()
+                        );
+                        self.report(Diagnostic::error(
+                            codes::UNKNOWN_NAME,
+                            specifier.span.into(),
+                            message,
+                        ));
+                    }
+                }
+            }
+            Statement::ExportFromDeclaration(export) => {
+                for specifier in export.specifiers.iter().filter(|specifier| {
+                    !export.export_kind.is_type() && !specifier.export_kind.is_type()
+                }) {
+                    self.imported(
+                        export.source.value.as_str(),
+                        specifier.local.name().as_str(),
+                        specifier.span.into(),
+                    );
+                }
+            }
+            Statement::ExportDefaultDeclaration(export) => {
+                match &export.declaration {
+                    ExportDefaultDeclarationKind::ClassDeclaration(class) => {
+                        self.class(class, "default")
+                    }
+                    other if let Some(expression) = other.as_expression() => {
+                        self.named_expression(expression, "default")
+                    }
+                    _ => return,
+                }
+                self.initialise_default();
+            }
+            other => self.statement(other),
+        }
+    }
+
+    /// Compiles a CommonJS or JSON file to the `load` function of its `module` object.
+    fn required_module(&mut self, program: &Program<'a>) {
+        self.emit(Instruction::NewObject);
+        let spec = FunctionSpec {
+            name: "(module)",
+            ..FunctionSpec::default()
+        };
+        self.start_function(
+            &spec,
+            Span::new(0, self.file.source.text.len() as u32),
+            program.scope_id.get(),
+        );
+        let parameters = [self.new_slot(), self.new_slot()];
+        self.current().function.parameters = 2;
+        self.bind_receiver(
+            &spec,
+            Uses {
+                this: true,
+                ..Uses::default()
+            },
+        );
+        let [module, exports] = [("module", 0), ("exports", 1)].map(|(name, at)| {
+            let symbol = self.new_hidden(name, true);
+            self.emit(Instruction::GetSlot(parameters[at]));
+            self.initialise(Some(symbol));
+            symbol
+        });
+        self.common_js = Some((module, exports));
+        if self.file.kind.format == FileFormat::Json {
+            self.read_hidden(Some(module));
+            self.emit_text(self.file.source.text.trim_start_matches('\u{feff}').into());
+            self.operation("JSON.parse", 1);
+            let key = self.key("exports");
+            self.emit(Instruction::SetProperty(key));
+        } else {
+            self.enter_scope(program.scope_id.get());
+            self.statements(&program.body);
+            self.emit(Instruction::Undefined);
+        }
+        self.emit(Instruction::Return);
+        self.end_function();
+        let (key, variable) = (
+            self.key("load"),
+            self.linker.variable(self.file.index, MODULE),
+        );
+        self.emit(Instruction::DefineProperty(key));
+        self.emit(Instruction::InitModule(variable));
+    }
+
+    /// Emits code that pushes the exports of a CommonJS or JSON file, or one of their properties.
+    pub(in super::super) fn read_required(&mut self, file: usize, name: Option<&str>) {
+        let variable = self.linker.variable(file, MODULE);
+        self.emit(Instruction::GetModule(variable));
+        self.operation("#require", 1);
+        if let Some(name) = name {
+            let key = self.key(name);
+            self.emit(Instruction::GetProperty(key));
+        }
+    }
+
+    /// Emits code that pushes the object of `import * as`.
+    pub(in super::super) fn read_namespace(&mut self, file: usize) {
+        if self.linker.linking.is_module(file) {
+            let variable = self.namespace_variable(file);
+            self.emit(Instruction::GetModule(variable));
+            return;
+        }
+        self.emit(Instruction::NewObject);
+        for add in [
+            Instruction::SpreadObject,
+            Instruction::DefineProperty(self.key("default")),
+        ] {
+            self.read_required(file, None);
+            self.emit(add);
+        }
+    }
+
+    fn namespace_variable(&mut self, file: usize) -> u32 {
+        self.linker.linking.namespaces.insert(file);
+        self.linker.variable(file, NAMESPACE)
+    }
+
+    /// Lists the exports of the entry file that may be workers.
+    pub(in super::super) fn list_entry_exports(&mut self) {
+        let names = self
+            .linker
+            .finished
+            .get(&0)
+            .map(|exports| exports.names.clone())
+            .unwrap_or_default();
+        for (name, binding) in names {
+            let span = self
+                .linker
+                .linking
+                .entry_spans
+                .get(&name)
+                .copied()
+                .unwrap_or_default();
+            match binding {
+                Binding::Variable(_) => self.linker.exported.push((
+                    Export {
+                        kind: kind_of(name),
+                        span,
+                    },
+                    binding,
+                )),
+                Binding::Ambiguous => self.report(ambiguous(&name, span)),
+                _ => {}
+            }
+        }
+        self.linker.exported.sort_by_key(|(export, _)| export.span);
+    }
+
+    /// Ends the chain of declarations with the objects that only the whole program determines.
+    pub(in super::super) fn end_declarations(&mut self) {
+        let pending = self.linker.linking.next_declarations.take();
+        pending.into_iter().for_each(|jump| self.patch_jump(jump));
+        self.begin_unit(Span::new(0, self.file.source.text.len() as u32), "links");
+        for template in std::mem::take(&mut self.linker.linking.templates) {
+            let (cooked, raw): (Vec<_>, Vec<_>) = template
+                .parts
+                .into_iter()
+                .map(|(cooked, raw)| (cooked, Some(raw)))
+                .unzip();
+            for texts in [cooked, raw] {
+                self.emit(Instruction::NewArray(0));
+                for text in texts {
+                    let constant = text.map(|text| self.constant(text.into()));
+                    self.emit(constant.map_or(Instruction::Undefined, Instruction::Constant));
+                    self.emit(Instruction::ArrayPush);
+                }
+            }
+            self.operation("#template", 2);
+            self.emit(Instruction::InitModule(template.variable));
+        }
+        let mut created = std::collections::BTreeSet::new();
+        while let Some(file) = self.linker.linking.namespaces.pop_first() {
+            if created.insert(file) {
+                self.create_namespace(file);
+            }
+        }
+        self.emit(Instruction::Jump(
+            self.linker.linking.first_statement.unwrap_or_default(),
+        ));
+    }
+
+    fn create_namespace(&mut self, file: usize) {
+        self.operation("#namespace", 0);
+        for (name, binding) in self
+            .linker
+            .finished
+            .get(&file)
+            .map(|exports| exports.names.clone())
+            .unwrap_or_default()
+        {
+            let variable = match binding {
+                Binding::Variable(variable) => variable,
+                Binding::Namespace(inner) if self.linker.linking.is_module(inner) => {
+                    self.namespace_variable(inner)
+                }
+                _ => continue,
+            };
+            self.emit_text(name.into());
+            self.emit(Instruction::Integer(variable as i32));
+            self.operation("#export", 3);
+        }
+        let variable = self.linker.variable(file, NAMESPACE);
+        self.emit(Instruction::InitModule(variable));
+    }
+}

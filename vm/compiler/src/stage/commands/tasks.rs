@@ -1,0 +1,154 @@
+//! Reads an async function or a class that is passed to `act`.
+
+use std::collections::BTreeSet;
+
+use vm::bytecode::standard::FunctionKind;
+use vm::commands::instruction::ClassOptions;
+use vm::data::value::Value;
+use vm::error::Trap;
+use vm::image::{Intrinsic, Key};
+use vm::machine::Machine;
+use vm::text::closest;
+
+use super::super::arguments::Arguments;
+use crate::tree::{FunctionId, Tasks};
+
+/// The options of `act` that only a class has.
+pub(super) const CLASS_OPTIONS: [&str; 3] = ["concurrent", "version", "migrate"];
+
+/// Returns the kind of a script function of a standard program.
+pub(in super::super) fn kind_of(
+    machine: &Machine<'_>,
+    function: &Value<'_>,
+) -> Option<FunctionKind> {
+    machine.function_kind(machine.node(function.as_node()?))
+}
+
+/// Returns the description of an async or class worker, or `None` if `body` is the factory of a command tree.
+pub(super) fn tasks<'p>(
+    arguments: &mut Arguments<'_, '_, '_, 'p>,
+    body: &Value<'p>,
+) -> Result<Option<Tasks>, Trap> {
+    let class = match kind_of(arguments.machine, body) {
+        Some(FunctionKind::Async) => None,
+        Some(kind) if kind.is_class() => Some(members(arguments.machine, body)?),
+        Some(kind) if kind.is_generator() => {
+            return Err(arguments.error_with_hint(
+                "`act` does not accept a generator",
+                "use an async function: `act(async self => …)`",
+            ));
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(Tasks {
+        body: register(arguments, body),
+        class,
+        migrate: None,
+    }))
+}
+
+pub(super) fn register<'p>(
+    arguments: &Arguments<'_, '_, '_, 'p>,
+    function: &Value<'p>,
+) -> FunctionId {
+    arguments
+        .stage
+        .tables
+        .borrow_mut()
+        .async_function(*function, arguments.span)
+}
+
+/// Lists the public methods and getters of a class and its parents.
+fn members<'p>(machine: &mut Machine<'p>, class: &Value<'p>) -> Result<ClassOptions, Trap> {
+    let mut options = ClassOptions {
+        version: 1,
+        ..ClassOptions::default()
+    };
+    let mut seen = BTreeSet::new();
+    let mut holder = machine.get_of(class, "prototype")?.as_node();
+    while let Some(object) = holder.filter(|object| *object != Intrinsic::ObjectPrototype.id()) {
+        for key in machine.own_keys(object)? {
+            let Some(name) = key.to_text().map(|name| name.to_string()) else {
+                continue;
+            };
+            let Some(own) = machine
+                .own_descriptor(object, &key)?
+                .filter(|_| seen.insert(name.clone()))
+            else {
+                continue;
+            };
+            let function = own
+                .get
+                .or(own.value)
+                .and_then(|function| machine.function_index(&function));
+            let is_public = function
+                .and_then(|index| machine.code.details(index))
+                .is_some_and(|details| !details.is_private);
+            if is_public
+                && !machine.has(Intrinsic::ObjectPrototype.id(), Key::from(name.as_str()))?
+            {
+                if own.is_accessor() {
+                    &mut options.getters
+                } else {
+                    &mut options.handlers
+                }
+                .push(name);
+            }
+        }
+        holder = machine.prototype(object)?;
+    }
+    Ok(options)
+}
+
+/// Reads one of [`CLASS_OPTIONS`].
+pub(super) fn class_option<'p>(
+    arguments: &Arguments<'_, '_, '_, 'p>,
+    (name, value): (&str, &Value<'p>),
+    tasks: &mut Tasks,
+) -> Result<(), Trap> {
+    let Some(class) = &mut tasks.class else {
+        return Ok(());
+    };
+    match (name, value) {
+        ("migrate", _) if value.is_function() => {
+            tasks.migrate = Some(
+                arguments
+                    .stage
+                    .tables
+                    .borrow_mut()
+                    .function(*value, arguments.span),
+            )
+        }
+        ("migrate", _) => {
+            return Err(arguments.bad_option(
+                name,
+                "a function that converts the fields of another version",
+                value,
+            ));
+        }
+        ("version", _) => match value.as_index().filter(|version| *version > 0) {
+            Some(version) => class.version = version as u32,
+            None => return Err(arguments.bad_option(name, "a positive integer", value)),
+        },
+        (_, Value::Array(id)) => {
+            for item in arguments.machine.heap.array(*id) {
+                let wanted = item.as_text().map(ToString::to_string).unwrap_or_default();
+                if !class.handlers.contains(&wanted) {
+                    let message = format!(
+                        "the option `concurrent` names {}, which is not a handler of the class",
+                        arguments.describe(item)
+                    );
+                    let guess = closest(&wanted, class.handlers.iter().map(String::as_str));
+                    return Err(arguments.option_error(
+                        name,
+                        message,
+                        guess.map(|guess| format!("did you mean `{guess}`?")),
+                    ));
+                }
+                class.concurrent.push(wanted);
+            }
+        }
+        _ => return Err(arguments.bad_option(name, "an array of method names", value)),
+    }
+    Ok(())
+}
