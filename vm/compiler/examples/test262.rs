@@ -1,111 +1,148 @@
-//! Runs the test262 conformance tests that apply to the supported language subset.
+//! Runs the test262 conformance suite against standard programs.
 //!
-//! `TROUPE_TEST262` is the path of a checkout. Every test in `tests/test262/passed.txt` that the checkout contains must
-//! pass, and every failure must match a reason in `intended.rs`. `TROUPE_UPDATE_CASES=1` rewrites the list,
-//! `TROUPE_TEST262_ONLY=built-ins/Array` runs a subset, and `TROUPE_TEST262_SHOW=1` prints each failed or rejected test
-//! with its reason.
+//! Usage: `TROUPE_TEST262=CHECKOUT test262 [--threads=N] [--all] [--skip=PREFIX]… [PREFIX]…`
+//!
+//! A prefix such as `built-ins/Array/` selects tests by their path below `test`. Each failure that `intended.rs` does
+//! not explain is printed and fails the run. `--all` also prints the explained failures.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
+#[path = "../tests/test262/harness.rs"]
+mod harness;
 #[path = "../tests/test262/intended.rs"]
 mod intended;
-#[path = "../tests/test262/list.rs"]
-mod list;
 #[path = "../tests/test262/runner.rs"]
 mod runner;
 #[path = "../tests/test262/suite.rs"]
 mod suite;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
+use harness::Harness;
 use runner::Verdict;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Unoptimized frames are several times larger than those for which the limits on recursion are chosen.
+const STACK_BYTES: usize = 64 << 20;
+
+#[derive(Default)]
+struct Options {
+    prefixes: Vec<String>,
+    skipped: Vec<String>,
+    threads: usize,
+    prints_all: bool,
+}
+
+fn options() -> Option<Options> {
+    let mut options = Options {
+        threads: 1,
+        ..Options::default()
+    };
+    for argument in std::env::args().skip(1) {
+        match argument.split_once('=') {
+            Some(("--threads", count)) => {
+                options.threads = count.parse().ok().filter(|count| *count > 0)?
+            }
+            Some(("--skip", prefix)) => options.skipped.push(prefix.to_owned()),
+            None if argument == "--all" => options.prints_all = true,
+            None if !argument.starts_with('-') => options.prefixes.push(argument),
+            _ => return None,
+        }
+    }
+    if options.prefixes.is_empty() {
+        options.prefixes.push(String::new());
+    }
+    Some(options)
+}
+
 fn main() -> ExitCode {
-    let Some(checkout) = std::env::var_os("TROUPE_TEST262") else {
-        eprintln!("test262: set TROUPE_TEST262 to the path of a checkout of the suite");
+    let (Some(checkout), Some(options)) = (std::env::var_os("TROUPE_TEST262"), options()) else {
+        eprintln!(
+            "usage: TROUPE_TEST262=CHECKOUT test262 [--threads=N] [--all] [--skip=PREFIX]... [PREFIX]..."
+        );
         return ExitCode::from(2);
     };
-    let only = std::env::var("TROUPE_TEST262_ONLY").unwrap_or_default();
-    let verdicts = list::run(Path::new(&checkout), &only);
-    if verdicts.is_empty() {
+    let checkout = Path::new(&checkout);
+    let mut names = suite::names(&checkout.join("test"), &options.prefixes);
+    names.retain(|name| {
+        !options
+            .skipped
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+    });
+    if names.is_empty() {
         eprintln!("test262: no tests found in {}", checkout.display());
         return ExitCode::FAILURE;
     }
-    let count =
-        |wanted: fn(&Verdict) -> bool| verdicts.values().filter(|verdict| wanted(verdict)).count();
-    let passed = count(|verdict| matches!(verdict, Verdict::Passed));
-    let refused = count(|verdict| matches!(verdict, Verdict::Unsupported(_)));
-    println!(
-        "test262: {} tests, {passed} pass, {refused} use unsupported features, {} fail",
-        verdicts.len(),
-        verdicts.len() - passed - refused
-    );
-    if std::env::var_os("TROUPE_TEST262_SHOW").is_some() {
-        for (name, verdict) in &verdicts {
-            match verdict {
-                Verdict::Failed(why) => println!("{name}: {why}"),
-                Verdict::Unsupported(feature) => println!("rejected {name}: {feature}"),
-                Verdict::Passed => {}
+    let verdicts: Vec<(&str, Verdict)> = std::thread::scope(|scope| {
+        let start = |first: usize| {
+            let (share, options) = (names.iter().skip(first).step_by(options.threads), &options);
+            let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+            thread
+                .spawn_scoped(scope, move || run(checkout, share, options))
+                .unwrap()
+        };
+        let threads: Vec<_> = (0..options.threads).map(start).collect();
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap())
+            .collect()
+    });
+    summarize(&verdicts)
+}
+
+/// Runs tests and prints their failures.
+fn run<'n>(
+    checkout: &Path,
+    names: impl Iterator<Item = &'n String>,
+    options: &Options,
+) -> Vec<(&'n str, Verdict)> {
+    let mut harness = Harness::new(checkout);
+    let verdicts = names.map(|name| {
+        let verdict = runner::run(checkout, name, &mut harness);
+        if let Verdict::Failed(why) = &verdict
+            && (options.prints_all || intended::reason(name, why).is_none())
+        {
+            println!("{name}: {why:.200}");
+        }
+        (name.as_str(), verdict)
+    });
+    verdicts.collect()
+}
+
+/// Prints the number of exclusions and failures for each reason, and the totals.
+fn summarize(verdicts: &[(&str, Verdict)]) -> ExitCode {
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let (mut passed, mut relevant, mut unexplained) = (0u32, 0u32, 0u32);
+    for (name, verdict) in verdicts {
+        relevant += u32::from(!matches!(verdict, Verdict::Excluded(_)));
+        match verdict {
+            Verdict::Passed => passed += 1,
+            Verdict::Excluded(reason) => {
+                *counts
+                    .entry(format!("are excluded: they {reason}"))
+                    .or_default() += 1
             }
+            Verdict::Failed(why) => match intended::reason(name, why) {
+                Some(reason) => *counts.entry(format!("fail because {reason}")).or_default() += 1,
+                None => unexplained += 1,
+            },
         }
     }
-    let unexplained = count_reasons(&verdicts);
-    let path = list::list_directory().join("passed.txt");
-    let listed = list::parse_list(&std::fs::read_to_string(&path).unwrap_or_default());
-    if std::env::var_os("TROUPE_UPDATE_CASES").is_some() {
-        let others = listed.into_iter().filter(|name| !name.starts_with(&only));
-        let mut now: BTreeSet<String> = others.collect();
-        let passing = verdicts
-            .iter()
-            .filter(|(_, verdict)| **verdict == Verdict::Passed);
-        now.extend(passing.map(|(name, _)| name.clone()));
-        std::fs::write(path, list::format_list(&now)).unwrap();
-        return ExitCode::SUCCESS;
+    for (reason, count) in counts {
+        println!("{count:6} {reason}");
     }
-    let regressions = verdicts
-        .iter()
-        .filter(|(name, verdict)| **verdict != Verdict::Passed && listed.contains(*name));
-    let regressions: Vec<String> = regressions
-        .map(|(name, verdict)| format!("{name}: {verdict:?}"))
-        .collect();
-    if !regressions.is_empty() {
-        eprintln!(
-            "{} tests no longer pass:\n{}",
-            regressions.len(),
-            regressions.join("\n")
-        );
-    }
-    if !unexplained.is_empty() {
-        eprintln!(
-            "{} tests fail for no known reason:\n{}",
-            unexplained.len(),
-            unexplained.join("\n")
-        );
-    }
-    if regressions.is_empty() && unexplained.is_empty() {
+    let percent = 100.0 * f64::from(passed) / f64::from(relevant.max(1));
+    println!(
+        "test262: {passed} of {relevant} relevant tests pass ({percent:.2}%), {unexplained} fail for no known reason"
+    );
+    if unexplained == 0 {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
     }
-}
-
-/// Prints the number of failures for each known reason and returns the unexplained failures.
-fn count_reasons(verdicts: &BTreeMap<String, Verdict>) -> Vec<String> {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut unexplained = Vec::new();
-    for (name, verdict) in verdicts {
-        let Verdict::Failed(why) = verdict else {
-            continue;
-        };
-        match intended::reason(name, why) {
-            Some(reason) => *counts.entry(reason).or_default() += 1,
-            None => unexplained.push(format!("{name}: {why}")),
-        }
-    }
-    for (reason, count) in counts {
-        println!("{count:5} fail because {reason}");
-    }
-    unexplained
 }

@@ -1,52 +1,126 @@
-//! Tests the test262 runner on a small sample in the suite's layout.
+//! Tests the test262 runners on small samples in the suite's layout.
 //!
-//! The suite itself is not part of this repository. The `test262` example runs a checkout of it, and `passed.txt` lists
-//! the tests that pass.
+//! The suite itself is not part of this repository. The `test262` example runs a checkout of it.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
-mod list;
+mod harness;
+mod intended;
+mod restricted;
 mod runner;
 mod suite;
 
-use list::{format_list, list_directory, parse_list, run};
+use std::path::{Path, PathBuf};
+
+use harness::Harness;
 use runner::Verdict;
 
-/// The sample has a test for each verdict, and files that must be skipped.
-#[test]
-fn the_runner_reports_each_verdict() {
-    let verdicts = run(&list_directory().join("sample"), "");
-    let found: Vec<(&str, &Verdict)> = verdicts
-        .iter()
-        .map(|(name, verdict)| (name.as_str(), verdict))
-        .collect();
-    let failed = |why: &str| Verdict::Failed(why.to_owned());
-    assert_eq!(
-        found,
-        [
-            (
-                "built-ins/Array/fails.js",
-                &failed("E0301 Test262Error: expected 3, found 2: length")
-            ),
-            ("built-ins/Array/passes.js", &Verdict::Passed),
-            (
-                "language/refused.js",
-                &Verdict::Unsupported("classes are not supported".to_owned())
-            ),
-            (
-                "language/syntax-fails.js",
-                &failed("expected a syntax error")
-            ),
-            ("language/syntax-passes.js", &Verdict::Passed),
-            ("language/throws-passes.js", &Verdict::Passed),
-        ]
+const ASYNC: &str = "flags: [async]";
+const SYNTAX_ERROR: &str = "negative:\n  phase: parse\n  type: SyntaxError";
+const RANGE_ERROR: &str = "negative:\n  phase: runtime\n  type: RangeError";
+
+/// Writes a checkout with a minimal harness and the given tests, each as its front matter and its body.
+fn checkout(name: &str, tests: &[(&str, &str)]) -> PathBuf {
+    let root = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join(format!("test262-{name}-{}", std::process::id()));
+    let write = |path: &str, text: &str| {
+        std::fs::create_dir_all(root.join(path).parent().unwrap()).unwrap();
+        std::fs::write(root.join(path), text).unwrap();
+    };
+    write(
+        "harness/sta.js",
+        "function Test262Error(message) { this.message = message; }",
     );
+    write(
+        "harness/assert.js",
+        "function assert(holds) { /* comment */ if (!holds) throw new Test262Error('false'); }
+         assert.equal = function (a, b) { assert(a === b); };
+         function unused() { with (a) {} }",
+    );
+    write(
+        "harness/doneprintHandle.js",
+        "function $DONE(error) { print('Test262:AsyncTest' + (error ? 'Failure:' + error : 'Complete')); }",
+    );
+    write("harness/two.js", "var two = 2;");
+    write("test/language/part_FIXTURE.js", "throw 1;");
+    for (index, (front, body)) in tests.iter().enumerate() {
+        write(
+            &format!("test/language/{index:02}.js"),
+            &format!("/*---\n{front}\n---*/\n{body}\n"),
+        );
+    }
+    root
+}
+
+fn verdicts(name: &str, tests: &[(&str, &str)]) -> Vec<Verdict> {
+    let root = checkout(name, tests);
+    let mut harness = Harness::new(&root);
+    let names = suite::names(&root.join("test"), &["lang".to_owned()]);
+    let verdicts = names
+        .iter()
+        .map(|name| runner::run(&root, name, &mut harness))
+        .collect();
+    std::fs::remove_dir_all(&root).unwrap();
+    verdicts
 }
 
 #[test]
-fn the_list_round_trips() {
-    let text = std::fs::read_to_string(list_directory().join("passed.txt")).unwrap();
-    let listed = parse_list(&text);
-    assert!(listed.len() > 1_000, "the list has {} tests", listed.len());
-    assert_eq!(format_list(&listed), text);
+fn conforming_tests_pass() {
+    let tests = [
+        (
+            "includes:\n  - two.js",
+            "assert.equal(two, 2); assert(this === globalThis);",
+        ),
+        (
+            "flags: [module]",
+            "assert(this === undefined); // eval('1')",
+        ),
+        (ASYNC, "Promise.resolve().then($DONE);"),
+        (SYNTAX_ERROR, "return;"),
+        (RANGE_ERROR, "[].length = -1;"),
+    ];
+    assert_eq!(verdicts("pass", &tests), vec![Verdict::Passed; tests.len()]);
+}
+
+#[test]
+fn each_kind_of_failure_is_reported() {
+    let tests = [
+        ("", "assert.equal(1, 2);"),
+        (ASYNC, "Promise.reject('late').catch($DONE).then($DONE);"),
+        (ASYNC, ""),
+        (SYNTAX_ERROR, "1;"),
+        (RANGE_ERROR, ""),
+        (RANGE_ERROR, "assert(false);"),
+    ];
+    let expected = [
+        "Test262Error: false (line 4)",
+        "late",
+        "the test did not call `$DONE`",
+        "expected a syntax error",
+        "expected a RangeError",
+        "Test262Error: false (line 6)",
+    ];
+    assert_eq!(
+        verdicts("fail", &tests),
+        expected.map(|why| Verdict::Failed(why.to_owned()))
+    );
+    assert_eq!(intended::reason("language/00.js", expected[0]), None);
+}
+
+#[test]
+fn irrelevant_tests_are_excluded_with_a_reason() {
+    let tests = [
+        ("flags: [noStrict]", ""),
+        ("features: [class, decorators]", ""),
+        ("", "new Function('');"),
+    ];
+    let expected = [
+        "run only in sloppy mode",
+        "need decorators",
+        "need `eval` or the `Function` constructor",
+    ];
+    assert_eq!(
+        verdicts("excluded", &tests),
+        expected.map(Verdict::Excluded)
+    );
 }

@@ -1,27 +1,33 @@
-//! Compiles and runs one test262 test.
+//! Compiles and runs one test262 test as a standard program.
 
-use compiler::functions::{Names, compile_module};
-use vm::data::FunctionIndex;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+
+use compiler::functions::compile_standard;
+use vm::bytecode::standard::FileOrigin;
+use vm::data::value::Value;
 use vm::error::Trap;
+use vm::image::Intrinsic;
 use vm::machine::Machine;
 use vm::machine::host::Host;
 use vm::machine::memory::Memory;
-use vm::{BuildLimits, Data, Limits, Source, codes};
+use vm::{BuildLimits, Limits, Source, codes};
 
-use crate::suite::{Expected, Test};
+use crate::harness::{Harness, REPORT};
+use crate::suite::{self, Expected, Test};
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// The test behaves as the standard specifies.
     Passed,
-    /// The test uses an unsupported feature. Contains the compile error.
-    Unsupported(String),
-    /// The test deviates from the standard. Contains a description.
+    /// The test is not relevant, for this reason.
+    Excluded(&'static str),
+    /// The test deviates from the standard. Contains the first line of the error.
     Failed(String),
 }
 
 /// A host with constant time and randomness.
-struct FixedHost;
+pub(crate) struct FixedHost;
 
 impl<'p> Host<'p> for FixedHost {
     fn now_ms(&self) -> Result<f64, Trap> {
@@ -35,72 +41,108 @@ impl<'p> Host<'p> for FixedHost {
     fn print(&self, _: String) {}
 }
 
-struct NoNames;
-
-impl Names for NoNames {
-    fn is_ambient(&self, _: &str) -> bool {
-        false
+/// Runs the test with the given path below the checkout's `test` directory. A panic is a failure.
+pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Verdict {
+    if let Some(reason) = suite::directory_exclusion(name) {
+        return Verdict::Excluded(reason);
     }
-
-    fn hint(&self, _: &str) -> Option<String> {
-        None
+    let bytes = std::fs::read(checkout.join("test").join(name)).unwrap();
+    let text = String::from_utf8_lossy(&bytes);
+    let test = Test::parse(&text);
+    if let Some(reason) = test.exclusion() {
+        return Verdict::Excluded(reason);
     }
-}
-
-/// The error codes for unsupported syntax, names and built-ins.
-const UNSUPPORTED_CODES: &[codes::ErrorCode] = &[
-    codes::REFUSED,
-    codes::UNSUPPORTED_BUILT_IN,
-    codes::UNKNOWN_NAME,
-];
-
-fn limits() -> Limits {
-    Limits {
-        turn_instructions: 20_000_000,
-        call_depth: 1_000,
-        ..Limits::default()
+    let (module, harness_lines) = harness.module(&test);
+    let source = Source::new(name, module);
+    let result = catch_unwind(AssertUnwindSafe(|| check(&test, &source, harness_lines)));
+    match result.unwrap_or_else(|_| Err("panic".to_owned())) {
+        Ok(()) => Verdict::Passed,
+        Err(why) => Verdict::Failed(why.lines().next().unwrap_or_default().to_owned()),
     }
 }
 
-pub(crate) fn run_test(test: &Test) -> Verdict {
-    let source = Source::new("test.js", test.module.clone());
-    let module = match compile_module(&source, &NoNames, &BuildLimits::default()) {
-        Ok(module) => module,
-        Err(diagnostics) => {
-            let unsupported = diagnostics
-                .iter()
-                .find(|found| UNSUPPORTED_CODES.contains(&found.code));
-            return match (unsupported, &test.expected) {
-                (Some(unsupported), _) => Verdict::Unsupported(unsupported.message.clone()),
-                (None, Expected::SyntaxError) => Verdict::Passed,
-                (None, _) => {
-                    let first = &diagnostics[0];
-                    Verdict::Failed(format!("{} {}", first.code.code, first.message))
-                }
-            };
+fn check(test: &Test<'_>, source: &Source, harness_lines: usize) -> Result<(), String> {
+    let compiled = compile_standard(source, FileOrigin::Package, &BuildLimits::default());
+    let module = match (compiled, test.expected) {
+        (Ok(_), Expected::SyntaxError) => return Err("expected a syntax error".to_owned()),
+        (Ok(module), _) => module,
+        // A rejection for unsupported syntax does not show that the compiler found the error.
+        (Err(errors), Expected::SyntaxError)
+            if errors.iter().any(|error| error.code != codes::REFUSED) =>
+        {
+            return Ok(());
         }
+        (Err(errors), _) => return Err(format!("{} {}", errors[0].code.code, errors[0].message)),
     };
-    if test.expected == Expected::SyntaxError {
-        return Verdict::Failed("expected a syntax error".to_owned());
-    }
-    let limits = limits();
-    let memory = Memory::default();
+    let (limits, memory) = (limits(test), Memory::default());
     let mut machine = Machine::new(&module.code, &FixedHost, &limits, &memory);
-    let main =
-        Data::function(FunctionIndex(0), Vec::new()).expect("a function without captures is flat");
-    let main = machine.value(main);
-    let result = machine.call(&main, &[]);
-    match (result, &test.expected) {
-        (Ok(_), Expected::End) => Verdict::Passed,
-        (Ok(_), _) => Verdict::Failed("expected an exception".to_owned()),
-        (Err(trap), expected) => {
-            let error = machine.script_error(trap);
-            match expected {
-                Expected::Throws(name) if error.message.starts_with(name.as_str()) => {
-                    Verdict::Passed
-                }
-                _ => Verdict::Failed(format!("{} {}", error.code, error.message)),
+    match (evaluate(&mut machine), test.expected) {
+        (Ok(()), Expected::Throws(name)) => Err(format!("expected a {name}")),
+        (Ok(()), _) if test.flags.contains(&"async") => {
+            match property(&mut machine, Intrinsic::GlobalObject.value(), &[REPORT]).as_deref() {
+                Some("Test262:AsyncTestComplete") => Ok(()),
+                Some(failure) => Err(failure.replace("Test262:AsyncTestFailure:", "")),
+                None => Err("the test did not call `$DONE`".to_owned()),
             }
         }
+        (Ok(()), _) => Ok(()),
+        (Err(trap), expected) => match (describe(&mut machine, trap, harness_lines), expected) {
+            (error, Expected::Throws(name)) if error.starts_with(name) => Ok(()),
+            (error, _) => Err(error),
+        },
+    }
+}
+
+/// Returns limits that end an endless loop soon, but let a test examine every Unicode character.
+fn limits(test: &Test<'_>) -> Limits {
+    let is_exhaustive = ["regExpUtils.js", "decimalToHexString.js"]
+        .iter()
+        .any(|file| test.includes.contains(file));
+    let (defaults, factor) = (Limits::default(), if is_exhaustive { 100 } else { 4 });
+    Limits {
+        turn_instructions: defaults.turn_instructions * factor,
+        turn_allocated_bytes: defaults.turn_allocated_bytes * factor.min(32),
+        turn_regex_steps: defaults.turn_regex_steps * factor,
+        ..defaults
+    }
+}
+
+fn evaluate(machine: &mut Machine<'_>) -> Result<(), Trap> {
+    machine.run_modules()?;
+    while machine.run_job()? {}
+    Ok(())
+}
+
+/// Follows a path of properties and converts the value to a string, unless it is `undefined`.
+fn property<'p>(machine: &mut Machine<'p>, mut value: Value<'p>, path: &[&str]) -> Option<String> {
+    for key in path {
+        value = machine.get(value.as_node()?, *key).ok()?;
+    }
+    match value {
+        Value::Undefined => None,
+        _ => Some(machine.to_text(&value).ok()?.to_string()),
+    }
+}
+
+/// Formats a trap as `Constructor: message (line N)`, with the line in the test's file.
+fn describe(machine: &mut Machine<'_>, trap: Trap, harness_lines: usize) -> String {
+    let (trap, summary) = match machine.caught::<()>(Err(trap)) {
+        Ok(result) => {
+            let thrown = result.unwrap_err();
+            let name = property(machine, thrown, &["constructor", "name"]);
+            let message = property(machine, thrown, &["message"]).unwrap_or_default();
+            (
+                machine.throw(thrown),
+                name.map(|name| format!("{name}: {message}")),
+            )
+        }
+        Err(trap) => (trap, None),
+    };
+    let error = machine.script_error(trap);
+    let summary = summary.unwrap_or_else(|| format!("{} {}", error.code, error.message));
+    let mut lines = error.stack.iter().map(|frame| frame.line as usize);
+    match lines.find(|line| *line > harness_lines) {
+        Some(line) => format!("{summary} (line {})", line - harness_lines),
+        None => summary,
     }
 }

@@ -1,238 +1,225 @@
-//! Finds the tests in a test262 checkout and converts each to a module.
+//! Finds the tests in a test262 checkout, reads their front matter, and decides which are relevant.
 //!
-//! A test is a script with front matter (`/*--- … ---*/`). The suite's harness is replaced by `harness.js`, which uses
-//! only supported features.
+//! A test is relevant if it covers ECMAScript 2024 in strict mode or the built-ins of Annex B, and needs no feature
+//! that the manual lists as absent. Relevance depends only on a test's path and text, never on its result.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// The directories that test supported expressions, statements and built-ins.
-const DIRECTORIES: &[&str] = &[
-    "annexB/built-ins",
-    "annexB/language",
-    "built-ins",
-    "language",
-    "staging/set-methods",
+const DYNAMIC_CODE: &str = "need `eval` or the `Function` constructor";
+const LATER: &str = "cover features newer than ECMAScript 2024";
+const SHARED_MEMORY: &str = "need shared memory";
+const BROWSERS: &str = "cover the syntax of Annex B or `document.all`";
+
+/// The directories that are excluded, each with the reason.
+const EXCLUDED_DIRECTORIES: &[(&str, &str)] = &[
+    ("intl402/", "need `Intl`"),
+    ("staging/", "are staged, and not yet part of the suite"),
+    ("harness/", "cover the suite's own harness"),
+    ("annexB/language/", BROWSERS),
+    ("built-ins/Temporal/", LATER),
+    ("built-ins/Atomics/", SHARED_MEMORY),
+    ("built-ins/SharedArrayBuffer/", SHARED_MEMORY),
+    ("language/eval-code/", DYNAMIC_CODE),
 ];
 
-/// Path prefixes of features that are entirely unsupported. The generated property-escape tests are skipped because
-/// they depend on a different Unicode version.
-const EXCLUDED: &[&str] = &[
-    "built-ins/Array/fromAsync",
-    "built-ins/ArrayBuffer",
-    "built-ins/Async",
-    "built-ins/Atomics",
-    "built-ins/BigInt",
-    "built-ins/DataView",
-    "built-ins/FinalizationRegistry",
-    "built-ins/Function",
-    "built-ins/Generator",
-    "built-ins/Iterator/",
-    "built-ins/Promise",
-    "built-ins/Proxy",
-    "built-ins/Reflect",
-    "built-ins/RegExp/property-escapes/generated",
-    "built-ins/ShadowRealm",
-    "built-ins/SharedArrayBuffer",
-    "built-ins/Symbol",
-    "built-ins/Temporal",
-    "built-ins/ThrowTypeError",
-    "built-ins/TypedArray",
-    "built-ins/Weak",
-    "built-ins/eval",
-    "built-ins/global",
-    "language/arguments-object",
-    "language/eval-code",
-    "language/export",
-    "language/import",
-    "language/module-code",
+/// The reasons for excluding a test, each with the suite's names for the features that it applies to.
+const EXCLUDED_FEATURES: &[(&str, &[&str])] = &[
+    (LATER, LATER_FEATURES),
+    (SHARED_MEMORY, &["Atomics", "SharedArrayBuffer"]),
+    (
+        "need `WeakRef` or finalizers",
+        &["WeakRef", "FinalizationRegistry", "host-gc-required"],
+    ),
+    ("need decorators", &["decorators"]),
+    ("need top-level `await`", &["top-level-await"]),
+    ("need a second realm", &["cross-realm"]),
+    (BROWSERS, &["IsHTMLDDA"]),
 ];
 
-/// The harness files that `harness.js` replaces, besides `assert.js` and `sta.js`.
-const HARNESS: &[&str] = &[
-    "assertRelativeDateMs.js",
-    "compareArray.js",
-    "dateConstants.js",
-    "decimalToHexString.js",
-    "deepEqual.js",
-    "nans.js",
-    "regExpUtils.js",
+const LATER_FEATURES: &[&str] = &[
+    "Array.fromAsync",
+    "Atomics.pause",
+    "Error.isError",
+    "Float16Array",
+    "Iterator.prototype.join",
+    "Math.sumPrecise",
+    "RegExp.escape",
+    "ShadowRealm",
+    "Temporal",
+    "await-dictionary",
+    "error-stack-accessor",
+    "explicit-resource-management",
+    "export-defer",
+    "immutable-arraybuffer",
+    "import-attributes",
+    "import-bytes",
+    "import-defer",
+    "import-text",
+    "iterator-chunking",
+    "iterator-helpers",
+    "iterator-includes",
+    "iterator-sequencing",
+    "joint-iteration",
+    "json-modules",
+    "json-parse-with-source",
+    "legacy-regexp",
+    "nonextensible-applies-to-private",
+    "promise-try",
+    "regexp-duplicate-named-groups",
+    "regexp-modifiers",
+    "set-methods",
+    "source-phase-imports",
+    "source-phase-imports-module-source",
+    "uint8array-base64",
+    "upsert",
+];
+
+/// The calls that compile a string.
+const DYNAMIC_CALLS: &[&str] = &[
+    "eval(",
+    "eval)(",
+    "$262.evalScript(",
+    "Function(",
+    "Function.call(",
+    "Function.apply(",
+    "new Function;",
+    "AsyncFunction(",
+    "GeneratorFunction(",
+    "AsyncGeneratorFunction(",
 ];
 
 /// The expected outcome of a test.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Expected {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expected<'t> {
     /// The test completes normally.
     End,
-    /// The test does not compile.
+    /// The test does not compile, because of its syntax or its imports.
     SyntaxError,
     /// The test throws an error with this name.
-    Throws(String),
+    Throws(&'t str),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Test {
-    pub(crate) expected: Expected,
-    /// The test, adapted to a module that the compiler accepts.
-    pub(crate) module: String,
+/// A parsed test file.
+#[derive(Debug)]
+pub(crate) struct Test<'t> {
+    pub(crate) expected: Expected<'t>,
+    pub(crate) flags: Vec<&'t str>,
+    /// The harness files that it needs besides `assert.js` and `sta.js`.
+    pub(crate) includes: Vec<&'t str>,
+    features: Vec<&'t str>,
+    /// The whole file.
+    pub(crate) text: &'t str,
+    /// The text after the front matter.
+    pub(crate) body: &'t str,
 }
 
-/// Returns the test files of a checkout, with their `/`-separated relative paths.
-pub(crate) fn files(checkout: &Path) -> Vec<(String, PathBuf)> {
-    // The upstream repository has a `test` directory; copies in engines often omit it.
-    let nested = checkout.join("test");
-    let root = if nested.is_dir() { &nested } else { checkout };
-    let mut found = Vec::new();
-    for directory in DIRECTORIES {
-        collect(root, directory, &mut found);
-    }
-    found.sort();
-    found
-}
-
-fn collect(root: &Path, directory: &str, found: &mut Vec<(String, PathBuf)>) {
-    let Ok(entries) = std::fs::read_dir(root.join(directory)) else {
-        return;
-    };
-    for entry in entries.flatten() {
-        let name = format!("{directory}/{}", entry.file_name().to_string_lossy());
-        if EXCLUDED.iter().any(|left_out| name.starts_with(left_out)) {
-            continue;
+impl<'t> Test<'t> {
+    /// Parses the front matter (`/*--- … ---*/`) of a file.
+    pub(crate) fn parse(text: &'t str) -> Test<'t> {
+        let parts = text
+            .split_once("/*---")
+            .and_then(|(_, rest)| rest.split_once("---*/"));
+        let (front, body) = parts.unwrap_or(("", text));
+        let lines: Vec<&str> = front
+            .split(['\n', '\r'])
+            .filter(|line| !line.is_empty())
+            .collect();
+        let negative = |key: &str| {
+            block(&lines, "negative:").find_map(|line| Some(line.strip_prefix(key)?.trim()))
+        };
+        let expected = match negative("phase:") {
+            None => Expected::End,
+            Some("runtime") => Expected::Throws(negative("type:").unwrap_or("Error")),
+            Some(_) => Expected::SyntaxError,
+        };
+        let list = |key: &'static str| {
+            let names = block(&lines, key).flat_map(|line| line.split(','));
+            let names = names.map(|name| name.trim_matches(['[', ']', '-', ' ']));
+            names.filter(|name| !name.is_empty()).collect()
+        };
+        Test {
+            expected,
+            flags: list("flags:"),
+            includes: list("includes:"),
+            features: list("features:"),
+            text,
+            body,
         }
-        let path = entry.path();
-        if path.is_dir() {
-            collect(root, &name, found);
-        } else if is_test(&name) {
-            found.push((name, path));
+    }
+
+    /// Returns the reason why the test is not relevant, if there is one.
+    pub(crate) fn exclusion(&self) -> Option<&'static str> {
+        let needs = |features: &[&str]| {
+            self.features
+                .iter()
+                .any(|feature| features.contains(feature))
+        };
+        if let Some((reason, _)) = EXCLUDED_FEATURES
+            .iter()
+            .find(|(_, features)| needs(features))
+        {
+            return Some(reason);
         }
+        if self.flags.contains(&"noStrict") {
+            return Some("run only in sloppy mode");
+        }
+        (self.expected != Expected::SyntaxError && compiles_strings(self.body))
+            .then_some(DYNAMIC_CODE)
     }
 }
 
-/// Returns false for fixtures, and for files that browser engines add to their copies.
-fn is_test(name: &str) -> bool {
-    let added = ["_FIXTURE.js", "/shell.js", "/browser.js"];
-    name.ends_with(".js") && !added.iter().any(|end| name.ends_with(end))
-}
-
-/// Returns a test's upstream name. Browser engines rename strict-mode tests to `…-strict.js` and prepend the directive.
-pub(crate) fn upstream_name(name: String, text: &str) -> String {
-    let front = text.find("/*---").unwrap_or(0);
-    let is_renamed = text[..front].lines().any(|line| line == "'use strict';");
-    match name.strip_suffix("-strict.js") {
-        Some(own) if is_renamed => format!("{own}.js"),
-        _ => name,
-    }
-}
-
-fn front_matter(text: &str) -> Option<&str> {
-    let start = text.find("/*---")? + 5;
-    let length = text[start..].find("---*/")?;
-    Some(&text[start..start + length])
-}
-
-/// Parses a list such as `flags: [onlyStrict, async]`, in inline or block style.
-fn list<'t>(front: &'t str, key: &str) -> Vec<&'t str> {
-    let mut lines = front.lines().skip_while(|line| !line.starts_with(key));
-    let Some(first) = lines.next() else {
-        return Vec::new();
-    };
-    let first = first[key.len()..].trim_start_matches(':').trim();
-    let inline = first.trim_matches(['[', ']']).split(',').map(str::trim);
-    let dashes = lines
-        .map_while(|line| line.trim_start().strip_prefix('-'))
-        .map(str::trim);
-    inline
-        .chain(dashes)
-        .filter(|name| !name.is_empty())
-        .collect()
-}
-
-/// Returns the value of a key in the `negative:` block.
-fn negative<'t>(front: &'t str, key: &str) -> Option<&'t str> {
-    let block = &front[front.find("negative:")?..];
-    let mut lines = block
-        .lines()
-        .skip(1)
-        .take_while(|line| line.starts_with(' '));
-    lines
-        .find_map(|line| line.trim().strip_prefix(key))
+/// Returns the rest of the line that starts with `key`, and the indented lines after it.
+fn block<'l, 't>(lines: &'l [&'t str], key: &'static str) -> impl Iterator<Item = &'t str> + 'l {
+    let mut lines = lines
+        .iter()
+        .copied()
+        .skip_while(move |line| !line.starts_with(key));
+    let first = lines.next().map(|line| &line[key.len()..]);
+    first
+        .into_iter()
+        .chain(lines.take_while(|line| line.starts_with([' ', '-'])))
         .map(str::trim)
 }
 
-/// Parses a test. Returns `None` if it needs another mode (sloppy, module or async) or an unsupported harness file,
-/// such as one that inspects property descriptors.
-pub(crate) fn read(text: &str) -> Option<Test> {
-    let front = front_matter(text)?;
-    let flags = list(front, "flags");
-    let other_modes = [
-        "noStrict",
-        "raw",
-        "module",
-        "async",
-        "CanBlockIsFalse",
-        "CanBlockIsTrue",
-    ];
-    if flags.iter().any(|flag| other_modes.contains(flag)) {
-        return None;
-    }
-    let includes = list(front, "includes");
-    if includes.iter().any(|file| !HARNESS.contains(file)) {
-        return None;
-    }
-    let expected = match (negative(front, "phase:"), negative(front, "type:")) {
-        (None, _) => Expected::End,
-        (Some("parse" | "early"), _) => Expected::SyntaxError,
-        (Some(_), name) => Expected::Throws(name.unwrap_or("Error").to_owned()),
+fn compiles_strings(body: &str) -> bool {
+    let is_call = |at: usize| {
+        let line = body[..at].rsplit('\n').next().unwrap_or_default();
+        let is_in_name =
+            line.ends_with(|last: char| last.is_alphanumeric() || "_$.".contains(last));
+        !is_in_name && !line.trim_start().starts_with("//")
     };
-    let module = match expected {
-        Expected::SyntaxError => format!("const $DONOTEVALUATE = () => undefined;\n{text}"),
-        _ => format!("{};\n{}", include_str!("harness.js"), adapt(text)),
-    };
-    Some(Test { expected, module })
+    let mut calls = DYNAMIC_CALLS.iter().filter(|call| body.contains(**call));
+    calls.any(|call| body.match_indices(call).any(|(at, _)| is_call(at)))
 }
 
-/// Rewrites the test's harness calls to the forms in `harness.js`.
-fn adapt(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = rest.find("assert.") {
-        let (before, call) = rest.split_at(at);
-        out.push_str(before);
-        out.push_str("assert_");
-        rest = &call["assert.".len()..];
-        if let Some(arguments) = rest.strip_prefix("throws(") {
-            // Pass the constructor's name as a string.
-            let arguments = arguments.trim_start();
-            let end = arguments.find(|unit: char| !unit.is_alphanumeric());
-            let (name, after) = arguments.split_at(end.unwrap_or(0));
-            out.push_str(&format!("throws('{name}'"));
-            rest = after;
+/// Returns the reason why a test's directory is not relevant, if there is one.
+pub(crate) fn directory_exclusion(name: &str) -> Option<&'static str> {
+    let mut directories = EXCLUDED_DIRECTORIES.iter();
+    directories
+        .find(|(prefix, _)| name.starts_with(prefix))
+        .map(|(_, reason)| *reason)
+}
+
+/// Returns the sorted paths, relative to `root`, of the tests that start with one of `prefixes`.
+pub(crate) fn names(root: &Path, prefixes: &[String]) -> Vec<String> {
+    let (mut names, mut directories) = (Vec::new(), vec![String::new()]);
+    while let Some(directory) = directories.pop() {
+        for entry in std::fs::read_dir(root.join(&directory))
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
+            let name = format!("{directory}{}", entry.file_name().to_string_lossy());
+            let is_selected = prefixes.iter().any(|prefix| name.starts_with(prefix));
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                if is_selected || prefixes.iter().any(|prefix| prefix.starts_with(&name)) {
+                    directories.push(name + "/");
+                }
+            } else if is_selected && name.ends_with(".js") && !name.contains("_FIXTURE") {
+                names.push(name);
+            }
         }
     }
-    out.push_str(rest);
-    // Arrays have no named properties, so store the `index` and `input` of an expected match in variables.
-    for name in ["index", "input"] {
-        let (property, variable) = (format!("__expected.{name}"), format!("__expected_{name}"));
-        out = out.replace(&format!("{property} = "), &format!("var {variable} = "));
-        out = out.replace(&property, &variable);
-    }
-    out.replace("new Test262Error(", "Test262Error(")
-}
-
-#[test]
-fn expectations_are_read_from_front_matter() {
-    let text = "// x\n/*---\ndescription: d\nflags: [onlyStrict]\nnegative:\n  phase: runtime\n  type: RangeError\n---*/\nassert.throws(TypeError, f);\nthrow new Test262Error('x')\n";
-    let test = read(text).unwrap();
-    assert_eq!(test.expected, Expected::Throws("RangeError".to_owned()));
-    assert!(
-        test.module
-            .contains("assert_throws('TypeError', f);\nthrow Test262Error('x')")
-    );
-    let parse =
-        read("/*---\nnegative:\n  phase: parse\n  type: SyntaxError\n---*/\nlet let\n").unwrap();
-    assert_eq!(parse.expected, Expected::SyntaxError);
-    assert_eq!(
-        read("/*---\nflags:\n  - async\n  - noStrict\n---*/\n"),
-        None
-    );
-    assert_eq!(read("no front matter"), None);
+    names.sort();
+    names
 }

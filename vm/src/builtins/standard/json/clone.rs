@@ -64,9 +64,11 @@ impl Cloner {
             Value::Node(source) => source,
             Value::Symbol(_) => return Err(machine.type_error("a symbol cannot be cloned")),
             Value::Host(host) => {
-                return Err(machine
-                    .host
-                    .misuse(machine, host, Misuse::Argument("structuredClone")));
+                return Err(machine.host.misuse(
+                    machine,
+                    host,
+                    Misuse::Argument("structuredClone"),
+                ));
             }
             _ => return Ok(value),
         };
