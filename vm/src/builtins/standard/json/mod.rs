@@ -9,7 +9,6 @@ mod stringify;
 
 use super::Library;
 use crate::builtins::support::natives;
-use crate::data::value::Value;
 use crate::image::Intrinsic;
 use crate::machine::natives::Family;
 
@@ -19,7 +18,7 @@ static FAMILY: Family = Family {
         "JSON.stringify" / 3 => stringify::stringify;
         "structuredClone" / 1 => clone::structured_clone;
         "uuid" / 0 => crate::builtins::console::uuid;
-        "now" / 0 => |machine, _, _| machine.host.now_ms().map(Value::number);
+        "now" / 0 => crate::builtins::date::now;
     },
     constants: &[],
 };
