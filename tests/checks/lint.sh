@@ -12,6 +12,7 @@ cd "$(dirname "$0")/../.."
 linter=${1:-}
 scripts='\.[cm]?[jt]s$'
 tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/'
+runtime=vm/compiler/runtime
 case $linter in
   shellcheck | ruff | mypy | oxlint) tool=$(tests/services/tool.sh "$linter") ;;
   tsc) tool=$(tests/services/typescript.sh) ;;
@@ -63,7 +64,9 @@ check() {
       ;;
     oxlint) ! select_files "$(matching "$scripts")" || "$tool" --deny-warnings --format unix "${files[@]}" ;;
     tsc)
-      ! select_files "$(sources '\.[cm]?ts$')" || tsc || return
+      ! select_files "$(sources '\.[cm]?ts$' | grep -v "^$runtime/")" || tsc || return
+      # The runtime's files implement the globals that scripts see, and have globals of their own.
+      "$tool" --pretty false --project "$runtime" || return
       # JavaScript has no syntax for parameter types, so they may be left out.
       ! select_files "$(sources '\.[cm]?js$')" || tsc --checkJs --noImplicitAny false
       ;;

@@ -1,14 +1,23 @@
 // The object through which the runtime's files reach the VM. Scripts cannot name it.
 
 /** A unit of cancellation. Everything that code begins belongs to the scope in which it runs. */
-declare class Scope {
-  private readonly scope: never;
+interface Scope {
+  readonly scope: never;
 }
 
 /** The address of a worker or service. */
-declare class Address {
-  private readonly address: never;
+interface Address {
+  readonly address: never;
 }
+
+type BufferSource = ArrayBuffer | ArrayBufferView;
+
+/** The properties of a `URL`. */
+type UrlParts = Record<
+  | "href" | "origin" | "protocol" | "username" | "password" | "host" | "hostname" | "port"
+  | "pathname" | "search" | "hash",
+  string
+>;
 
 interface Runtime {
   /** The script API. */
@@ -55,6 +64,50 @@ interface Runtime {
   /** Returns the backoff before the next try, or `undefined` if the error is final. */
   retryDelay(attempt: Scope, error: unknown): number | undefined;
   endAttempt(attempt: Scope): void;
+
+  /** Defines globals that are not enumerable, and gives each class its `Symbol.toStringTag`. */
+  defineGlobals(values: object): void;
+
+  /** Copies the bytes of all sources into a new buffer. */
+  joinBytes(...sources: BufferSource[]): ArrayBuffer;
+  /** Replaces unpaired surrogates with U+FFFD. */
+  encodeUtf8(text: string): ArrayBuffer;
+  /** Replaces invalid bytes with U+FFFD. If `isPartial`, an incomplete last character is returned as `rest`. */
+  decodeUtf8(source: BufferSource, isPartial?: boolean): { text: string; isValid: boolean; rest?: ArrayBuffer };
+  /** Returns `undefined` if a code unit exceeds 255. */
+  encodeLatin1(text: string): ArrayBuffer | undefined;
+  decodeLatin1(source: BufferSource): string;
+  encodeBase64(source: BufferSource): string;
+  /** Ignores white space and missing padding. Returns `undefined` for invalid input. */
+  decodeBase64(text: string): ArrayBuffer | undefined;
+
+  /** Returns `undefined` for an invalid URL. */
+  parseUrl(input: string, base?: string): UrlParts | undefined;
+  /** Sets a part other than `href` and `origin`. Returns `undefined` if the standard ignores the value. */
+  updateUrl(href: string, part: keyof UrlParts, value: string): UrlParts | undefined;
+  parseQuery(query: string): [string, string][];
+  encodeQueryPart(text: string): string;
+
+  digest(hash: string, data: BufferSource): ArrayBuffer;
+  hmac(hash: string, key: BufferSource, data: BufferSource): ArrayBuffer;
+  randomBytes(count: number): ArrayBuffer;
+  randomUuid(): string;
 }
 
 declare const runtime: Runtime;
+
+// The files have no imports, so they reach each other and the other built-ins through the global object.
+
+declare function queueMicrotask(callback: () => void): void;
+declare function setTimeout(callback: () => void, milliseconds: number): number;
+declare function clearTimeout(timer: number): void;
+
+interface ErrorConstructor {
+  captureStackTrace(error: object): void;
+}
+
+declare const AbortController: typeof import("./events.ts").AbortController;
+declare const AbortSignal: typeof import("./events.ts").AbortSignal;
+type AbortSignal = import("./events.ts").AbortSignal;
+declare const DOMException: typeof import("./exceptions.ts").DOMException;
+declare const URLSearchParams: typeof import("./url.ts").URLSearchParams;

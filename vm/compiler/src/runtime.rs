@@ -19,11 +19,43 @@ struct RuntimeFile {
 }
 
 /// The files, each after those that its top level uses.
-const FILES: &[RuntimeFile] = &[RuntimeFile {
-    name: "troupe:tasks.ts",
-    text: include_str!("../runtime/tasks.ts"),
-    globals: &[],
-}];
+const FILES: &[RuntimeFile] = &[
+    RuntimeFile {
+        name: "troupe:tasks.ts",
+        text: include_str!("../runtime/tasks.ts"),
+        globals: &[],
+    },
+    RuntimeFile {
+        name: "troupe:exceptions.ts",
+        text: include_str!("../runtime/exceptions.ts"),
+        globals: &["DOMException"],
+    },
+    RuntimeFile {
+        name: "troupe:events.ts",
+        text: include_str!("../runtime/events.ts"),
+        globals: &["AbortController", "AbortSignal", "Event", "EventTarget"],
+    },
+    RuntimeFile {
+        name: "troupe:encoding.ts",
+        text: include_str!("../runtime/encoding.ts"),
+        globals: &["TextDecoder", "TextEncoder", "atob", "btoa"],
+    },
+    RuntimeFile {
+        name: "troupe:crypto.ts",
+        text: include_str!("../runtime/crypto.ts"),
+        globals: &["CryptoKey", "crypto"],
+    },
+    RuntimeFile {
+        name: "troupe:url.ts",
+        text: include_str!("../runtime/url.ts"),
+        globals: &["URL", "URLSearchParams"],
+    },
+    RuntimeFile {
+        name: "troupe:fetch.ts",
+        text: include_str!("../runtime/fetch.ts"),
+        globals: &["Headers", "Request", "Response", "fetch"],
+    },
+];
 
 /// Returns whether a file of the runtime defines a global.
 pub(crate) fn defines(name: &str) -> bool {

@@ -69,16 +69,3 @@ pub(super) fn new_buffer(machine: &mut Machine<'_>, bytes: Vec<u8>) -> Result<No
         None,
     ))
 }
-
-/// Creates a `Uint8Array`, and charges for its bytes.
-pub(super) fn new_bytes(machine: &mut Machine<'_>, bytes: Vec<u8>) -> Result<NodeId, Trap> {
-    let length = bytes.len() as u64;
-    let buffer = new_buffer(machine, bytes)?;
-    machine.allocate(typed::node(
-        Element::Uint8,
-        Intrinsic::Uint8ArrayPrototype.id(),
-        buffer,
-        0,
-        Some(length),
-    ))
-}
