@@ -4,7 +4,8 @@
 
 use oxc_ast::ast::{
     AssignmentExpression, AssignmentOperator, AssignmentTarget, ComputedMemberExpression,
-    Expression, SimpleAssignmentTarget, StaticMemberExpression, UpdateExpression, UpdateOperator,
+    Expression, IdentifierReference, SimpleAssignmentTarget, StaticMemberExpression,
+    UpdateExpression, UpdateOperator,
 };
 use oxc_span::GetSpan;
 use vm::bytecode::Instruction;
@@ -27,7 +28,7 @@ impl<'a> Compiler<'a> {
         match &assignment.left {
             AssignmentTarget::AssignmentTargetIdentifier(identifier) => {
                 let value = |compiler: &mut Self| {
-                    compiler.named_expression(&assignment.right, &identifier.name);
+                    compiler.assigned_value(assignment, identifier);
                 };
                 if operator == AssignmentOperator::Assign {
                     value(self);
@@ -63,13 +64,44 @@ impl<'a> Compiler<'a> {
                 self.assign_target(&assignment.left);
             }
             AssignmentTarget::PrivateFieldExpression(member) => {
-                self.reject_value(Construct::PrivateName, member.span);
+                self.reject_value(Construct::Standard, member.span);
             }
             other => match other.get_expression() {
                 Some(inner) => self.assign_through_types(assignment, inner),
-                None => self.reject_value(Construct::PrivateName, assignment.span),
+                None => self.reject_value(Construct::Standard, assignment.span),
             },
         }
+    }
+
+    /// Pushes the right side of an assignment to a variable. An anonymous function gets the variable's name, unless the
+    /// variable is in parentheses or the operator computes a new value.
+    fn assigned_value(
+        &mut self,
+        assignment: &AssignmentExpression<'a>,
+        target: &IdentifierReference<'a>,
+    ) {
+        let is_named = target.span.start == assignment.span.start
+            && assignment.operator.to_binary_operator().is_none();
+        match is_named || !self.is_standard() {
+            true => self.named_expression(&assignment.right, &target.name),
+            false => self.expression(&assignment.right),
+        }
+    }
+
+    /// With an object and a key on the stack, converts the key once and pushes the element.
+    fn read_for_update(&mut self) {
+        // Reading from `null` throws before the key is converted.
+        let is_nullish = self.is_standard().then(|| {
+            self.emit(Instruction::DuplicatePair);
+            self.emit(Instruction::Pop);
+            let is_nullish = self.jump(Instruction::JumpIfNullish);
+            self.emit(Instruction::Pop);
+            is_nullish
+        });
+        self.emit(Instruction::ToPropertyKey);
+        self.patch_jumps(is_nullish.as_slice());
+        self.emit(Instruction::DuplicatePair);
+        self.emit(Instruction::GetElement);
     }
 
     /// Compiles `x = value` or `x += value` whose result is unused. Returns false for other forms.
@@ -83,7 +115,7 @@ impl<'a> Compiler<'a> {
         if assignment.operator != AssignmentOperator::Assign {
             self.read(identifier);
         }
-        self.named_expression(&assignment.right, &identifier.name);
+        self.assigned_value(assignment, identifier);
         self.compound(assignment);
         self.write(identifier);
         true
@@ -120,7 +152,7 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::Duplicate);
                 self.write(identifier);
             }
-            _ => self.reject_value(Construct::PrivateName, assignment.span),
+            _ => self.reject_value(Construct::Standard, assignment.span),
         }
     }
 
@@ -187,9 +219,7 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::SetElement);
             return;
         }
-        self.emit(Instruction::ToPropertyKey);
-        self.emit(Instruction::DuplicatePair);
-        self.emit(Instruction::GetElement);
+        self.read_for_update();
         if let Some(logical) = operator.to_logical_operator() {
             let keep = self.jump(keep_jump(logical));
             self.expression(&assignment.right);
@@ -243,13 +273,11 @@ impl<'a> Compiler<'a> {
                 self.expression(&member.object);
                 self.expression(&member.expression);
                 self.set_span(update.span);
-                self.emit(Instruction::ToPropertyKey);
-                self.emit(Instruction::DuplicatePair);
-                self.emit(Instruction::GetElement);
+                self.read_for_update();
                 self.step(update, step, old);
                 self.emit(Instruction::SetElement);
             }
-            _ => return self.reject_value(Construct::PrivateName, update.span),
+            _ => return self.reject_value(Construct::Standard, update.span),
         }
         if let Some(old) = old {
             self.emit(Instruction::Pop);

@@ -152,6 +152,13 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::Swap);
                 Callee::ReceiverAndFunction
             }
+            Expression::ChainExpression(chain)
+                if self.is_standard()
+                    && let Some(member) = chain.expression.as_member_expression() =>
+            {
+                self.chain_callee(member);
+                Callee::ReceiverAndFunction
+            }
             Expression::PrivateFieldExpression(member) => {
                 self.object_link(&member.object, member.optional, skips);
                 self.private_name(&member.field);
@@ -301,13 +308,7 @@ impl<'a> Compiler<'a> {
             return self.construct(&new.arguments, new.span);
         }
         let Some(global) = self.global_of(&new.callee) else {
-            let member = new.callee.as_member_expression();
-            let namespace = member.and_then(|member| self.global_of(member.object()));
-            if namespace.is_some_and(|name| self.reject_global(name, new.span.into())) {
-                self.emit(Instruction::Undefined);
-                return;
-            }
-            return self.reject_value(Construct::UserConstructor, new.span);
+            return self.reject_value(Construct::Standard, new.span);
         };
         let name = format!("new {global}");
         match self.built_in(&name, new.span.into()) {

@@ -21,7 +21,7 @@ use vm::bytecode::standard::{Details, FunctionKind};
 impl<'a> Compiler<'a> {
     pub(super) fn arrow(&mut self, arrow: &ArrowFunctionExpression<'a>, name: &str) {
         if arrow.r#async && !self.is_standard() {
-            return self.reject_value(Construct::Async, arrow.span);
+            return self.reject_value(Construct::Standard, arrow.span);
         }
         let kind = if arrow.r#async {
             FunctionKind::Async
@@ -81,7 +81,7 @@ impl<'a> Compiler<'a> {
             (false, false) => spec.kind,
         };
         if !self.is_standard() && (kind != spec.kind || function.this_param.is_some()) {
-            return self.reject_value(Construct::Async, function.span);
+            return self.reject_value(Construct::Standard, function.span);
         }
         let Some(body) = &function.body else {
             self.emit(Instruction::Undefined);

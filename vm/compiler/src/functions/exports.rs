@@ -168,7 +168,7 @@ impl<'a> Compiler<'a> {
             }
             ExportDefaultDeclarationKind::ClassDeclaration(class) => {
                 self.export(ExportKind::Default, span, Binding::Invalid);
-                return self.reject(super::unsupported::Construct::Class, class.span);
+                return self.reject(super::unsupported::Construct::Standard, class.span);
             }
             ExportDefaultDeclarationKind::FunctionDeclaration(function) => {
                 if let Some(symbol) = function.id.as_ref().and_then(|id| id.symbol_id.get()) {

@@ -59,19 +59,11 @@ impl<'a> Compiler<'a> {
 
     fn reject_expression(&mut self, expression: &Expression<'a>) {
         let construct = match expression {
-            Expression::BigIntLiteral(_) => Construct::BigInt,
-            Expression::AwaitExpression(_) => Construct::Await,
-            Expression::YieldExpression(_) => Construct::Generator,
-            Expression::ClassExpression(_) => Construct::Class,
-            Expression::ThisExpression(_) => Construct::This,
-            Expression::Super(_) => Construct::Super,
-            Expression::NewTarget(_) => Construct::NewTarget,
             Expression::ImportMeta(_) => Construct::ImportMeta,
             Expression::ImportExpression(_) => Construct::DynamicImport,
-            Expression::TaggedTemplateExpression(_) => Construct::TaggedTemplate,
-            Expression::PrivateInExpression(_) => Construct::PrivateName,
             Expression::V8IntrinsicExpression(_) => Construct::Intrinsic,
-            _ => Construct::Jsx,
+            Expression::JSXElement(_) | Expression::JSXFragment(_) => Construct::Jsx,
+            _ => Construct::Standard,
         };
         self.reject_value(construct, expression.span());
     }

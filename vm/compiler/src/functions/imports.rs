@@ -14,6 +14,7 @@ use vm::text::closest;
 
 use super::Compiler;
 use super::exports::{Binding, ambiguous};
+use super::unsupported::Construct;
 
 impl<'a> Compiler<'a> {
     pub(super) fn import(&mut self, import: &ImportDeclaration<'a>) {
@@ -205,14 +206,7 @@ impl<'a> Compiler<'a> {
                 continue;
             }
             if let Binding::Slot { changes: true, .. } = binding {
-                let message = format!(
-                    "cannot use this namespace as a value because its export `{name}` is reassigned"
-                );
-                self.report(
-                    Diagnostic::error(codes::CHANGING_NAMESPACE, span, message).with_hint(format!(
-                        "access members by name, as in `ns.{name}`, or export a function that returns the value"
-                    )),
-                );
+                self.report(Construct::Standard.diagnostic(span));
             }
             self.read_binding(&binding, &name, span);
             keys.push(self.key(&name));

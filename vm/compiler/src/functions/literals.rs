@@ -203,10 +203,10 @@ impl<'a> Compiler<'a> {
 
     fn property_value(&mut self, property: &ObjectProperty<'a>, name: &str) {
         if property.kind != PropertyKind::Init {
-            return self.reject_value(Construct::Accessor, property.span);
+            return self.reject_value(Construct::Standard, property.span);
         }
         if name == "__proto__" && !property.shorthand && !property.method && !property.computed {
-            return self.reject_value(Construct::PrototypeKey, property.key.span());
+            return self.reject_value(Construct::Standard, property.key.span());
         }
         match &property.value {
             Expression::FunctionExpression(method) if property.method && self.is_standard() => self
@@ -234,7 +234,7 @@ impl<'a> Compiler<'a> {
         match key.as_expression() {
             Some(expression) => Key::Computed(expression),
             None => {
-                self.reject(Construct::PrivateName, key.span());
+                self.reject(Construct::Standard, key.span());
                 Key::Plain(Text::empty())
             }
         }

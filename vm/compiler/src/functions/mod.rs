@@ -40,7 +40,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 use vm::text::Text;
 
-use crate::modules::{FileKind, Graph};
+use crate::modules::{FileKind, Files, Graph};
 use exports::{Binding, Exports};
 use jumps::Context;
 use linker::Linker;
@@ -111,21 +111,25 @@ pub fn compile_module(
     parse::compile(&graph, import_errors, names, limits, false)
 }
 
+/// The absence of the script API.
+struct NoNames;
+
+impl Names for NoNames {
+    fn is_ambient(&self, _: &str) -> bool {
+        false
+    }
+
+    fn hint(&self, _: &str) -> Option<String> {
+        None
+    }
+}
+
 /// Compiles a single file without the script API as standard JavaScript.
 pub fn compile_standard(
     source: &Source,
     origin: FileOrigin,
     limits: &BuildLimits,
 ) -> Result<Module, Vec<Diagnostic>> {
-    struct NoNames;
-    impl Names for NoNames {
-        fn is_ambient(&self, _: &str) -> bool {
-            false
-        }
-        fn hint(&self, _: &str) -> Option<String> {
-            None
-        }
-    }
     let mut graph = Graph {
         sources: source.clone().into(),
         imports: vec![BTreeMap::new()],
@@ -138,6 +142,21 @@ pub fn compile_standard(
     };
     crate::runtime::add_to(&mut graph);
     parse::compile(&graph, Vec::new(), &NoNames, limits, true)
+}
+
+/// Compiles a file and its imports by the rules for packages, with only the built-ins of ECMAScript.
+pub fn compile_as_package(
+    entry: &str,
+    files: &dyn Files,
+    limits: &BuildLimits,
+) -> Result<Module, Vec<Diagnostic>> {
+    let (mut graph, import_errors) =
+        Graph::load(entry, files, limits).map_err(|rejected| rejected.diagnostics)?;
+    graph
+        .kinds
+        .iter_mut()
+        .for_each(|kind| kind.origin = FileOrigin::Package);
+    parse::compile(&graph, import_errors, &NoNames, limits, true)
 }
 
 /// Compiles the files of a program. `import_errors` are included in the diagnostics.

@@ -14,6 +14,7 @@ use vm::text::closest;
 
 use super::Compiler;
 use super::exports::Binding;
+use super::unsupported::Construct;
 
 /// The location of a variable relative to the function being compiled.
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +56,8 @@ impl<'a> Compiler<'a> {
             return self.read_binding(&binding, "", Span::default());
         }
         if self.namespaces.contains_key(&symbol) && !self.open[0].slots.contains_key(&symbol) {
-            return self.reject_namespace_write(symbol, offset);
+            // Reads of `ns.name` are resolved earlier, so this is an assignment to a member.
+            return self.reject_value(Construct::Standard, oxc_span::Span::empty(offset));
         }
         let name = self.key(self.variables.name(symbol));
         let checked = self.variables.needs_check(symbol, offset);
@@ -106,18 +108,6 @@ impl<'a> Compiler<'a> {
             None => Instruction::Pop,
         };
         self.emit(instruction);
-    }
-
-    /// Reports an assignment to a member of an imported namespace. Reads of `ns.name` are resolved earlier.
-    fn reject_namespace_write(&mut self, symbol: SymbolId, offset: u32) {
-        let name = self.variables.name(symbol);
-        let span = Span::new(offset, offset + name.len() as u32);
-        let message = format!("cannot assign to a member of the imported namespace `{name}`");
-        let diagnostic = Diagnostic::error(codes::CONSTANT_ASSIGNED, span, message);
-        self.report(
-            diagnostic.with_hint("export a function that makes the change, and call it here"),
-        );
-        self.emit(Instruction::Undefined);
     }
 
     /// Emits code that pushes a top-level variable of another file, given its slot in the module body.

@@ -94,7 +94,7 @@ impl<'a> Compiler<'a> {
             .global_of(&binary.right)
             .filter(|name| known.contains(name) || name.ends_with("Error"));
         let Some(class) = class else {
-            self.reject(Construct::UserInstanceOf, binary.span);
+            self.reject(Construct::Standard, binary.span);
             return;
         };
         let key = self.key(class);

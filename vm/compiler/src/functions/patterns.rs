@@ -225,7 +225,7 @@ impl<'a> Compiler<'a> {
                 self.with_slots(|compiler| compiler.assign_object(object));
             }
             (other, _) => {
-                self.reject(Construct::PrivateName, other.span());
+                self.reject(Construct::Standard, other.span());
                 self.emit(Instruction::Pop);
             }
         }

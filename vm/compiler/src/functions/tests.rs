@@ -1,9 +1,19 @@
 //! Tests of unsupported syntax, name resolution, exports and nesting limits.
 
+use vm::source::diagnostic::Diagnostic;
+use vm::{BuildLimits, Source};
+
 use crate::test_support::{check, compile, compile_named};
 
+/// Returns the errors that a user sees, after both object models have been tried.
+fn errors(text: &str) -> Vec<Diagnostic> {
+    crate::compile(&Source::new("test.ts", text), &BuildLimits::default())
+        .err()
+        .unwrap_or_default()
+}
+
 fn first(text: &str) -> (String, String, String) {
-    let diagnostics = compile(text).err().unwrap_or_default();
+    let diagnostics = errors(text);
     let Some(diagnostic) = diagnostics.first() else {
         return Default::default();
     };
@@ -17,33 +27,17 @@ fn first(text: &str) -> (String, String, String) {
 #[test]
 fn unsupported_constructs_are_rejected_by_name() {
     for (text, code, word) in [
-        ("const f = function () { return this.x }", "E0102", "this"),
-        (
-            "const f = function () { return arguments[0] }",
-            "E0102",
-            "arguments",
-        ),
-        ("const f = x => x`a${1}`", "E0102", "tagged templates"),
-        ("const x = 1n", "E0102", "BigInt"),
-        ("const o = { get a() { return 1 } }", "E0102", "getters"),
-        ("const o = { __proto__: null }", "E0102", "__proto__"),
+        ("const f = () => arguments[0]", "E0102", "arguments"),
+        ("await 1", "E0102", "await"),
+        ("const f = () => await 1", "E0102", "await"),
+        ("@sealed class A {}", "E0102", "decorators"),
         ("const f = () => import('./x.js')", "E0102", "import"),
         ("const x = import.meta.url", "E0102", "import.meta"),
         ("namespace N { export const x = 1 }", "E0102", "namespace"),
-        ("const f = x => new x()", "E0102", "new"),
-        ("const f = (x, y) => x instanceof y", "E0102", "instanceof"),
         ("export * from './x.js'", "E0120", "./x.js"),
-        ("import { x } from 'x'", "E0109", "`x`"),
-        ("const x = Symbol('a')", "E0103", "Symbol"),
-        ("const x = new Promise(() => 1)", "E0103", "Promise"),
-        ("setTimeout(() => 1, 5)", "E0103", "setTimeout"),
-        ("const x = fetch('a')", "E0103", "fetch"),
-        ("const x = new URL('a')", "E0103", "URL"),
+        ("import { x } from 'node:fs'", "E0109", "node:fs"),
         ("const x = Intl.NumberFormat", "E0103", "Intl"),
-        ("const x = new Proxy({}, {})", "E0103", "Proxy"),
-        ("const x = new Uint8Array(4)", "E0103", "Uint8Array"),
-        ("const x = eval('1')", "E0103", "eval"),
-        ("const x = globalThis", "E0103", "globalThis"),
+        ("const x = new WeakRef({})", "E0103", "WeakRef"),
         ("const x = process.env.HOME", "E0103", "process"),
         ("const x = Math.nonsense(1)", "E0103", "Math.nonsense"),
         ("import { x } from './x.js'", "E0120", "./x.js"),
@@ -65,11 +59,9 @@ fn unsupported_constructs_are_rejected_by_name() {
 #[test]
 fn errors_suggest_an_alternative() {
     for text in [
-        "const f = async () => 1",
-        "class A {}",
-        "const x = fetch('a')",
-        "const x = 1n",
-        "const m = this",
+        "await 1",
+        "const x = Buffer.from('a')",
+        "const x = import.meta.url",
     ] {
         assert!(!first(text).2.is_empty(), "{text}");
     }
@@ -82,14 +74,12 @@ fn errors_suggest_an_alternative() {
 
 #[test]
 fn multiple_errors_are_reported_in_source_order() {
-    let diagnostics = compile("const a = 1n\nclass B {}\nconst c = nothing\n")
-        .err()
-        .unwrap();
+    let diagnostics = errors("const a = import.meta\nclass B {}\nconst c = nothing\nIntl\n");
     let codes: Vec<&str> = diagnostics
         .iter()
         .map(|diagnostic| diagnostic.code.code)
         .collect();
-    assert_eq!(codes, ["E0102", "E0102", "E0104"]);
+    assert_eq!(codes, ["E0102", "E0104", "E0103"]);
 }
 
 #[test]
@@ -138,7 +128,7 @@ fn types_are_erased() {
         ),
         (
             "abstract class X {} export default 1",
-            "E0102: classes are not supported",
+            "E0102: standard JavaScript in a restricted program is not supported",
         ),
     ]);
     assert!(compile_named("a.js", "const x: number = 1").is_err());

@@ -9,33 +9,21 @@ use super::Compiler;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Construct {
-    Async,
+    /// Anything that only restricted programs lack. The script is then compiled again as a standard program, so users
+    /// never see this error.
+    Standard,
     Await,
-    Generator,
-    Class,
-    This,
-    Super,
-    NewTarget,
     Arguments,
-    TaggedTemplate,
-    BigInt,
     With,
-    Accessor,
-    PrivateName,
     DynamicImport,
     ImportMeta,
     Namespace,
     Decorator,
     Jsx,
     Using,
-    UserConstructor,
-    UserInstanceOf,
-    PrototypeKey,
     ImportEquals,
-    ForAwait,
     Intrinsic,
     DeleteName,
-    NamespaceValue,
     EnumValue,
     Locale,
 }
@@ -43,65 +31,24 @@ pub(super) enum Construct {
 /// The name and hint of each construct.
 const TEXTS: &[(Construct, &str, &str)] = &[
     (
-        Construct::Async,
-        "`async`",
-        "use commands for asynchronous work: replace `const m = await f()` with `call(F, msg, m => …)`",
+        Construct::Standard,
+        "standard JavaScript in a restricted program",
+        "compile it as a standard program",
     ),
     (
         Construct::Await,
         "`await` outside an async function",
-        "move it into a worker: `act(async self => …)`",
-    ),
-    (
-        Construct::Generator,
-        "generators",
-        "return an array: `return items.map(item => …)`; for the steps of a worker, use `sequence(() => [ … ])`",
-    ),
-    (
-        Construct::Class,
-        "classes",
-        "write functions that take and return plain objects: `const make = (a, b) => ({ a, b })`",
-    ),
-    (
-        Construct::This,
-        "`this`",
-        "pass the object as a parameter: `const total = order => order.price * order.count`",
-    ),
-    (Construct::Super, "`super`", "call the function by name"),
-    (
-        Construct::NewTarget,
-        "`new.target`",
-        "write a plain function",
+        "mark the function `async`, or move the code into a worker: `act(async self => …)`",
     ),
     (
         Construct::Arguments,
-        "`arguments`",
+        "`arguments` outside a `function`",
         "use a rest parameter: `(...values) => …`",
-    ),
-    (
-        Construct::TaggedTemplate,
-        "tagged templates",
-        "call the function directly: replace tag`a${b}` with `tag('a', b)`",
-    ),
-    (
-        Construct::BigInt,
-        "BigInt",
-        "use a number (integers are exact up to 2 ** 53) or a string of digits",
     ),
     (
         Construct::With,
         "`with`",
         "destructure the object: `const { a, b } = object`",
-    ),
-    (
-        Construct::Accessor,
-        "getters and setters",
-        "use a plain property, or a function that computes the value",
-    ),
-    (
-        Construct::PrivateName,
-        "private names",
-        "use a plain property",
     ),
     (
         Construct::DynamicImport,
@@ -127,33 +74,12 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::Using,
         "`using`",
-        "use `const`; scripts have no resources to dispose of",
-    ),
-    (
-        Construct::UserConstructor,
-        "`new` with a user-defined constructor",
-        "write a function that returns an object and call it without `new`; to start a worker, use `spawn(Worker, \
-         config)`",
-    ),
-    (
-        Construct::UserInstanceOf,
-        "`instanceof` with a user-defined type",
-        "compare a property: `value.type === 'order'`",
-    ),
-    (
-        Construct::PrototypeKey,
-        "`__proto__`",
-        "copy the properties: `{ ...base, more }`",
+        "release the resource in a `finally` block",
     ),
     (
         Construct::ImportEquals,
         "`import … = …`",
         "use `import { f } from './f.js'`",
-    ),
-    (
-        Construct::ForAwait,
-        "`for await`",
-        "wait for messages: `whileLoop(() => waitFor(…, h => …))`",
     ),
     (
         Construct::Intrinsic,
@@ -164,11 +90,6 @@ const TEXTS: &[(Construct, &str, &str)] = &[
         Construct::DeleteName,
         "`delete` on a variable",
         "assign `undefined`, or delete a property: `delete object.key`",
-    ),
-    (
-        Construct::NamespaceValue,
-        "using a built-in namespace as a value",
-        "refer to one of its members, such as `Math.max`",
     ),
     (
         Construct::EnumValue,
@@ -182,12 +103,10 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
 ];
 
-/// Parser errors that say a construct is in the wrong place, for constructs that scripts cannot use anywhere.
+/// Parser errors that say a construct is in the wrong place, for constructs with advice of their own.
 const MISPLACED: &[(&str, Construct)] = &[
     ("'with' statements", Construct::With),
-    ("`await`", Construct::Await),
-    ("'await'", Construct::Await),
-    ("'yield' expression", Construct::Generator),
+    ("`await` is only allowed", Construct::Await),
     ("Decorators are not valid", Construct::Decorator),
     ("Delete of an unqualified identifier", Construct::DeleteName),
     ("An export assignment", Construct::ImportEquals),
@@ -202,8 +121,7 @@ impl Construct {
         )
     }
 
-    /// Returns the unsupported construct that a parser message refers to. The parser's own advice, to move the
-    /// construct, would be misleading.
+    /// Returns the unsupported construct that a parser message refers to. The parser's own advice would be misleading.
     pub(super) fn of_message(message: &str) -> Option<Construct> {
         let mut about = MISPLACED
             .iter()
@@ -213,11 +131,11 @@ impl Construct {
 
     pub(super) fn diagnostic(self, span: vm::source::Span) -> Diagnostic {
         let (name, hint) = self.texts();
-        let verb = if name.starts_with('`') || self.is_singular() {
-            "is"
-        } else {
-            "are"
-        };
+        let is_plural = matches!(
+            self,
+            Construct::Decorator | Construct::Intrinsic | Construct::Locale
+        );
+        let verb = if is_plural { "are" } else { "is" };
         let message = format!("{name} {verb} not supported");
         Diagnostic::error(codes::REFUSED, span, message).with_hint(hint)
     }
@@ -238,14 +156,5 @@ impl Compiler<'_> {
     pub(super) fn reject_value(&mut self, construct: Construct, span: Span) {
         self.reject(construct, span);
         self.emit(Instruction::Undefined);
-    }
-}
-
-impl Construct {
-    fn is_singular(self) -> bool {
-        matches!(
-            self,
-            Construct::BigInt | Construct::Jsx | Construct::NamespaceValue | Construct::EnumValue
-        ) || self == Construct::Using
     }
 }

@@ -1,4 +1,4 @@
-//! Combines a test with the suite's harness files into one module.
+//! Combines a test with the suite's harness files into one file.
 //!
 //! Compiling the harness would take longer than most tests, so each file is split into its top-level statements once,
 //! and a test gets only the functions whose names it mentions, directly or through other statements.
@@ -59,13 +59,16 @@ impl<'c> Harness<'c> {
         }
     }
 
-    /// Returns the module for a test, and the number of lines that precede the test's own.
+    /// Returns the source of a test, and the number of lines that precede the test's own.
     ///
-    /// Programs consist of modules, so a test that is a script becomes the body of a function whose `this` is the
-    /// global object.
-    pub(crate) fn module(&mut self, test: &Test<'_>) -> (String, usize) {
-        if test.expected == Expected::SyntaxError || test.flags.contains(&"raw") {
-            return (format!("{}\nexport {{}};", test.text), 0);
+    /// A test that is a script runs as a CommonJS file in strict mode, inside a function whose `this` is the global
+    /// object.
+    pub(crate) fn source(&mut self, test: &Test<'_>) -> (String, usize) {
+        if test.flags.contains(&"raw") {
+            return (test.text.to_owned(), 0);
+        }
+        if test.expected == Expected::SyntaxError {
+            return (format!("'use strict'; {}", test.text), 0);
         }
         let mut files = vec!["host", "sta.js", "assert.js"];
         let mut setup = "";
@@ -79,14 +82,14 @@ impl<'c> Harness<'c> {
             }
         }
         let harness = self.needed(&files, &[test.body, setup]);
-        let module = match test.flags.contains(&"module") {
-            true => format!("{harness}{setup} export {{}}; {}", test.text),
+        let source = match test.flags.contains(&"module") {
+            true => format!("{harness}{setup} {}", test.text),
             false => format!(
-                "{harness}{setup} export {{}}; (function () {{ {}\n}}).call(globalThis);",
+                "'use strict'; {harness}{setup} (function () {{ {}\n}}).call(globalThis);",
                 test.text
             ),
         };
-        (module, harness.lines().count())
+        (source, harness.lines().count())
     }
 
     /// Returns the statements of `files` that the given code needs.

@@ -5,7 +5,49 @@
 /// A reason and the patterns of the failures that it explains.
 type Reason = (&'static str, &'static [&'static str]);
 
-const REASONS: &[Reason] = &[("tail calls use stack space", &["/tco"])];
+const REASONS: &[Reason] = &[
+    ("tail calls use stack space", &["/tco"]),
+    (
+        "`import(…)` always rejects",
+        &["/dynamic-import", "`import(…)` is not supported"],
+    ),
+    (
+        "they call `eval` or the `Function` constructor indirectly",
+        &["EvalError"],
+    ),
+    (
+        "a `/` that could start a regular expression or a division is a compile error",
+        &["could be a division"],
+    ),
+    (
+        "there is no global code: a file is a module or the body of a CommonJS function",
+        &[
+            "language/global-code/",
+            "language/statements/return/S12.9_A1_",
+            "namespace-unambiguous-if-export-star-as-from-and-import",
+        ],
+    ),
+    (
+        "`with` is not supported even in sloppy mode",
+        &["`with` is not supported"],
+    ),
+    (
+        "the exports of a namespace are described as read-only, and throw on any access before they are initialised",
+        &["language/module-code/namespace/internals/"],
+    ),
+    (
+        "a class declaration has one variable for its name, not two",
+        &["statements/class/scope-name-lex-"],
+    ),
+    (
+        "a closure in the head of `for…in` or `for…of` sees the loop variable",
+        &["scope-head-lex-open"],
+    ),
+    (
+        "an assignment to an undeclared name is checked after its value is evaluated",
+        &["assign-to-global-undefined"],
+    ),
+];
 
 /// Returns the reason for an expected failure, or `None` if it is unexpected.
 pub(crate) fn reason(path: &str, why: &str) -> Option<&'static str> {

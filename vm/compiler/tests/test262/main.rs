@@ -42,7 +42,7 @@ fn checkout(name: &str, tests: &[(&str, &str)]) -> PathBuf {
         "function $DONE(error) { print('Test262:AsyncTest' + (error ? 'Failure:' + error : 'Complete')); }",
     );
     write("harness/two.js", "var two = 2;");
-    write("test/language/part_FIXTURE.js", "throw 1;");
+    write("test/language/part_FIXTURE.js", "export default 1;");
     for (index, (front, body)) in tests.iter().enumerate() {
         write(
             &format!("test/language/{index:02}.js"),
@@ -73,10 +73,10 @@ fn conforming_tests_pass() {
         ),
         (
             "flags: [module]",
-            "assert(this === undefined); // eval('1')",
+            "import one from './part_FIXTURE.js'; assert.equal(one, 1); // eval('1')",
         ),
         (ASYNC, "Promise.resolve().then($DONE);"),
-        (SYNTAX_ERROR, "return;"),
+        (SYNTAX_ERROR, "with (a) {}"),
         (RANGE_ERROR, "[].length = -1;"),
     ];
     assert_eq!(verdicts("pass", &tests), vec![Verdict::Passed; tests.len()]);

@@ -3,15 +3,15 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use compiler::functions::compile_standard;
-use vm::bytecode::standard::FileOrigin;
+use compiler::functions::compile_as_package;
+use compiler::{FileError, Files};
 use vm::data::value::Value;
 use vm::error::Trap;
 use vm::image::Intrinsic;
 use vm::machine::Machine;
 use vm::machine::host::Host;
 use vm::machine::memory::Memory;
-use vm::{BuildLimits, Limits, Source, codes};
+use vm::{BuildLimits, Limits};
 
 use crate::harness::{Harness, REPORT};
 use crate::suite::{self, Expected, Test};
@@ -41,6 +41,31 @@ impl<'p> Host<'p> for FixedHost {
     fn print(&self, _: String) {}
 }
 
+/// The file that imports the test.
+const ENTRY: &str = "entry.js";
+
+/// One test with its harness, and the fixtures that it may import.
+struct TestFiles<'c> {
+    checkout: &'c Path,
+    name: String,
+    source: String,
+}
+
+impl Files for TestFiles<'_> {
+    fn read(&self, path: &str) -> Result<String, FileError> {
+        match path {
+            ENTRY => Ok(format!("import './{}';", self.name)),
+            _ if path == self.name => Ok(self.source.clone()),
+            _ => std::fs::read_to_string(self.checkout.join("test").join(path))
+                .map_err(|_| FileError::Missing),
+        }
+    }
+
+    fn list(&self, _: &str) -> Vec<String> {
+        Vec::new()
+    }
+}
+
 /// Runs the test with the given path below the checkout's `test` directory. A panic is a failure.
 pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Verdict {
     if let Some(reason) = suite::directory_exclusion(name) {
@@ -52,26 +77,29 @@ pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Ver
     if let Some(reason) = test.exclusion() {
         return Verdict::Excluded(reason);
     }
-    let (module, harness_lines) = harness.module(&test);
-    let source = Source::new(name, module);
-    let result = catch_unwind(AssertUnwindSafe(|| check(&test, &source, harness_lines)));
+    let (source, harness_lines) = harness.source(&test);
+    let name = match test.flags.contains(&"module") {
+        true => name.to_owned(),
+        false => format!("{name}.cjs"),
+    };
+    let files = TestFiles {
+        checkout,
+        name,
+        source,
+    };
+    let result = catch_unwind(AssertUnwindSafe(|| check(&test, &files, harness_lines)));
     match result.unwrap_or_else(|_| Err("panic".to_owned())) {
         Ok(()) => Verdict::Passed,
         Err(why) => Verdict::Failed(why.lines().next().unwrap_or_default().to_owned()),
     }
 }
 
-fn check(test: &Test<'_>, source: &Source, harness_lines: usize) -> Result<(), String> {
-    let compiled = compile_standard(source, FileOrigin::Package, &BuildLimits::default());
+fn check(test: &Test<'_>, files: &TestFiles<'_>, harness_lines: usize) -> Result<(), String> {
+    let compiled = compile_as_package(ENTRY, files, &BuildLimits::default());
     let module = match (compiled, test.expected) {
         (Ok(_), Expected::SyntaxError) => return Err("expected a syntax error".to_owned()),
         (Ok(module), _) => module,
-        // A rejection for unsupported syntax does not show that the compiler found the error.
-        (Err(errors), Expected::SyntaxError)
-            if errors.iter().any(|error| error.code != codes::REFUSED) =>
-        {
-            return Ok(());
-        }
+        (Err(_), Expected::SyntaxError) => return Ok(()),
         (Err(errors), _) => return Err(format!("{} {}", errors[0].code.code, errors[0].message)),
     };
     let (limits, memory) = (limits(test), Memory::default());

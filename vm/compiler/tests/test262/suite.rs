@@ -78,6 +78,7 @@ const LATER_FEATURES: &[&str] = &[
 const DYNAMIC_CALLS: &[&str] = &[
     "eval(",
     "eval)(",
+    "eval?.(",
     "$262.evalScript(",
     "Function(",
     "Function.call(",

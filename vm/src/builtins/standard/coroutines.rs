@@ -49,6 +49,8 @@ pub(super) static LIBRARY: Library = Library {
             "#value" / 2 => |machine, _, arguments| with_node(machine, arguments, value);
             "#callReturn" / 1 => call_return;
             "#delegate" / 3 => delegate;
+            "#forwarded" / 2 => |machine, _, arguments| with_node(machine, arguments, forwarded);
+            "#closeAndThrow" / 1 => close_and_throw;
             "#delegated" / 2 => delegated;
         },
         constants: &[],
@@ -168,9 +170,13 @@ fn adapt<'p>(
 ) -> Completion<'p> {
     promised(machine, |machine, promise| {
         let adapter = machine.require_class(this, Class::AsyncFromSyncIterator, "next")?;
-        let (iterator, given) = (machine.field(adapter, 0), *argument(arguments, 0));
+        let source = machine.require_node(&machine.field(adapter, 0), "an iterator")?;
+        let (iterator, given) = (
+            machine.field(source, cursor::SOURCE),
+            *argument(arguments, 0),
+        );
         let function = match method {
-            Resume::Next => Some(machine.field(adapter, 1)),
+            Resume::Next => Some(machine.field(source, cursor::NEXT)),
             Resume::Throw => machine.method(&iterator, "throw")?,
             Resume::Return => machine.method(&iterator, "return")?,
         };
@@ -185,22 +191,40 @@ fn adapt<'p>(
                     .iterator_result(given, true)
                     .and_then(|done| machine.resolve_promise(promise, done));
             }
-            (None, _) => return Err(machine.throw(given)),
+            (None, _) => return Err(missing_throw(machine, source)),
         };
         let result = machine.require_node(&result, "the result of an iterator")?;
         let is_done = is_truthy(&machine.get(result, "done")?);
         let value = machine.get(result, "value")?;
-        let awaited = machine.promise_of(&Intrinsic::Promise.value(), value)?;
+        let mut awaited = machine.promise_of(&Intrinsic::Promise.value(), value);
+        let mut on_rejected = Value::Undefined;
+        // The consumer sees a rejected value as a failure of the iterator, so it will not close it.
+        if !is_done && !matches!(method, Resume::Return) {
+            awaited = machine.close_on_error(source, awaited);
+            on_rejected = machine.new_native("#closeAndThrow", [Slot::Node(source)])?;
+        }
+        let awaited = awaited?;
         let unwrap = machine.new_native("#unwrap", [Slot::Boolean(is_done)])?;
         machine.then(
             awaited,
-            [unwrap, Value::Undefined],
+            [unwrap, on_rejected],
             Some(&Capability {
                 promise,
                 functions: None,
             }),
         )
     })
+}
+
+/// Closes a synchronous iterator whose value was rejected, and passes the reason on.
+fn close_and_throw<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let source = machine.require_node(&machine.field(machine.callee(), 0), "an iterator")?;
+    let thrown = machine.throw(*argument(arguments, 0));
+    machine.close_on_error(source, Err(thrown))
 }
 
 /// Begins a `catch` block in a generator: passes a return completion on, and returns any other value.
@@ -263,12 +287,11 @@ fn async_iterator<'p>(
         None => {
             let synchronous = iterator(machine, this, arguments)?;
             let synchronous = machine.require_node(&synchronous, "an iterator")?;
-            let mut adapter = Node::new(
+            let adapter = Node::new(
                 Class::AsyncFromSyncIterator,
                 Some(Intrinsic::AsyncFromSyncIteratorPrototype.id()),
             );
-            adapter.slots = machine.node(synchronous).slots.iter().cloned().collect();
-            Value::Node(machine.allocate(adapter)?)
+            Value::Node(machine.allocate(adapter.with_slots([Slot::Node(synchronous)]))?)
         }
     };
     machine.cursor_over(&iterator).map(Value::Node)
@@ -330,12 +353,29 @@ fn delegate<'p>(
         (Some(method), _) => {
             machine.call_with_receiver(&method, &iterator, &[returned.unwrap_or(received)])
         }
-        (None, Some(_)) => Err(machine.throw(received)),
-        (None, None) => {
-            machine.close_cursor(id)?;
-            Err(machine.type_error("the iterator has no `throw` method"))
+        (None, Some(returned)) => {
+            machine.node_mut(id).set_flag(Flags::DONE, true);
+            Ok(returned)
         }
+        (None, None) => Err(missing_throw(machine, id)),
     }
+}
+
+/// Closes an iterator that has no `throw` method, and returns the error for that.
+fn missing_throw(machine: &mut Machine<'_>, cursor: NodeId) -> Trap {
+    match machine.close_cursor(cursor) {
+        Ok(()) => machine.type_error("the iterator has no `throw` method"),
+        Err(trap) => trap,
+    }
+}
+
+/// Passes on the awaited result of `#delegate`, or continues a return if the iterator had no method for it.
+fn forwarded<'p>(machine: &mut Machine<'p>, id: NodeId, result: Value<'p>) -> Completion<'p> {
+    if !machine.node(id).has(Flags::DONE) {
+        return Ok(result);
+    }
+    let completion = machine.return_completion(result)?;
+    Err(machine.throw(completion))
 }
 
 /// Returns the value of `yield*`, given the last result and the last received value, or continues a return.

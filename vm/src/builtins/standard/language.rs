@@ -31,6 +31,7 @@ pub(super) static LIBRARY: Library = Library {
             "#namespace" / 0 => namespace;
             "#export" / 3 => export;
             "#require" / 1 => require;
+            "#import" / 1 => import;
             "#statement" / 1 => statement;
         },
         constants: &[],
@@ -217,6 +218,22 @@ fn require<'p>(
         machine.call_with_receiver(&load, &exports, &[Value::Node(module), exports])?;
     }
     machine.get(module, "exports")
+}
+
+/// Implements `import(…)` in a package. It rejects, so that a package with a fallback for a missing module still works.
+fn import<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
+    let failed = machine
+        .to_text(argument(arguments, 0))
+        .and_then(|specifier| {
+            machine.charge(specifier.byte_size())?;
+            Err(machine.type_error(format!(
+                "cannot load '{specifier}': `import(…)` is not supported in a worker"
+            )))
+        });
+    let (outcome, promise) = (machine.caught(failed)?, machine.new_promise()?);
+    machine
+        .settle(promise, outcome)
+        .map(|()| Value::Node(promise))
 }
 
 /// Marks the start of a top-level statement.

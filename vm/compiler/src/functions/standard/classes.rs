@@ -54,7 +54,7 @@ impl<'a> Compiler<'a> {
     /// Compiles a class, initialises its name, and pushes its constructor.
     pub(in super::super) fn class(&mut self, class: &Class<'a>, name: &str) {
         if !self.is_standard() {
-            return self.reject_value(Construct::Class, class.span);
+            return self.reject_value(Construct::Standard, class.span);
         }
         let name = class.id.as_ref().map_or(name, |id| id.name.as_str());
         let outer_names = self.private_names.len();
@@ -134,7 +134,7 @@ impl<'a> Compiler<'a> {
     /// Emits code that pushes a private name, which works like a computed key.
     pub(in super::super) fn private_name(&mut self, name: &PrivateIdentifier<'a>) {
         if !self.is_standard() {
-            return self.reject_value(Construct::Class, name.span);
+            return self.reject_value(Construct::Standard, name.span);
         }
         let known = self
             .private_names

@@ -118,6 +118,8 @@ impl<'a> Compiler<'a> {
         if is_async {
             self.await_top();
         }
+        self.emit(GetSlot(cursor));
+        self.operation("#forwarded", 2);
         self.emit(TeeSlot(result));
         self.operation("#isDone", 1);
         let done = self.jump(JumpIfTrue);

@@ -12,6 +12,7 @@ use super::super::Compiler;
 use super::super::literals::{source_text, static_key};
 use super::FunctionSpec;
 use super::linking::Template;
+use super::modules::META;
 
 fn sets_prototype(property: &ObjectProperty<'_>) -> bool {
     let is_plain = !property.computed
@@ -54,7 +55,13 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::In);
             }
             Expression::ImportMeta(_) if self.is_foreign() => {
-                self.emit(Instruction::NewObject);
+                let variable = self.linker.variable(self.file.index, META);
+                self.emit(Instruction::GetModule(variable));
+            }
+            Expression::ImportExpression(import) if self.is_foreign() => {
+                self.expression(&import.source);
+                self.set_span(import.span);
+                self.operation("#import", 1);
             }
             _ => return false,
         }

@@ -3,6 +3,7 @@
 //! The body first instantiates the function declarations of all files, as import cycles require, and then runs the
 //! files' statements. A CommonJS or JSON file becomes a function that runs when the file is first required.
 
+use oxc_ast::AstKind;
 use oxc_ast::ast::{
     Declaration, ExportDefaultDeclarationKind, Function, ModuleExportName, Program, Statement,
 };
@@ -23,6 +24,8 @@ use crate::modules::FileFormat;
 const MODULE: &str = "(module)";
 /// The module variable that holds the namespace object of an ES module.
 const NAMESPACE: &str = "(namespace)";
+/// The module variable that holds `import.meta`.
+pub(super) const META: &str = "(meta)";
 
 /// Returns the function that a top-level statement declares.
 fn declared_function<'s, 'a>(statement: &'s Statement<'a>) -> Option<&'s Function<'a>> {
@@ -118,6 +121,19 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::Undefined);
                 self.emit(Instruction::InitModule(variable));
             }
+        }
+        if self
+            .variables
+            .semantic
+            .nodes()
+            .iter()
+            .any(|node| matches!(node.kind(), AstKind::ImportMeta(_)))
+        {
+            let variable = self.linker.variable(self.file.index, META);
+            self.emit(Instruction::NewObject);
+            self.emit(Instruction::Null);
+            self.operation("#setPrototype", 2);
+            self.emit(Instruction::InitModule(variable));
         }
         for statement in &program.body {
             if let Statement::ImportDeclaration(import) = statement {

@@ -10,6 +10,7 @@ use vm::bytecode::Instruction;
 
 use super::super::Compiler;
 use super::super::assignments::step_instruction;
+use super::super::members::ChainExits;
 use super::super::operators::keep_jump;
 
 /// An evaluated target.
@@ -65,6 +66,15 @@ impl<'a> Compiler<'a> {
             true => self.this(),
             false => self.expression(member.object()),
         }
+        self.key_of_member(member);
+        if is_super {
+            self.read_hidden(self.lexical.home);
+            self.operation("#parent", 1);
+        }
+        2 + usize::from(is_super)
+    }
+
+    fn key_of_member(&mut self, member: &MemberExpression<'a>) {
         match member {
             MemberExpression::ComputedMemberExpression(member) => {
                 self.expression(&member.expression)
@@ -74,11 +84,20 @@ impl<'a> Compiler<'a> {
             }
             MemberExpression::PrivateFieldExpression(member) => self.private_name(&member.field),
         }
-        if is_super {
-            self.read_hidden(self.lexical.home);
-            self.operation("#parent", 1);
-        }
-        2 + usize::from(is_super)
+    }
+
+    /// Emits code that pushes the receiver and the function of `(object?.method)(…)`.
+    pub(in super::super) fn chain_callee(&mut self, member: &MemberExpression<'a>) {
+        let mut skips = ChainExits::default();
+        self.object_link(member.object(), member.optional(), &mut skips);
+        self.key_of_member(member);
+        self.set_span(member.span());
+        self.emit(Instruction::GetElementMethod);
+        let end = self.jump(Instruction::Jump);
+        self.patch_jumps(&skips.0);
+        self.emit(Instruction::Undefined);
+        self.emit(Instruction::Undefined);
+        self.patch_jump(end);
     }
 
     /// Emits code that pushes the value of `super.name` or `super[key]`. Returns false for any other expression.

@@ -28,7 +28,9 @@ fn the_runner_reports_each_verdict() {
             ("built-ins/Array/passes.js", &Verdict::Passed),
             (
                 "language/refused.js",
-                &Verdict::Unsupported("classes are not supported".to_owned())
+                &Verdict::Unsupported(
+                    "standard JavaScript in a restricted program is not supported".to_owned()
+                )
             ),
             (
                 "language/syntax-fails.js",
