@@ -142,7 +142,8 @@ runtime.forEach = async function forEach<T, R>(
 runtime.process = { env: { NODE_ENV: "production" } };
 
 runtime.require = function require(name: unknown): never {
-  throw new Error(`cannot find module '${String(name)}'; \`require\` needs a string literal`);
+  const hint = "`require` needs a string literal that names an installed file; for Node's modules, use a service";
+  throw Object.assign(new Error(`Cannot find module '${String(name)}'; ${hint}`), { code: "MODULE_NOT_FOUND" });
 };
 
 export {};

@@ -55,8 +55,8 @@ pub(super) struct Exports {
     pub(super) stars: Vec<(usize, Span)>,
     /// The set of exports is incomplete, so missing exports are not reported.
     pub(super) unknown: bool,
-    /// A CommonJS file that is re-exported with `export *`, and may have any name.
-    pub(super) required: Option<usize>,
+    /// The files re-exported with `export *` that may have any name: CommonJS files, and modules that re-export one.
+    pub(super) required: Vec<usize>,
 }
 
 impl<'a> Compiler<'a> {

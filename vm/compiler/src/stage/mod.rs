@@ -160,7 +160,16 @@ pub fn compile_files(
         })
 }
 
-fn build(graph: &Graph, module: Module, limits: &BuildLimits) -> Result<Compiled, Vec<Diagnostic>> {
+fn build(
+    graph: &Graph,
+    mut module: Module,
+    limits: &BuildLimits,
+) -> Result<Compiled, Vec<Diagnostic>> {
+    let sources = module.code.sources.clone();
+    if module.code.standard.is_some() {
+        // The stack of an error that is created at deploy time becomes part of the base, and so of the hash.
+        module.code.sources = with_relative_names(module.code.sources);
+    }
     let memory = Memory::default();
     let stage = Stage::new(&module.code);
     let (mut workers, cells, deployed) =
@@ -179,7 +188,6 @@ fn build(graph: &Graph, module: Module, limits: &BuildLimits) -> Result<Compiled
         .collect();
     let mut code = module.code;
     code.cells = cells;
-    let sources = code.sources.clone();
     code.sources = with_relative_names(code.sources);
     if let Some(deployed) = deployed {
         deployed.store(&mut code, &mut workers, &graph.kinds);

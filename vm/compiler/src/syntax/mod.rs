@@ -16,7 +16,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 pub(crate) use parameters::{HELPERS, parameter_for};
-pub(crate) use requests::{ModuleRequest, RequestKind, requests};
+pub(crate) use requests::{ModuleRequest, RequestKind, requests, required_specifier};
 
 /// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";

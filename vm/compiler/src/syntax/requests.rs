@@ -6,7 +6,7 @@ use oxc_allocator::Allocator;
 use oxc_ast::ast::{CallExpression, Expression, ImportOrExportKind, Statement, StringLiteral};
 use oxc_ast_visit::{Visit, walk};
 use oxc_parser::{ParseOptions, Parser};
-use oxc_span::{GetSpan, SourceType};
+use oxc_span::SourceType;
 use vm::limits::BuildLimits;
 use vm::source::{Source, Span};
 
@@ -77,14 +77,11 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
 
 impl<'a> Visit<'a> for Requests {
     fn visit_call_expression(&mut self, call: &CallExpression<'a>) {
-        if call.callee.is_specific_id("require")
-            && let [argument] = call.arguments.as_slice()
-            && let Some(specifier) = argument.as_expression().and_then(literal_text)
-            && specifier != "troupe"
+        if let Some(specifier) = required_specifier(call).filter(|specifier| *specifier != "troupe")
         {
             self.requires.push(ModuleRequest {
-                specifier,
-                span: argument.span().into(),
+                specifier: specifier.to_owned(),
+                span: call.span.into(),
                 kind: RequestKind::Require,
             });
         }
@@ -92,10 +89,17 @@ impl<'a> Visit<'a> for Requests {
     }
 }
 
-fn literal_text(expression: &Expression<'_>) -> Option<String> {
-    match expression {
-        Expression::StringLiteral(literal) => Some(literal.value.to_string()),
-        Expression::TemplateLiteral(template) => Some(template.single_quasi()?.to_string()),
+/// Returns the argument of a call of `require` with a literal.
+pub(crate) fn required_specifier<'a>(call: &CallExpression<'a>) -> Option<&'a str> {
+    let ([argument], true) = (
+        call.arguments.as_slice(),
+        call.callee.is_specific_id("require"),
+    ) else {
+        return None;
+    };
+    match argument.as_expression()? {
+        Expression::StringLiteral(literal) => Some(literal.value.as_str()),
+        Expression::TemplateLiteral(template) => Some(template.single_quasi()?.as_str()),
         _ => None,
     }
 }

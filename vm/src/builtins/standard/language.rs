@@ -29,6 +29,7 @@ pub(super) static LIBRARY: Library = Library {
             "#close" / 1 => close;
             "#abort" / 2 => abort;
             "#namespace" / 0 => namespace;
+            "#exportAll" / 3 => export_all;
             "#export" / 3 => export;
             "#require" / 1 => require;
             "#import" / 1 => import;
@@ -202,6 +203,31 @@ fn export<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>])
     Ok(Value::Node(object))
 }
 
+/// Adds the properties of an object to a namespace that does not have them yet, and returns the namespace. The third
+/// argument is 1 if that includes `default`.
+fn export_all<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let object = machine.require_node(argument(arguments, 0), "a namespace")?;
+    let has_default = argument(arguments, 2).as_index() == Some(1);
+    let Some(source) = argument(arguments, 1).as_node() else {
+        return Ok(Value::Node(object));
+    };
+    for key in machine.own_keys(source)? {
+        let is_new = machine.node(object).properties.get(key.slot()).is_none();
+        if is_new
+            && (has_default || key != Key::from("default"))
+            && machine.is_enumerable(source, &key)?
+        {
+            let value = machine.get(source, key.clone())?;
+            machine.insert(object, key, value, Attributes::ENUMERABLE)?;
+        }
+    }
+    Ok(Value::Node(object))
+}
+
 /// Returns the exports of a CommonJS module, given its `module` object. Until the module first runs, that object's
 /// `load` property holds its code.
 fn require<'p>(
@@ -215,7 +241,12 @@ fn require<'p>(
         machine.delete(module, Key::from("load"))?;
         let exports = Value::Node(machine.object_of([])?);
         machine.set(module, "exports", exports)?;
-        machine.call_with_receiver(&load, &exports, &[Value::Node(module), exports])?;
+        let loaded = machine.call_with_receiver(&load, &exports, &[Value::Node(module), exports]);
+        if let Err(trap) = loaded {
+            // The next `require` must not receive the incomplete exports.
+            machine.set(module, "load", load)?;
+            return Err(trap);
+        }
     }
     machine.get(module, "exports")
 }

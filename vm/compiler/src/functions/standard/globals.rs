@@ -8,7 +8,6 @@ use vm::builtins::standard::REALM;
 use vm::bytecode::Instruction;
 use vm::bytecode::standard::FileOrigin;
 use vm::codes;
-use vm::data::ErrorKind;
 use vm::image::{Intrinsic, Key, Node, data_property};
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
@@ -17,6 +16,7 @@ use vm::text::closest;
 use super::super::Compiler;
 use super::super::globals::unsupported_global_hint;
 use crate::modules::FileFormat;
+use crate::syntax::required_specifier;
 
 fn built_in(name: &str) -> Option<&'static Node> {
     let global = REALM.get(Intrinsic::GlobalObject.id().index() as usize)?;
@@ -123,26 +123,27 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Compiles `require("literal")` in a CommonJS module. Returns false for any other call.
+    /// Compiles `require("literal")` in a CommonJS module. Returns false for any other call, and for a module that
+    /// was not found, for which the runtime's `require` throws.
     pub(in super::super) fn require(&mut self, call: &CallExpression<'a>) -> bool {
         let is_require = matches!(&call.callee, Expression::Identifier(name) if name.name == "require" && self.symbol_of(name).is_none());
-        let Some(specifier) = call
-            .common_js_require()
+        let file = required_specifier(call)
             .filter(|_| is_require && self.common_js.is_some())
-        else {
+            .and_then(|specifier| self.file.imports.get(specifier));
+        let Some(&file) = file else {
             return false;
         };
         self.set_span(call.span);
-        match self.file.imports.get(specifier.value.as_str()).copied() {
-            Some(file) if self.linker.linking.is_module(file) => self.read_namespace(file),
-            Some(file) => self.read_required(file, None),
-            None => {
-                let message = format!(
-                    "cannot find module '{}'; a worker has no Node.js modules, so move this work to a service",
-                    specifier.value
-                );
-                self.emit_failure(ErrorKind::Error, &message);
-            }
+        if self.linker.linking.is_module(file) && self.linker.export(file, "default").is_some() {
+            // Code that was converted from ES syntax looks for this mark before it reads the default export.
+            let mark = self.key("__esModule");
+            self.emit(Instruction::NewObject);
+            self.read_namespace(file);
+            self.emit(Instruction::SpreadObject);
+            self.emit(Instruction::True);
+            self.emit(Instruction::DefineProperty(mark));
+        } else {
+            self.read_required(file, None);
         }
         true
     }

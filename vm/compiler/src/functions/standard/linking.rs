@@ -143,12 +143,8 @@ impl Linker {
             ));
         }
         let exports = self.finished.get(&file)?;
-        let required = || {
-            exports
-                .required
-                .filter(|_| name != "default")
-                .map(|file| Binding::Required(file, Some(name.to_owned())))
-        };
+        let may_be_required = !exports.required.is_empty() && name != "default";
+        let required = || may_be_required.then(|| Binding::Required(file, Some(name.to_owned())));
         exports.names.get(name).cloned().or_else(required)
     }
 
@@ -167,10 +163,9 @@ impl Linker {
             let target = imports.get(specifier).copied();
             let inner = target.and_then(|target| self.finished.get(&target));
             exports.unknown |= target.is_none() || inner.is_some_and(|inner| inner.unknown);
-            let required = target.filter(|target| !self.linking.is_module(*target));
-            exports.required = required
-                .or(inner.and_then(|inner| inner.required))
-                .or(exports.required);
+            let is_open = inner.is_some_and(|inner| !inner.required.is_empty());
+            let required = target.filter(|target| is_open || !self.linking.is_module(*target));
+            exports.required.extend(required);
             for (name, binding) in inner
                 .iter()
                 .flat_map(|inner| &inner.names)

@@ -173,6 +173,7 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::Pop);
             }
         }
+        self.export_required();
         let exports_statements =
             self.is_entry() && !self.is_foreign() && !program.body.iter().any(is_export);
         for statement in program
@@ -199,6 +200,43 @@ impl<'a> Compiler<'a> {
                 other => self.top_level_statement(other),
             }
         }
+    }
+
+    /// Adds to this module's namespace what it re-exports from CommonJS files, which is known only once they have run.
+    fn export_required(&mut self) {
+        let Some(exports) = self.linker.finished.get(&self.file.index) else {
+            return;
+        };
+        let is_required = |binding: &Binding| match binding {
+            Binding::Namespace(file) => !self.linker.linking.is_module(*file),
+            other => matches!(other, Binding::Required(..)),
+        };
+        let named = exports
+            .names
+            .iter()
+            .filter(|(_, binding)| is_required(binding));
+        let named: Vec<(String, Binding)> = named
+            .map(|(name, binding)| (name.clone(), binding.clone()))
+            .collect();
+        let stars = exports.required.clone();
+        if named.is_empty() && stars.is_empty() {
+            return;
+        }
+        self.read_namespace(self.file.index);
+        self.emit(Instruction::NewObject);
+        for (name, binding) in named {
+            self.read_binding(&binding, &name, vm::source::Span::default());
+            let key = self.key(&name);
+            self.emit(Instruction::DefineProperty(key));
+        }
+        self.emit(Instruction::Integer(1));
+        self.operation("#exportAll", 3);
+        for file in stars {
+            self.read_required(file, None);
+            self.emit(Instruction::Integer(0));
+            self.operation("#exportAll", 3);
+        }
+        self.emit(Instruction::Pop);
     }
 
     /// Compiles a statement of an ES module. Its exports are already known, so they are only checked.
@@ -287,6 +325,17 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::SetProperty(key));
         } else {
             self.enter_scope(program.scope_id.get());
+            // As parameters, `module` and `exports` keep their values if the file declares them again with `var`.
+            let scoping = self.variables.semantic.scoping();
+            for (name, slot) in ["module", "exports"].into_iter().zip(parameters) {
+                let declared = scoping.get_root_binding(name.into());
+                if declared.is_some_and(|symbol| {
+                    self.variables.flags(symbol) == SymbolFlags::FunctionScopedVariable
+                }) {
+                    self.emit(Instruction::GetSlot(slot));
+                    self.initialise(declared);
+                }
+            }
             self.statements(&program.body);
             self.emit(Instruction::Undefined);
         }
@@ -300,11 +349,15 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::InitModule(variable));
     }
 
-    /// Emits code that pushes the exports of a CommonJS or JSON file, or one of their properties.
+    /// Emits code that pushes the exports of a file as one object, or one of its properties.
     pub(in super::super) fn read_required(&mut self, file: usize, name: Option<&str>) {
-        let variable = self.linker.variable(file, MODULE);
-        self.emit(Instruction::GetModule(variable));
-        self.operation("#require", 1);
+        if self.linker.linking.is_module(file) {
+            self.read_namespace(file);
+        } else {
+            let variable = self.linker.variable(file, MODULE);
+            self.emit(Instruction::GetModule(variable));
+            self.operation("#require", 1);
+        }
         if let Some(name) = name {
             let key = self.key(name);
             self.emit(Instruction::GetProperty(key));

@@ -2,6 +2,7 @@
 
 mod arrays;
 mod objects;
+mod packages;
 mod syntax;
 mod text;
 mod web;

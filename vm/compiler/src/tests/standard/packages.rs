@@ -1,0 +1,180 @@
+//! Tests of how ES modules, CommonJS and JSON files work together, with small packages in memory.
+
+use std::collections::BTreeMap;
+
+use vm::{
+    Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, TurnContext, Worker,
+};
+
+/// Compiles a script that has `imports` and evaluates `expression` in a turn. The package `p` consists of `files`.
+fn compile(directory: &str, files: &[(&str, &str)], imports: &str, expression: &str) -> Program {
+    let script = format!(
+        "{imports}; export const W = act((self, {{ complete }}) => complete(computeState([], () => String({expression}))))"
+    );
+    let entry = format!("{directory}main.js");
+    let mut texts = BTreeMap::from([(entry.clone(), script)]);
+    for (path, text) in files {
+        texts.insert(format!("node_modules/p/{path}"), (*text).to_owned());
+    }
+    match crate::compile_files(&entry, &texts, &BuildLimits::default()) {
+        Ok(compiled) => compiled.program,
+        Err(rejected) => panic!("{}", rejected.rendered(false).collect::<String>()),
+    }
+}
+
+fn evaluate(files: &[(&str, &str)], imports: &str, expression: &str) -> String {
+    let program = compile("", files, imports, expression);
+    let identity = Identity {
+        address: Address::keyed("W", "default"),
+        run: [1; 16],
+    };
+    let mut worker = Worker::new(&program, "W", identity).unwrap();
+    let context = TurnContext {
+        now_ms: 0,
+        seed: [0; 16],
+        limits: &Limits::default(),
+        input: None,
+        semantics: vm::semantics::LATEST,
+    };
+    let (config, outbox) = (Data::Undefined, None);
+    match vm::turn(
+        &program,
+        &mut worker,
+        Input::Start { config, outbox },
+        &context,
+    )
+    .outcome
+    {
+        Outcome::Completed { result } => result.as_text().unwrap().to_string(),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Returns the `module.exports` of a CommonJS file as a string.
+fn exported(text: &str) -> String {
+    evaluate(&[("index.js", text)], "import p from 'p'", "p")
+}
+
+#[test]
+fn require_is_lazy_and_allows_cycles() {
+    let files = [
+        (
+            "index.js",
+            "exports.a = 1; exports.b = require(`./b`).seen; exports.later = () => require('./c.json').c; if (false) require('./throws')",
+        ),
+        (
+            "b.js",
+            "exports.seen = Object.keys(require('.')); return; exports.seen = 0",
+        ),
+        ("c.json", r#"{ "c": 3 }"#),
+        ("throws.js", "throw new Error('loaded')"),
+    ];
+    let result = evaluate(
+        &files,
+        "import p, { b, later } from 'p'",
+        "[p.a, b, later()]",
+    );
+    assert_eq!(result, "1,a,3");
+}
+
+#[test]
+fn a_failed_require_throws_as_in_node() {
+    let text = "const code = f => { try { f() } catch (error) { return error.code } };
+        module.exports = [code(() => require('fs')), code(() => require('./' + 'x')), typeof require]";
+    assert_eq!(exported(text), "MODULE_NOT_FOUND,MODULE_NOT_FOUND,function");
+}
+
+#[test]
+fn a_module_that_throws_runs_again_when_it_is_required_again() {
+    let files = [
+        (
+            "index.js",
+            "exports.runs = 0; for (const _ of [1, 2]) try { require('./b') } catch {}",
+        ),
+        ("b.js", "require('.').runs++; throw 1"),
+    ];
+    assert_eq!(evaluate(&files, "import p from 'p'", "p.runs"), "2");
+}
+
+#[test]
+fn namespaces_include_what_commonjs_exports() {
+    let files = [
+        (
+            "index.js",
+            "import all from './a.js'; export { all }; export { a as renamed } from './a.js'; export * from './a.js'; export * from './b.js'; export * as inner from './b.js'; export const own = 0",
+        ),
+        ("a.js", "module.exports = { a: 1, own: 9 }"),
+        ("b.js", "exports.b = 2"),
+    ];
+    let imports = "import * as p from 'p'; import { a, b } from 'p'; const copy = { ...p }";
+    let result = evaluate(
+        &files,
+        imports,
+        "[a, b, copy.all.a, copy.renamed, copy.a, copy.b, copy.inner.b, copy.own]",
+    );
+    assert_eq!(result, "1,2,1,1,1,2,2,0");
+}
+
+#[test]
+fn commonjs_can_require_an_es_module() {
+    let files = [
+        (
+            "index.js",
+            "const m = require('./m.mjs'); module.exports = [m.__esModule ? m.default : m, m.named]",
+        ),
+        ("m.mjs", "export default 1; export const named = 2"),
+    ];
+    assert_eq!(evaluate(&files, "import p from 'p'", "p"), "1,2");
+}
+
+#[test]
+fn the_idioms_of_umd_and_old_packages_work() {
+    for (text, expected) in [
+        (
+            "(function (root, make) { typeof define === 'function' && define.amd ? define(make) : typeof module === 'object' && module.exports ? module.exports = make() : root.p = make() })(this, () => 1)",
+            "1",
+        ),
+        (
+            "module.exports = [this === exports, typeof window, typeof Buffer, self === global, process.env.NODE_ENV]",
+            "true,undefined,undefined,true,production",
+        ),
+        (
+            "module.exports = [(function () { return this })() === globalThis, (function () { 'use strict'; return this })()]",
+            "true,",
+        ),
+        (
+            "#!/usr/bin/env node\nvar package = 010, interface = '\\101'; leaked = 1; module.exports = [package, interface, globalThis.leaked]",
+            "8,A,1",
+        ),
+        (
+            "if (true) { function inner() { return 1 } } module.exports = inner()",
+            "1",
+        ),
+        (
+            "var exports = module.exports = { a: 1 }; var module; exports.toString = () => 'kept'",
+            "kept",
+        ),
+        ("var exports; exports.toString = () => 'kept'", "kept"),
+        (
+            "function unused(a) { with (a) { return b + import('x') + eval('1') } } module.exports = 1",
+            "1",
+        ),
+        (
+            "try { Function('return this')() } catch (error) { module.exports = error.name }",
+            "EvalError",
+        ),
+    ] {
+        assert_eq!(exported(text), expected, "{text}");
+    }
+}
+
+#[test]
+fn the_hash_does_not_depend_on_the_directory() {
+    let files = [(
+        "index.js",
+        "module.exports = () => new Error('made at deploy')",
+    )];
+    let imports = "import make from 'p'; const error = make(), stack = make().stack";
+    let hash = |directory| compile(directory, &files, imports, "error.stack + stack").hash();
+    assert_eq!(hash(""), hash("deep/er/"));
+}
