@@ -77,7 +77,7 @@ export const Waits = act(async (_self, { config, outbox }) => {
   await Promise.race([pause("1h"), sleep(new Date(0)), new Promise(resolve => setTimeout(resolve, 5))]);
   const first: number | string = await race([async () => 1, () => sleep(5).then(() => "slow")]);
   const rates = await forEach([{ pair: "EURUSD" }], item => call(Rates, { pair: item.pair }));
-  const names = await forEach(config.items, async item => `${item.name}`);
+  const names = await forEach(config.items, async (item, index) => `${index + 1}. ${item.name}`);
   const score: number = await waitForValue(stateOf<number>(worker("Risk", "ann"), "score"), n => n > 5, { timeout: "1h" });
   send(outbox, [first, rates[0]?.rate, names[0]?.length, score]);
 });

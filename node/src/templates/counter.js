@@ -1,18 +1,11 @@
-// A counter per name. This daemon has one instance per key, created by the first message with that key.
+// A durable counter. Each key, such as `Counter/apples`, has its own object, created by the first call.
 
-/** @typedef {{ type: "add", name: string, amount: number }} Add */
+export const Counter = act(class {
+  total = 0;
 
-/** @type {Troupe.Worker<Add>} */
-export const Counter = act((self, { outbox }) =>
-  withState(() => 0, total =>
-    whileLoop(() =>
-      waitFor(m => m.type === "add", add =>
-        sequence(() => [
-          modifyState(total, computeState([add], m => n => n + m.amount)),
-          send(outbox, computeState([total, add], (n, m) => ({ type: "total", name: m.name, total: n }))),
-        ]),
-      ),
-    ), { as: "total" },
-  ),
-  { daemon: true, key: m => m.name },
-);
+  /** @param {number} amount */
+  add(amount) {
+    this.total += amount;
+    return this.total;
+  }
+});

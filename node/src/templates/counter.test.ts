@@ -1,17 +1,9 @@
-import { Counter, type Total } from "./counter";
+import { Counter } from "./counter";
 
 test("a counter adds up", async () => {
-  const apples = new Counter();
-  await apples.processMessages([
-    { type: "add", name: "apples", amount: 3 },
-    { type: "add", name: "apples", amount: 4 },
-  ]);
+  const apples = new Counter({ key: "apples" });
 
-  const totals: Total[] = apples.emittedMessages;
-  expect(apples.address).toBe("Counter/apples");
-  expect(apples.getState("total")).toBe(7);
-  expect(totals).toEqual([
-    { type: "total", name: "apples", total: 3 },
-    { type: "total", name: "apples", total: 7 },
-  ]);
+  expect(await apples.call({ type: "add", args: [3] })).toBe(3);
+  expect(await apples.call({ type: "add", args: [4] })).toBe(7);
+  expect(apples.getState()).toEqual({ total: 7 });
 });

@@ -508,7 +508,7 @@ fn a_new_project_passes_its_checks_and_tests() {
         &["run", "counter.js", "--messages", "messages.jsonl"],
     )
     .expect_code(0);
-    ran.prints(&[r#"{"status":"waiting","state":[7]}"#]);
+    ran.prints(&[r#"{"status":"waiting","state":[{"total":7}]}"#]);
     let readme = std::fs::read_to_string(shop.join("README.md")).unwrap();
     assert!(readme.starts_with("# shop\n"), "{readme}");
     for file in [
