@@ -32,7 +32,7 @@ fn commands(word: &str) -> Vec<String> {
 fn the_first_worker_behaves_as_documented() {
     let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
-    let worker = blocks("js")
+    let worker = blocks("ts")
         .into_iter()
         .next()
         .expect("README has a worker");
@@ -48,14 +48,14 @@ fn the_first_worker_behaves_as_documented() {
     let messages = directory.path().join("messages.jsonl");
     std::fs::write(
         &messages,
-        "{\"type\":\"add\",\"amount\":3}\n{\"type\":\"add\",\"amount\":4}\n",
+        "{\"type\":\"add\",\"args\":[3]}\n{\"type\":\"add\",\"args\":[4]}\n",
     )
     .unwrap();
     let ran = troupe(&["run", &file, "--messages", &messages.display().to_string()]).expect_code(0);
     let end: serde_json::Value = serde_json::from_str(ran.stdout.lines().last().unwrap()).unwrap();
     assert_eq!(
         (&end["status"], &end["state"]),
-        (&json!("waiting"), &json!([7]))
+        (&json!("waiting"), &json!([{ "total": 7 }]))
     );
 
     let url = format!("http://127.0.0.1:{}", free_port());
@@ -71,15 +71,15 @@ fn the_first_worker_behaves_as_documented() {
         assert!(process.ended().is_none(), "{}", process.last_output());
         process.last_output().contains("Counter").then_some(())
     });
-    for word in ["send", "get", "history"] {
+    for word in ["call", "get", "history"] {
         for command in commands(word) {
             let ended = run(&mut shell(&command, directory.path(), &url)).expect_code(0);
             println!("$ {command}\n{}", ended.stdout.trim_end());
         }
     }
-    let sum = || node.get("/v1/workers/Counter/instances/apples").body["state"][0].clone();
+    let state = || node.get("/v1/workers/Counter/instances/apples").body["state"][0].clone();
     assert_eventually("the state shown in the README", TIMEOUT, || {
-        (sum() == 3).then_some(())
+        (state()["total"] == 3).then_some(())
     });
     assert!(
         process

@@ -93,6 +93,38 @@ fn the_examples_of_the_commands_compile() {
     }
 }
 
+/// Compiles each block of the guides that is a complete script: it exports a worker and imports nothing.
+#[test]
+fn the_workers_in_the_guides_compile() {
+    let guides = [
+        "README.md",
+        "docs/async.md",
+        "docs/editors.md",
+        "docs/migration.md",
+        "docs/options.md",
+        "docs/schedules.md",
+        "docs/services.md",
+        "docs/temporal.md",
+        "docs/trees.md",
+        "docs/webhooks.md",
+        "docs/workflows.md",
+    ];
+    for guide in guides {
+        let page = std::fs::read_to_string(directory().join("../..").join(guide)).unwrap();
+        let mut blocks = Document::parse(&page).blocks;
+        blocks.retain(|block| block.body.contains(" = act") && !block.body.contains("import "));
+        assert!(!blocks.is_empty(), "{guide} has no worker");
+        for block in blocks {
+            let name = format!("example.{}", block.language);
+            let files = BTreeMap::from([(name.clone(), block.body)]);
+            if let Err(rejected) = compile_files(&name, &files, &BuildLimits::default()) {
+                let found = diagnostics_text(&rejected.diagnostics, &rejected.sources);
+                panic!("{guide}:\n{}\n{found}", files[&name]);
+            }
+        }
+    }
+}
+
 /// Error codes that no language case can produce, with the reason.
 const WITHOUT_CASE: &[(&str, &str)] = &[
     (
