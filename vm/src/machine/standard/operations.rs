@@ -204,9 +204,11 @@ impl<'p> Machine<'p> {
             .as_node()
             .map(|target| self.get(target, "prototype"))
             .transpose()?;
-        Ok(prototype
-            .and_then(|prototype| prototype.as_node())
-            .unwrap_or(default.id()))
+        match prototype.and_then(|prototype| prototype.as_node()) {
+            Some(prototype) => Ok(prototype),
+            // Like `GetFunctionRealm`, `IsArray` throws if reading the property has revoked a proxy.
+            None => self.is_array(new_target).map(|_| default.id()),
+        }
     }
 
     /// `SpeciesConstructor`

@@ -558,6 +558,13 @@ impl<'p> Machine<'p> {
         if self.node(object).class == Class::Proxy {
             return self.through_proxy(|machine| machine.proxy_prevent_extensions(object));
         }
+        // A typed array on a resizable buffer can gain elements.
+        if self.node(object).class == Class::TypedArray
+            && let Some(buffer) = self.node(object).slot(0).as_node()
+            && self.node(buffer).slot(0).as_number().is_some()
+        {
+            return Ok(false);
+        }
         if !self.node(object).has(Flags::NOT_EXTENSIBLE) {
             self.node_mut(object).set_flag(Flags::NOT_EXTENSIBLE, true);
         }

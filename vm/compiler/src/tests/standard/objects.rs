@@ -32,7 +32,7 @@ impl Host<'_> for Console {
 }
 
 /// Runs a script with the globals `address` and `frozen`. Returns its console output, or the code of its error.
-fn output(script: &str, limits: &Limits) -> Result<String, String> {
+fn output(script: &str, limits: &Limits) -> String {
     let source = Source::new("test.js", script);
     let compiled =
         crate::functions::compile_standard(&source, FileOrigin::Package, &BuildLimits::default());
@@ -48,19 +48,15 @@ fn output(script: &str, limits: &Limits) -> Result<String, String> {
             .unwrap();
     }
     match machine.run_modules() {
-        Ok(_) => Ok(console.0.borrow().join("\n")),
-        Err(trap) => Err(machine.script_error(trap).code),
+        Ok(_) => console.0.borrow().join("\n"),
+        Err(trap) => machine.script_error(trap).code,
     }
 }
 
 #[track_caller]
 fn assert_output(cases: &[(&str, &str)]) {
     for (script, expected) in cases {
-        assert_eq!(
-            output(script, &Limits::default()).as_deref(),
-            Ok(*expected),
-            "{script}"
-        );
+        assert_eq!(output(script, &Limits::default()), *expected, "{script}");
     }
 }
 
@@ -365,7 +361,7 @@ fn endless_and_huge_inputs_end_at_a_limit() {
         "const p = new Proxy({}, { getPrototypeOf: () => p }); ({}).isPrototypeOf(p)",
         "Reflect.apply(Object, null, { length: 2 ** 53 })",
     ] {
-        let code = output(script, &limits).expect_err(script);
+        let code = output(script, &limits);
         assert!(codes.contains(&code.as_str()), "{script}: {code}");
     }
 }

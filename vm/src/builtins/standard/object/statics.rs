@@ -263,9 +263,9 @@ fn restrict<'p>(machine: &mut Machine<'p>, value: &Value<'p>, level: Integrity) 
         return Ok(*value);
     };
     if !machine.try_prevent_extensions(object)? {
-        return Err(
-            machine.type_error("cannot prevent extensions: the proxy has rejected the change")
-        );
+        return Err(machine.type_error(
+            "cannot prevent extensions: a proxy has rejected the change, or the length is variable",
+        ));
     }
     if level == Integrity::NotExtensible {
         return Ok(*value);
