@@ -73,7 +73,8 @@ pub(crate) fn make_day(year: f64, month: f64, day: f64) -> f64 {
 fn first_of_month(year: i64, month: i64) -> i64 {
     // Starting the year in March puts the leap day at its end.
     let year = if month < 2 { year - 1 } else { year };
-    let month_from_march = (month + 10) % 12;
+    // Rounding in `make_day` can leave any month if a huge year and a huge month cancel each other.
+    let month_from_march = month.wrapping_add(10) % 12;
     let era = year.div_euclid(400);
     let year_of_era = year.rem_euclid(400);
     let day_of_year = (153 * month_from_march + 2) / 5;
