@@ -14,8 +14,8 @@ fn strings_have_wrappers_and_iterators() {
             "true,X",
         ),
         (
-            "return [String(Symbol('a')), String(12n), String.prototype.length];",
-            "Symbol(a),12,0",
+            "return [String(Symbol('a')), String(12n), String.prototype.length, ''.padEnd.length];",
+            "Symbol(a),12,0,1",
         ),
         (
             "try { new String(Symbol()); } catch (error) { return error.name; }",
@@ -137,6 +137,10 @@ fn numbers_and_bigints_convert() {
 #[test]
 fn dates_use_utc() {
     assert_results(&[
+        (
+            "return typeof Date.UTC(-Math.floor(1e36 / 12), 1e36);",
+            "number",
+        ),
         (
             "class D extends Date {} const d = new D(2026, 11, 25); d.setMonth(13, 1); return [d instanceof D, d.toJSON()];",
             "true,2027-02-01T00:00:00.000Z",

@@ -7,7 +7,7 @@ mod strings;
 
 use super::Library;
 use crate::builtins::{string, uri};
-use crate::image::{Class, Intrinsic};
+use crate::image::{Attributes, Class, Intrinsic};
 
 pub(super) static LIBRARY: Library = Library {
     families: &[
@@ -26,6 +26,17 @@ pub(super) static LIBRARY: Library = Library {
         let prototype = realm.node(Intrinsic::StringPrototype.id());
         prototype.class = Class::Primitive;
         prototype.set_slot(0, "");
+        // The shared table has the `length` that restricted programs see.
+        for name in ["String.prototype.padStart", "String.prototype.padEnd"] {
+            if let Some(function) = realm.property(name).as_node() {
+                realm.define(
+                    function,
+                    &"length".into(),
+                    1.0.into(),
+                    Attributes::CONFIGURABLE,
+                );
+            }
+        }
         realm.alias("String.prototype.trimLeft", "String.prototype.trimStart");
         realm.alias("String.prototype.trimRight", "String.prototype.trimEnd");
         realm.tag(Intrinsic::StringIteratorPrototype, "String Iterator");
