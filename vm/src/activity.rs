@@ -20,6 +20,9 @@ pub struct Activity {
 impl Worker {
     /// Summarises the waits of the run.
     pub fn activity(&self, program: &Program) -> Activity {
+        if let Some(tasks) = &self.tasks {
+            return tasks.activity();
+        }
         let mut activity = Activity {
             is_working: self.undoes()
                 || self.waits_for_slot(program)
@@ -59,6 +62,9 @@ impl Worker {
 
     /// Returns whether only replies can make the run continue, apart from the timeouts of its calls.
     pub fn waits_only_for_replies(&self) -> bool {
+        if let Some(tasks) = &self.tasks {
+            return tasks.waits_only_for_replies();
+        }
         let waits = self.branches.iter().map(|branch| &branch.wait);
         let mut waits = waits.filter(|wait| wait.is_for_input()).peekable();
         waits.peek().is_some() && waits.all(|wait| matches!(wait, Wait::Reply { .. }))

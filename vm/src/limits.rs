@@ -208,6 +208,9 @@ limits! {
 /// The longest delay: 100 years of 365.25 days, in milliseconds.
 pub const DELAY_MAX_MS: f64 = 100.0 * 365.25 * 24.0 * 3600.0 * 1000.0;
 
+/// The number of open waits of an async worker, and of the questions and the keys in doubt that it remembers.
+pub const WAITS_MAX: usize = 10_000;
+
 /// The maximum length of a regular expression, in UTF-16 units. Its compiled form is about 100 times larger.
 pub const PATTERN_UNITS_MAX: usize = 32 << 10;
 

@@ -204,7 +204,9 @@ impl Run for ScriptRun {
             match note {
                 vm::Note::Dropped => ran.dropped = true,
                 vm::Note::Late => ran.late = true,
-                vm::Note::Console(line) => ran.console.push(line),
+                vm::Note::Console(line) | vm::Note::Unhandled(line) | vm::Note::KeyReused(line) => {
+                    ran.console.push(line)
+                }
                 vm::Note::Unresolved(line) => ran.remarks.unresolved.push(line),
                 vm::Note::Ignored => {}
             }

@@ -487,7 +487,7 @@ function send(request: Request, options: FetchOptions): Promise<unknown> {
   const call = runtime.api.call(runtime.api.worker("Http"), message, Object.fromEntries(given));
   const abort = (): void => runtime.abortCall(call, signal?.reason);
   signal?.addEventListener("abort", abort);
-  return call.then(
+  const response = call.then(
     reply => {
       signal?.removeEventListener("abort", abort);
       return toResponse((reply ?? {}) as Outcome, target, redirect);
@@ -500,6 +500,7 @@ function send(request: Request, options: FetchOptions): Promise<unknown> {
       return toResponse(error, target, redirect);
     },
   );
+  return runtime.linkCall(call, response);
 }
 
 function fetch(input: unknown, options?: FetchOptions | null): Promise<unknown> {

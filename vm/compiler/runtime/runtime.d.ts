@@ -39,6 +39,8 @@ interface Runtime {
 
   /** Withdraws a call and rejects its promise. */
   abortCall(call: Promise<unknown>, reason: unknown): void;
+  /** Makes `derived` stand for the call too, so that the call is in doubt if `derived` loses a race. */
+  linkCall<T>(call: Promise<unknown>, derived: Promise<T>): Promise<T>;
 
   /** Creates a scope inside the current one. */
   newScope(): Scope;
@@ -59,8 +61,6 @@ interface Runtime {
 
   /** Validates the options of `attempt`, and starts recording idempotency keys. */
   beginAttempt(options: unknown): Scope;
-  /** Makes the next requests reuse the recorded keys. */
-  beginTry(attempt: Scope): void;
   /** Returns the backoff before the next try, or `undefined` if the error is final. */
   retryDelay(attempt: Scope, error: unknown): number | undefined;
   endAttempt(attempt: Scope): void;

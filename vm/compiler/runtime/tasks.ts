@@ -78,7 +78,6 @@ runtime.attempt = async function attempt<T>(body: () => T | Promise<T>, options?
   const scope = runtime.beginAttempt(options);
   try {
     for (;;) {
-      runtime.beginTry(scope);
       try {
         return await runtime.runIn(scope, body);
       } catch (error) {

@@ -437,6 +437,26 @@ impl Code {
         self.links.base.as_deref()
     }
 
+    /// Returns the source offset of an instruction.
+    pub(crate) fn offset_of(
+        &self,
+        function: crate::data::FunctionIndex,
+        instruction: u32,
+    ) -> Option<u32> {
+        Some(
+            self.functions
+                .get(function.0 as usize)?
+                .span_of(instruction)
+                .start,
+        )
+    }
+
+    /// Returns the base of a standard program, or an empty one.
+    pub(crate) fn shared_base(&self) -> &Arc<Base> {
+        static EMPTY: std::sync::LazyLock<Arc<Base>> = std::sync::LazyLock::new(Arc::default);
+        self.links.base.as_ref().unwrap_or_else(|| &EMPTY)
+    }
+
     /// Returns the name of a module variable.
     pub fn variable_name(&self, index: u32) -> Text {
         let variable = self

@@ -187,11 +187,12 @@ pub enum Instruction {
     /// A declaration: the `config` of a run that is started without one.
     UsualConfig { config: OperandIndex },
     /// Runs an async function or a class, which `turn::tasks` schedules from here on. `migrate` converts the fields of
-    /// another version of the class.
+    /// another version of the class. `drops_others` is the default for the option `others` of `receive`.
     RunTasks {
         body: OperandIndex,
         class: Option<Box<ClassOptions>>,
         migrate: Option<OperandIndex>,
+        drops_others: bool,
     },
 }
 

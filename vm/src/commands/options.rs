@@ -159,6 +159,9 @@ pub const DEFAULT_BACKOFF: Backoff = Backoff {
 /// The default number of consecutive failures after which a daemon stays failed.
 pub const DEFAULT_ATTEMPTS: u32 = 10;
 
+/// The timeout of a call that has `otherwise` or `retry`: one day, which is also how long a service request is retried.
+pub const DEFAULT_CALL_TIMEOUT_MS: u64 = 86_400_000;
+
 impl Backoff {
     /// Returns the delay in milliseconds before retry number `attempt`, counting from 1.
     pub fn delay_ms(&self, attempt: u32) -> u64 {

@@ -130,6 +130,8 @@ pub mod wait {
     /// Whether `receive` drops other messages, the source of `waitForValue`, the `unless` predicate of a call, or the
     /// arguments of a timer.
     pub const DETAIL: usize = 4;
+    /// The sequence number of a call.
+    pub const SEQUENCE: usize = 5;
 
     /// `receive`
     pub const RECEIVE: u32 = 0;

@@ -127,7 +127,7 @@ impl Flags {
     pub const DONE: Flags = Flags(1 << 4);
     /// The promise has had a listener.
     pub const HANDLED: Flags = Flags(1 << 5);
-    /// The coroutine is in its run's list of suspended calls.
+    /// The coroutine is in its run's list of suspended calls, or the promise belongs to a handler.
     pub const TRACKED: Flags = Flags(1 << 6);
     /// The map, set or date belongs to a command tree's frozen data.
     pub const FROZEN: Flags = Flags(1 << 7);

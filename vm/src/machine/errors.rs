@@ -64,7 +64,7 @@ impl<'p> Machine<'p> {
     }
 
     #[cold]
-    pub(super) fn limit_exceeded(&self, code: ErrorCode, limit: Limit) -> Trap {
+    pub(crate) fn limit_exceeded(&self, code: ErrorCode, limit: Limit) -> Trap {
         Trap::fatal(code, limit.message_for(self.limits, self.semantics))
     }
 

@@ -301,6 +301,10 @@ impl Program {
             for instruction in &worker.code.instructions {
                 match instruction {
                     Instruction::UndoRecord { .. } => return true,
+                    // Its children are not known, so any saga of the program may be one of theirs.
+                    Instruction::RunTasks { .. } => {
+                        return self.code().ambients.iter().any(|name| *name == *"saga");
+                    }
                     Instruction::ActorRun { worker, .. } if !workers.contains(worker) => {
                         workers.push(*worker);
                     }

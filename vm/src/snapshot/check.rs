@@ -25,7 +25,8 @@ pub(crate) fn check(worker: &Worker, program: &Program, limits: &Limits) -> Chec
     if worker.branches.is_empty() {
         return Err(mismatch("the run has no branches"));
     }
-    let mut state_bytes = 0;
+    let tasks = worker.tasks.as_deref();
+    let mut state_bytes = tasks.map_or(0, |tasks| tasks.image.stored_bytes());
     for (index, branch) in worker.branches.iter().enumerate() {
         check_wait(worker, branch, definition)?;
         check_position(worker, index, definition)?;
@@ -137,6 +138,7 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
             Wait::Branches,
         )
         | (Phase::Waiting, _, Wait::Abandoned) => true,
+        (Phase::Waiting, Instruction::RunTasks { .. }, Wait::Tasks) => worker.tasks.is_some(),
         (Phase::Waiting, _, Wait::Ready) => !branch.cancelled.is_empty(),
         (Phase::Waiting, _, Wait::Ending(exit)) => {
             check_exit(exit)?;

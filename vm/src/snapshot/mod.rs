@@ -4,6 +4,7 @@
 
 mod check;
 mod extension;
+mod tasks;
 pub(crate) use check::check;
 pub(crate) use extension::Extension;
 
@@ -29,12 +30,15 @@ const WITH_STEP_IDS: u8 = 4;
 /// `WITH_STEP_IDS`, followed by an [`Extension`].
 const WITH_EXTENSION: u8 = 5;
 
+/// `WITH_EXTENSION`, followed by the table and the image of an async or class worker.
+const WITH_TASKS: u8 = 6;
+
 /// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The snapshot has an unsupported format version.
     #[error(
-        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_EXTENSION}"
+        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_TASKS}"
     )]
     Version {
         /// The version found.
@@ -99,6 +103,7 @@ impl Worker {
             .any(|requests| **requests != RequestTracker::default());
         let extension = Extension::of(&self.branches, self.sagas.as_deref());
         let version = match (has_requests, self.step_ids.is_empty()) {
+            _ if self.tasks.is_some() => WITH_TASKS,
             _ if !extension.is_empty() => WITH_EXTENSION,
             (_, false) => WITH_STEP_IDS,
             (true, true) => WITH_REQUESTS,
@@ -107,10 +112,16 @@ impl Worker {
         let mut bytes = Vec::with_capacity(INITIAL_BYTES);
         bytes.push(version);
         let encoded = postcard::to_extend(&stored, bytes).and_then(|bytes| match version {
-            WITH_EXTENSION => postcard::to_extend(&(&requests, &self.step_ids, &extension), bytes),
+            WITH_EXTENSION | WITH_TASKS => {
+                postcard::to_extend(&(&requests, &self.step_ids, &extension), bytes)
+            }
             WITH_STEP_IDS => postcard::to_extend(&(&requests, &self.step_ids), bytes),
             WITH_REQUESTS => postcard::to_extend(&requests, bytes),
             _ => Ok(bytes),
+        });
+        let encoded = encoded.and_then(|bytes| match &self.tasks {
+            Some(own) => tasks::encode(own, program, bytes),
+            None => Ok(bytes),
         });
         encoded.expect("a run is always encodable")
     }
@@ -124,7 +135,7 @@ impl Worker {
         let Some((version, content)) = bytes.split_first() else {
             return Err(SnapshotError::Malformed("the input is empty".to_owned()));
         };
-        if !matches!(*version, SNAPSHOT_VERSION..=WITH_EXTENSION) {
+        if !matches!(*version, SNAPSHOT_VERSION..=WITH_TASKS) {
             return Err(SnapshotError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Stored<'_>>(content);
@@ -139,10 +150,10 @@ impl Worker {
             (step_ids, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         let mut extension = Extension::default();
-        if *version == WITH_EXTENSION {
+        if *version >= WITH_EXTENSION {
             (extension, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
-        if !rest.is_empty() {
+        if *version != WITH_TASKS && !rest.is_empty() {
             return Err(SnapshotError::Malformed(
                 "unexpected trailing bytes".to_owned(),
             ));
@@ -163,6 +174,9 @@ impl Worker {
         let mismatch = SnapshotError::Mismatch("the extension refers to a missing branch");
         extension.restore(&mut worker.branches).ok_or(mismatch)?;
         worker.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
+        if *version == WITH_TASKS {
+            worker.tasks = Some(Box::new(tasks::decode(rest, &worker, program)?));
+        }
         check::check(&worker, program, limits)?;
         Ok(worker)
     }
@@ -182,5 +196,6 @@ fn restore(stored: Stored<'_>) -> Worker {
         step: stored.step,
         step_ids: Vec::new(),
         sagas: None,
+        tasks: None,
     }
 }

@@ -6,6 +6,7 @@
 
 pub(crate) mod control;
 pub(crate) mod functions;
+mod tasks;
 mod trace;
 
 use crate::codes::CANCELLED;
@@ -14,7 +15,7 @@ use crate::data::{Address, Data};
 use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::limits::Limits;
-use crate::program::Program;
+use crate::program::{Program, WorkerDefinition};
 #[cfg(doc)]
 use crate::reactive::Part;
 use crate::worker::{Branch, CallId, Intent, KeptState, Phase, Target, Worker, awaited};
@@ -293,6 +294,10 @@ pub enum Note {
     Console(String),
     /// A side effect that the turn has left unresolved.
     Unresolved(String),
+    /// A promise was rejected, and had no listener by the end of the turn.
+    Unhandled(String),
+    /// A request took the idempotency key of an equal request whose outcome is unknown.
+    KeyReused(String),
 }
 
 /// The resources that a turn used.
@@ -337,6 +342,26 @@ pub(crate) fn turn_by(
         let error = ScriptError::corrupt(Corruption::MissingDefinition, context.semantics);
         return without_effects(Outcome::Trapped { error }, Used::default());
     };
+    if worker.tasks.is_some() || (program.is_standard() && definition.is_async()) {
+        return tasks::turn(
+            (program, definition),
+            worker,
+            input,
+            context,
+            |worker, input| run_commands((program, definition), worker, input, context, run_all),
+        );
+    }
+    run_commands((program, definition), worker, input, context, run_all)
+}
+
+#[inline]
+fn run_commands(
+    (program, definition): (&Program, &WorkerDefinition),
+    worker: &mut Worker,
+    input: Input,
+    context: &TurnContext<'_>,
+    run_all: impl FnOnce(&mut control::Run<'_>) -> Result<End, ScriptError>,
+) -> Turn {
     let host = RunHost::new(worker, context);
     let memory = program.pool.take();
     let (end, last_state, (mut effects, notes, used, changes), needs_saga_tracking) = {

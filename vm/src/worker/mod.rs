@@ -8,6 +8,7 @@ mod key;
 mod open_calls;
 mod renewals;
 mod request_tracker;
+pub(crate) mod tasks;
 mod undos;
 mod unresolved;
 
@@ -33,7 +34,7 @@ pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
 pub(crate) use request_tracker::{
-    OpenCall, RequestTracker, explicit_key, renewed_key, scope_of, step_id_of,
+    OpenCall, RequestTracker, explicit_key, renewed_key, scope_of, step_hash, step_id_of,
 };
 pub(crate) use undos::Undo;
 pub(crate) use unresolved::Site;
@@ -89,6 +90,8 @@ pub struct Worker {
     pub(crate) step_ids: Vec<(u32, u32)>,
     /// `None` unless a saga has undone steps or left some unresolved.
     pub(crate) sagas: Option<Box<SagaRecords>>,
+    /// `None` unless the worker is an async function or a class that has started.
+    pub(crate) tasks: Option<Box<tasks::Tasks>>,
 }
 
 /// The saga steps that a run has undone, and the side effects that it has left unresolved.
@@ -191,6 +194,8 @@ pub(crate) enum Wait {
     Abandoned,
     /// The end of its cancelled children. The run then ends with this result or failure.
     Ending(Box<PendingExit>),
+    /// Any input for an async function or a class, whose own waits are in [`Worker::tasks`].
+    Tasks,
 }
 
 /// An exit that a branch postpones until its abandoned descendants have run their undos.
@@ -250,6 +255,7 @@ impl Wait {
             | Wait::Sources(_)
             | Wait::AbandonedBranches(_)
             | Wait::Abandoned
+            | Wait::Tasks
             | Wait::Ending(_) => None,
             Wait::Message { timer } | Wait::Reply { timer, .. } | Wait::Value { timer, .. } => {
                 *timer
@@ -449,6 +455,7 @@ impl Worker {
             step: 0,
             step_ids: Vec::new(),
             sagas: None,
+            tasks: None,
         })
     }
 
@@ -484,6 +491,9 @@ impl Worker {
 
     /// Returns whether a branch is waiting for a message. Otherwise, messages must stay in the mailbox.
     pub fn accepts_messages(&self) -> bool {
+        if let Some(tasks) = &self.tasks {
+            return self.phase == Phase::Waiting && tasks.accepts_messages();
+        }
         let waits = |branch: &Branch| matches!(branch.wait, Wait::Message { .. });
         self.phase == Phase::Waiting && self.branches.iter().any(waits)
     }
@@ -491,6 +501,9 @@ impl Worker {
     /// Returns the number of saga steps that have not been undone, including undos in progress, and the number of
     /// children that it has spawned, some of which may have ended.
     pub fn pending_work(&self) -> (usize, u64) {
+        if let Some(tasks) = &self.tasks {
+            return (tasks.undo_count(), self.spawns);
+        }
         let undos = self.branches.iter().map(|branch| branch.undos.len());
         let slots = self.branches.iter().flat_map(|branch| &branch.stack);
         let begun = slots.filter(|slot| matches!(slot, Slot::Saga { failure: Some(_) }));
@@ -499,6 +512,9 @@ impl Worker {
 
     /// Returns the children whose results the run awaits. They are cancelled when the run ends.
     pub fn awaited_children(&self) -> Vec<Address> {
+        if let Some(tasks) = &self.tasks {
+            return tasks.awaited_children().cloned().collect();
+        }
         let children = awaited(&self.branches);
         children.map(|(_, child)| child.clone()).collect()
     }
@@ -522,6 +538,9 @@ impl Worker {
 
     /// Returns whether the run is undoing the steps of a saga, or is waiting for a cancelled child to do so.
     pub fn undoes(&self) -> bool {
+        if let Some(tasks) = &self.tasks {
+            return tasks.undoes();
+        }
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(|slot| matches!(slot, Slot::Saga { failure: Some(_) }))
             || self.cancelled_children().next().is_some()
@@ -546,20 +565,30 @@ impl Worker {
             }
             _ => None,
         });
-        let names: BTreeSet<&String> = spawned.collect();
-        let awaited: Vec<&Address> = awaited(&self.branches).map(|(_, child)| child).collect();
+        let names: BTreeSet<&String> = match self.tasks {
+            Some(_) => program.workers().map(|worker| &worker.name).collect(),
+            None => spawned.collect(),
+        };
+        let awaited = self.awaited_children();
         let numbers = (0..self.spawns).rev().take(max as usize);
         let children = numbers.flat_map(|number| {
             let key = child_key(&self.identity.run, number);
             let address = move |name: &&String| Address::keyed(String::clone(name), key.clone());
             names.iter().map(address).collect::<Vec<_>>()
         });
-        children.filter(|child| !awaited.contains(&child)).collect()
+        children.filter(|child| !awaited.contains(child)).collect()
     }
 
     /// Iterates over the numbers of the run's pending timers.
     pub fn timers(&self) -> impl Iterator<Item = u64> {
-        self.branches.iter().flat_map(|branch| branch.wait.timers())
+        let tasks = self
+            .tasks
+            .iter()
+            .flat_map(|tasks| tasks.table().timer_numbers());
+        self.branches
+            .iter()
+            .flat_map(|branch| branch.wait.timers())
+            .chain(tasks)
     }
 
     /// Iterates over the run's subscriptions.
@@ -570,11 +599,19 @@ impl Worker {
             Wait::Sources(state) => state.subscriptions(),
             _ => Vec::new(),
         });
+        let waits = self.tasks.iter().flat_map(|tasks| &tasks.table().waits);
+        let numbers = numbers.chain(waits.filter_map(|open| open.watch));
         numbers.map(move |number| CallId { run, number })
     }
 
     /// Returns the values of the open `withState` blocks, outermost first.
     pub fn open_states(&self) -> Vec<Data> {
+        if let Some(tasks) = &self.tasks {
+            return tasks
+                .states()
+                .map(|(_, object)| tasks.view(&object.into()))
+                .collect();
+        }
         open_states(&self.branches)
     }
 
@@ -588,6 +625,9 @@ impl Worker {
 
     /// Returns the open `withState` blocks, outermost first. A daemon's next run inherits them after a failure.
     pub fn kept_states(&self, program: &Program) -> Vec<KeptState> {
+        if let Some(tasks) = &self.tasks {
+            return tasks.kept_states();
+        }
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
         };
@@ -662,6 +702,13 @@ impl Worker {
 
     /// Returns the file and position of the command at which the run waits.
     pub fn waits_at<'p>(&self, program: &'p Program) -> Option<(&'p Source, Position)> {
+        if let Some(tasks) = &self.tasks {
+            return program.sources().locate(
+                tasks
+                    .wait_offset(program)
+                    .unwrap_or(program.definition(self.definition)?.span.start),
+            );
+        }
         let definition = program.definition(self.definition)?;
         let waits = |branch: &&Branch| branch.wait.is_for_input();
         let branch = self.branches.iter().find(waits);
@@ -675,6 +722,11 @@ impl Worker {
     ///
     /// After a trap, the result equals `self`.
     pub fn resumed_at(&self, before: &Worker) -> Worker {
+        // An async worker fails, instead of trapping, only if it does not resume.
+        if self.tasks.is_some() && self.phase == Phase::Ended {
+            return self.clone();
+        }
+
         Worker {
             spawns: self.spawns,
             timers: self.timers,

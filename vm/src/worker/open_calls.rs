@@ -1,5 +1,6 @@
 //! Lists the calls that a run has made or received and that still await a reply.
 
+use super::tasks::table::Call;
 use super::{CallId, Slot, Wait, Worker, awaited};
 use crate::commands::instruction::{Instruction, Operand};
 use crate::data::{Address, Data};
@@ -9,6 +10,15 @@ use crate::reactive::Source as Read;
 impl Worker {
     /// Returns the workers from which the run awaits a reply, if their names are constant in the script.
     pub fn called_workers(&self, program: &Program) -> Vec<String> {
+        if let Some(tasks) = &self.tasks {
+            return tasks
+                .table()
+                .calls
+                .iter()
+                .filter(|call| !call.is_child && call.request.is_none())
+                .map(Call::target_name)
+                .collect();
+        }
         let worker = program.definition(self.definition);
         let calls = self.branches.iter().filter(|branch| {
             matches!(branch.wait, Wait::Reply { .. }) && branch.requests.call().is_none()
@@ -41,12 +51,16 @@ impl Worker {
             });
         let children = awaited(&self.branches).chain(self.cancelled_children());
         let children = children.map(|(number, _)| number);
-        let numbers = waits.chain(children);
+        let tasks = self.tasks.iter().flat_map(|tasks| tasks.calls());
+        let numbers = waits.chain(children).chain(tasks.map(|call| call.number));
         numbers.map(move |number| CallId { run, number })
     }
 
     /// Returns whether the run has received `call` and can still reply to it.
     pub fn holds(&self, call: CallId) -> bool {
+        if let Some(tasks) = &self.tasks {
+            return tasks.holds(call);
+        }
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(
             |slot| matches!(slot, Slot::Message { call: Some(held), .. } if held.original() == call),
@@ -56,14 +70,15 @@ impl Worker {
     /// Iterates over the calls that the run has received from other workers and not replied to.
     pub fn unanswered(&self) -> impl Iterator<Item = (CallId, &Address)> {
         let slots = self.branches.iter().flat_map(|branch| &branch.stack);
-        slots.filter_map(|slot| match slot {
+        let tasks = self.tasks.iter().flat_map(|tasks| tasks.unanswered());
+        tasks.chain(slots.filter_map(|slot| match slot {
             Slot::Message {
                 sender: Data::Address(sender),
                 call: Some(call),
                 ..
             } if !call.is_answered() => Some((*call, &**sender)),
             _ => None,
-        })
+        }))
     }
 
     /// Returns whether this call awaits the result of a child.
@@ -76,6 +91,22 @@ impl Worker {
     /// reactive function, and the children that it waits for.
     pub fn requests(&self) -> Vec<(CallId, Address)> {
         let run = self.identity.run;
+        if let Some(tasks) = &self.tasks {
+            let calls = tasks
+                .calls()
+                .filter(|call| call.is_child || call.request.is_some());
+            return calls
+                .filter_map(|call| {
+                    Some((
+                        CallId {
+                            run,
+                            number: call.number,
+                        },
+                        call.address()?.clone(),
+                    ))
+                })
+                .collect();
+        }
         let calls = self.branches.iter();
         let calls = calls.filter_map(|branch| branch.requests.call());
         let calls = calls.map(|call| {

@@ -135,12 +135,12 @@ impl RequestTracker {
 
     /// Derives the idempotency key of a request, and counts the request so that an identical one gets another key.
     pub(crate) fn key(&mut self, worker: &Address, step_id: u32, request: &[u8]) -> StepKey {
-        let step = hash(b"step", &[&step_id.to_le_bytes(), request]);
+        let step = step_hash(b"step", &[&step_id.to_le_bytes(), request]);
         let mut short = [0; 8];
         short.copy_from_slice(&step[..8]);
         let before = self.count(u64::from_le_bytes(short));
         let worker = worker.to_string();
-        StepKey(hash(
+        StepKey(step_hash(
             b"key",
             &[worker.as_bytes(), &self.epoch, &step, &before.to_le_bytes()],
         ))
@@ -171,7 +171,7 @@ impl RequestTracker {
 
     /// Starts a new epoch, in which all keys differ from earlier ones.
     pub(crate) fn next_epoch(&mut self) {
-        self.epoch = hash(b"anew", &[&self.epoch]);
+        self.epoch = step_hash(b"anew", &[&self.epoch]);
         if let Some(state) = &mut self.state {
             state.steps.clear();
         }
@@ -214,7 +214,7 @@ impl RequestTracker {
     /// Merges the tracker of a child branch that has ended.
     pub(crate) fn join(&mut self, inner: &RequestTracker) {
         if inner.epoch != self.epoch {
-            self.epoch = hash(b"join", &[&self.epoch, &inner.epoch]);
+            self.epoch = step_hash(b"join", &[&self.epoch, &inner.epoch]);
             if let Some(state) = &mut self.state {
                 state.steps.clear();
             }
@@ -268,7 +268,7 @@ impl RequestTracker {
     /// Gives all open attempts new epochs after an undo, so that a retry uses new keys.
     pub(crate) fn undo(&mut self) {
         let tries = self.state.iter_mut().flat_map(|state| &mut state.tries);
-        tries.for_each(|kept| kept.epoch = hash(b"undone", &[&kept.epoch]));
+        tries.for_each(|kept| kept.epoch = step_hash(b"undone", &[&kept.epoch]));
     }
 
     /// Returns whether an open attempt may repeat the current step.
@@ -338,23 +338,23 @@ pub(crate) fn step_id_of(step_ids: &[(u32, u32)], instruction: u32) -> u32 {
 /// that instance.
 pub(crate) fn explicit_key(worker: &Address, key: &str) -> StepKey {
     let worker = worker.to_string();
-    StepKey(hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
+    StepKey(step_hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
 }
 
 /// Returns the key of a step that has been undone `generation` times.
 pub(crate) fn renewed_key(key: StepKey, generation: u32) -> StepKey {
     match generation {
         0 => key,
-        _ => StepKey(hash(b"renewed", &[&key.0, &generation.to_le_bytes()])),
+        _ => StepKey(step_hash(b"renewed", &[&key.0, &generation.to_le_bytes()])),
     }
 }
 
 /// Derives an id for a `forEach` item from its encoded value and from `outer`, the id of the enclosing item.
 pub(crate) fn scope_of(outer: [u8; 16], item: &[u8]) -> [u8; 16] {
-    hash(b"scope", &[&outer, item])
+    step_hash(b"scope", &[&outer, item])
 }
 
-fn hash(domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
+pub(crate) fn step_hash(domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_derive_key("troupe steps 1");
     for part in [domain].iter().chain(parts) {
         hasher.update(&(part.len() as u64).to_le_bytes());

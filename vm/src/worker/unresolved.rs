@@ -253,6 +253,9 @@ impl Worker {
     /// Returns the additional side effects that are unresolved if the run ends now without a turn, as by a kill or a
     /// restart.
     pub fn abandoned(&self, program: &Program) -> Vec<Unresolved> {
+        if let Some(tasks) = &self.tasks {
+            return tasks.abandoned(program);
+        }
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
         };
@@ -297,6 +300,13 @@ impl Worker {
 
     /// Returns whether cancelling the run would start undos, in the run itself or in a child.
     pub fn has_work_to_undo(&self, program: &Program) -> bool {
+        if let Some(tasks) = &self.tasks {
+            return !tasks.undoes()
+                && (tasks.undo_count() > 0
+                    || tasks
+                        .awaited_children()
+                        .any(|child| program.may_undo(&child.name)));
+        }
         let has_undos = self.branches.iter().any(|branch| !branch.undos.is_empty());
         let mut children = super::awaited(&self.branches);
         !self.undoes() && (has_undos || children.any(|(_, child)| program.may_undo(&child.name)))

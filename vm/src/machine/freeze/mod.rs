@@ -370,7 +370,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    pub(super) fn too_deep(&self) -> Trap {
+    pub(crate) fn too_deep(&self) -> Trap {
         self.limit_exceeded(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth)
     }
 

@@ -93,6 +93,20 @@ impl<'p> Machine<'p> {
         calls.take(AWAITERS_MAX).filter_map(site).collect()
     }
 
+    /// Returns the source offset of the innermost active or awaiting call in the script's own files.
+    pub(crate) fn script_offset(&self) -> Option<u32> {
+        let offset = |(function, instruction): (FunctionIndex, u32)| {
+            let is_own = self.code.details(function)?.origin == FileOrigin::Script;
+            is_own.then(|| self.code.offset_of(function, instruction))?
+        };
+        self.call_sites().into_iter().find_map(offset).or_else(|| {
+            let result = self.node(self.state.resumed?).slot(coroutine::RESULT);
+            self.awaiting_sites(result.as_node()?)
+                .into_iter()
+                .find_map(offset)
+        })
+    }
+
     fn set_stack(&mut self, error: NodeId, sites: &CallSites) {
         let is_visible = |function: FunctionIndex| {
             self.code

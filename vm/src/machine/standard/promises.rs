@@ -36,6 +36,10 @@ pub enum Event {
     Suspended(NodeId),
     /// A promise that has never had a listener was rejected.
     Rejected(NodeId),
+    /// The promise of a handler has settled.
+    Settled(NodeId),
+    /// The script has requested the cancellation that has this error.
+    Cancelled(NodeId),
 }
 
 /// A promise and the means to settle it.
@@ -94,7 +98,9 @@ impl<'p> Machine<'p> {
             promise::REJECTED
         };
         node.set_slot(promise::RESULT, outcome.unwrap_or_else(|reason| reason));
-        if outcome.is_err() && !node.has(Flags::HANDLED) {
+        if node.has(Flags::TRACKED) {
+            self.state.events.push(Event::Settled(id));
+        } else if outcome.is_err() && !node.has(Flags::HANDLED) {
             self.state.events.push(Event::Rejected(id));
         }
         let inputs = inputs.map_or(Ok(Vec::new()), |inputs| self.fields(inputs, 0))?;

@@ -15,7 +15,7 @@ use crate::turn::Effect;
 use crate::worker::{PendingExit, Unresolved, UnresolvedKind, Wait, awaited};
 
 /// Ends the error message of a cancelled run that left steps unresolved. Its parent detects that case by this suffix.
-const INCOMPLETE: &str = ", and some of its steps were not undone";
+pub(crate) const INCOMPLETE: &str = ", and some of its steps were not undone";
 
 impl Run<'_> {
     /// Cancels the awaited children on a branch's stack from position `first`.
@@ -72,27 +72,7 @@ impl Run<'_> {
         };
         let branch = &mut self.next.branches.to_mut()[at];
         let ((_, child), instruction) = (branch.cancelled.remove(position), branch.instruction);
-        let detail = match end {
-            Data::Error(error) => {
-                let text = |name: &str| {
-                    Some(
-                        error
-                            .properties()
-                            .get(&name.into())?
-                            .as_text()?
-                            .to_string_lossy(),
-                    )
-                };
-                match text("message") {
-                    Some(message) if message.ends_with(INCOMPLETE) => {
-                        Some("did not undo all of its steps")
-                    }
-                    _ => (text("code").as_deref() == Some("E-killed"))
-                        .then_some("was killed before it had undone its steps"),
-                }
-            }
-            _ => Some("completed before it could be cancelled"),
-        };
+        let detail = child_not_undone(end);
         let at = self.position(instruction).line();
         let entry = detail.map(|detail| {
             Unresolved::new(
@@ -158,5 +138,30 @@ impl Run<'_> {
             error.message.push_str(INCOMPLETE);
         }
         end
+    }
+}
+
+/// Returns why the steps of a cancelled child may still be in effect, given its end.
+pub(crate) fn child_not_undone(end: &Data) -> Option<&'static str> {
+    match end {
+        Data::Error(error) => {
+            let text = |name: &str| {
+                Some(
+                    error
+                        .properties()
+                        .get(&name.into())?
+                        .as_text()?
+                        .to_string_lossy(),
+                )
+            };
+            match text("message") {
+                Some(message) if message.ends_with(INCOMPLETE) => {
+                    Some("did not undo all of its steps")
+                }
+                _ => (text("code").as_deref() == Some("E-killed"))
+                    .then_some("was killed before it had undone its steps"),
+            }
+        }
+        _ => Some("completed before it could be cancelled"),
     }
 }

@@ -45,9 +45,13 @@ use crate::program::{Program, WorkerDefinition};
 use crate::turn::functions::{Functions, RunHost};
 use crate::turn::{Effect, Input, Note, Notes, TurnContext, Used};
 use crate::worker::{Branch, Identity, KeptState, Phase, SagaRecords, StepKey, Unresolved, Worker};
+pub(crate) use cancelled::{INCOMPLETE, child_not_undone};
 pub(crate) use child::cancelled;
 pub(crate) use migrated::PendingBlock;
-pub(crate) use requests::HTTP_FIELDS;
+pub(crate) use reports::is_definite;
+pub(crate) use requests::{HTTP_FIELDS, request_of};
+pub(crate) use retry::{NEVER, is_no_reply, retry_after_ms};
+pub(crate) use value::{source_failure, subscription};
 pub(crate) use wait::retries_deferred;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -394,6 +398,7 @@ impl<'a> Run<'a> {
             Instruction::ItemsEnter { block, items } => self.enter_items(*block, *items),
             Instruction::ItemsJoin { block, item } => self.join_items(*block, *item),
             Instruction::ItemEnd { block, result } => self.end_item(*block, *result),
+            Instruction::RunTasks { .. } => Ok(self.wait(crate::worker::Wait::Tasks)),
             others => self.step_messaging(others),
         }
     }

@@ -137,7 +137,7 @@ impl<'a> Run<'a> {
 }
 
 /// Returns whether an error means that the request was rejected, as opposed to a lost or unreadable reply.
-fn is_definite(error: &ErrorData) -> bool {
+pub(crate) fn is_definite(error: &ErrorData) -> bool {
     let property = |name: &str| error.properties().get(&name.into());
     let is_final = property("passing") != Some(&Data::Boolean(true));
     let is_from_service =

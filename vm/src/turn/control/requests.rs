@@ -73,25 +73,14 @@ impl Run<'_> {
         (timeout_ms, retry): (Option<u64>, Option<Retry>),
     ) -> Option<RequestOptions> {
         let key = self.step_key(to, message, explicit)?;
-        let backoffs = retry.map_or(0, |retry| {
-            let backoffs = (1..retry.attempts.min(BACKOFFS_MAX))
-                .map(|attempt| retry.backoff.delay_ms(attempt));
-            backoffs.fold(0, u64::saturating_add)
-        });
-        let attempts = retry.map(|retry| retry.attempts);
-        let waits_ms = timeout_ms.map(|timeout_ms| {
-            let all = timeout_ms.saturating_mul(u64::from(attempts.unwrap_or(1)));
-            all.saturating_add(backoffs)
-        });
-        Some(RequestOptions {
+        // An earlier run may have used the same explicit key.
+        let may_repeat = explicit.is_some() || self.branch().requests.repeats();
+        Some(RequestOptions::new(
             key,
-            attempt: 1,
-            // An earlier run may have used the same explicit key.
-            may_repeat: explicit.is_some() || self.branch().requests.repeats(),
-            attempts,
-            backoff: retry.map(|retry| retry.backoff),
-            until_ms: waits_ms.map(|waits_ms| self.now_ms.saturating_add(waits_ms)),
-        })
+            may_repeat,
+            (timeout_ms, retry),
+            self.now_ms,
+        ))
     }
 
     /// Handles a final error from a service: runs `otherwise`, or fails the call.
@@ -212,7 +201,7 @@ impl Run<'_> {
 }
 
 /// Returns the parts of a request that its idempotency key depends on, as bytes.
-fn request_of(service: &str, message: &Data) -> Vec<u8> {
+pub(crate) fn request_of(service: &str, message: &Data) -> Vec<u8> {
     if service != "Http" {
         return message.encode();
     }
@@ -221,4 +210,33 @@ fn request_of(service: &str, message: &Data) -> Vec<u8> {
         Some([name.as_bytes(), &value.encode()].concat())
     });
     fields.collect::<Vec<_>>().concat()
+}
+
+impl RequestOptions {
+    /// Returns the options for the first attempt of a call.
+    pub(crate) fn new(
+        key: StepKey,
+        may_repeat: bool,
+        (timeout_ms, retry): (Option<u64>, Option<Retry>),
+        now_ms: u64,
+    ) -> RequestOptions {
+        let backoffs = retry.map_or(0, |retry| {
+            let backoffs = (1..retry.attempts.min(BACKOFFS_MAX))
+                .map(|attempt| retry.backoff.delay_ms(attempt));
+            backoffs.fold(0, u64::saturating_add)
+        });
+        let attempts = retry.map(|retry| retry.attempts);
+        let waits_ms = timeout_ms.map(|timeout_ms| {
+            let all = timeout_ms.saturating_mul(u64::from(attempts.unwrap_or(1)));
+            all.saturating_add(backoffs)
+        });
+        RequestOptions {
+            key,
+            attempt: 1,
+            may_repeat,
+            attempts,
+            backoff: retry.map(|retry| retry.backoff),
+            until_ms: waits_ms.map(|waits_ms| now_ms.saturating_add(waits_ms)),
+        }
+    }
 }

@@ -17,7 +17,7 @@ use crate::legacy_messages::revised;
 use crate::worker::{CallRequest, PendingCall, RequestOptions, Wait};
 
 /// A backoff that disables the host's retries, so that every error reaches the run.
-const NEVER: Backoff = Backoff {
+pub(crate) const NEVER: Backoff = Backoff {
     first_ms: u64::MAX,
     factor: 1,
     max_ms: u64::MAX,
@@ -145,12 +145,12 @@ impl Run<'_> {
 }
 
 /// Returns whether an error reports that the called worker will not reply.
-fn is_no_reply(error: &Data) -> bool {
+pub(crate) fn is_no_reply(error: &Data) -> bool {
     error.property("code") == Some(&Data::text(codes::NO_REPLY))
 }
 
 /// Returns the minimum retry delay that a service has requested, in milliseconds.
-fn retry_after_ms(error: &Data) -> u64 {
+pub(crate) fn retry_after_ms(error: &Data) -> u64 {
     match error.property("retryAfter") {
         Some(Data::Number(delay_ms)) => *delay_ms as u64,
         _ => 0,

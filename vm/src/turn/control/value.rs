@@ -17,7 +17,7 @@ use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Slot, Wait};
 
 /// Returns the instance and the subscription request for a source. Clocks and effects have none.
-pub(super) fn subscription(source: Source) -> Option<(Address, Data)> {
+pub(crate) fn subscription(source: Source) -> Option<(Address, Data)> {
     match source {
         Source::State { of, name } => Some((of, state_request(&name))),
         Source::Result { of, arguments } => {
@@ -131,16 +131,21 @@ impl Run<'_> {
         error: Data,
         source: Option<&Address>,
     ) -> Result<Option<End>, ScriptError> {
-        let message = match &error {
-            Data::Error(error) => error.properties().get(&"message".into()).cloned(),
-            other => other.property("message").cloned(),
-        };
-        let message = message.as_ref().and_then(Data::as_text);
-        let message = message.map_or_else(|| error.to_json(), ToString::to_string);
-        let source = source.map_or_else(|| "the source".to_owned(), |of| format!("`{of}`"));
-        let problem = format!("{source} has an error instead of a value: {message}");
+        let problem = source_failure(&error, source);
         let mut failure = self.at_command(ScriptError::new(codes::SOURCE_FAILED, problem));
         failure.value = Some(error);
         self.raise(failure, true)
     }
+}
+
+/// Describes the error of a source.
+pub(crate) fn source_failure(error: &Data, source: Option<&Address>) -> String {
+    let message = match error {
+        Data::Error(error) => error.properties().get(&"message".into()).cloned(),
+        other => other.property("message").cloned(),
+    };
+    let message = message.as_ref().and_then(Data::as_text);
+    let message = message.map_or_else(|| error.to_json(), ToString::to_string);
+    let source = source.map_or_else(|| "the source".to_owned(), |of| format!("`{of}`"));
+    format!("{source} has an error instead of a value: {message}")
 }

@@ -88,7 +88,13 @@ impl Program {
     /// Returns the names of a worker's queries in declaration order.
     pub fn queries(&self, worker: &str) -> Vec<String> {
         let queries = self.worker(worker).into_iter().flat_map(queries);
-        queries.map(|(name, _)| name.to_string_lossy()).collect()
+        let class = self.worker(worker).and_then(WorkerDefinition::class);
+        let getters = class
+            .into_iter()
+            .flat_map(|class| class.getters.iter().cloned());
+        getters
+            .chain(queries.map(|(name, _)| name.to_string_lossy()))
+            .collect()
     }
 
     /// Runs a query on a state with the given arguments. Returns `None` if the worker has no such query.
@@ -143,7 +149,7 @@ impl WorkerDefinition {
     }
 
     /// Returns an operand if it is a constant.
-    pub(super) fn constant(&self, index: OperandIndex) -> Option<&Data> {
+    pub(crate) fn constant(&self, index: OperandIndex) -> Option<&Data> {
         match self.code.operands.get(index.0 as usize) {
             Some(Operand::Value(value)) => Some(value),
             _ => None,

@@ -54,6 +54,9 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
     }
     let mut tasks = tasks::tasks(arguments, &factory)?;
     let read = options(arguments, &mut tasks)?;
+    if let Some(tasks) = &mut tasks {
+        tasks.drops_others = matches!(read.others, UnmatchedPolicy::Drop);
+    }
     let mut tables = arguments.stage.tables.borrow_mut();
     let span = arguments.span;
     tables.workers.push(WorkerSpec {

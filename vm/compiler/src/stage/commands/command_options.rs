@@ -5,7 +5,8 @@
 
 use vm::commands::instruction::Retry;
 use vm::commands::options::{
-    Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms,
+    Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DEFAULT_CALL_TIMEOUT_MS, DURATION_FORMS,
+    duration_ms,
 };
 use vm::data::Data;
 use vm::data::value::Value;
@@ -17,9 +18,6 @@ use crate::tree::{FunctionId, RetryPolicy, UnmatchedPolicy};
 
 /// Maximum value of `attempts`.
 const ATTEMPTS_MAX: f64 = 1_000_000.0;
-
-/// Default timeout of a call with `otherwise` or `retry`: one day, which is also how long a service request is retried.
-const DEFAULT_CALL_TIMEOUT_MS: f64 = 86_400_000.0;
 
 #[derive(Default)]
 pub(super) struct CommandOptions<'p> {
@@ -74,7 +72,7 @@ pub(super) fn read<'p>(
     let is_call = known.contains(&"retry");
     if is_call && (otherwise.is_some() || retry.is_some()) {
         milliseconds = milliseconds.or(Some(OperandSpec::Constant(Data::from(
-            DEFAULT_CALL_TIMEOUT_MS,
+            DEFAULT_CALL_TIMEOUT_MS as f64,
         ))));
     }
     let timeout = match (milliseconds, otherwise) {

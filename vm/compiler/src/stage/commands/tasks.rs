@@ -44,6 +44,7 @@ pub(super) fn tasks<'p>(
         body: register(arguments, body),
         class,
         migrate: None,
+        drops_others: false,
     }))
 }
 

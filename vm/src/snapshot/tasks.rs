@@ -1,0 +1,71 @@
+//! The part of a snapshot that holds the table and the image of an async or class worker.
+
+use std::sync::Arc;
+
+use super::SnapshotError;
+use crate::data::value::NodeId;
+use crate::image::Image;
+use crate::program::Program;
+use crate::worker::tasks::{Table, Tasks};
+use crate::worker::{CallId, Phase, Worker};
+
+pub(super) fn encode(
+    tasks: &Tasks,
+    program: &Program,
+    bytes: Vec<u8>,
+) -> postcard::Result<Vec<u8>> {
+    let mut bytes = postcard::to_extend(&(tasks.root, tasks.table.as_deref()), bytes)?;
+    tasks
+        .image
+        .encode(&tasks.base, program.code().image_context(), &mut bytes);
+    Ok(bytes)
+}
+
+pub(super) fn decode(
+    bytes: &[u8],
+    worker: &Worker,
+    program: &Program,
+) -> Result<Tasks, SnapshotError> {
+    let definition = program.definition(worker.definition);
+    let definition =
+        definition.filter(|definition| definition.is_async() && worker.phase != Phase::New);
+    let definition = definition.ok_or(SnapshotError::Mismatch(
+        "the worker is not a running async function or class",
+    ))?;
+    let ((mut root, mut table), rest): ((NodeId, Option<Table>), _) =
+        postcard::take_from_bytes(bytes)
+            .map_err(|error| SnapshotError::Malformed(error.to_string()))?;
+    let base = program.code().shared_base();
+    let image = Image::decode(rest, base, program.code().image_context());
+    let image = image.map_err(|error| SnapshotError::Malformed(error.to_string()))?;
+    let mut roots = table.iter_mut().flat_map(Table::roots).chain([&mut root]);
+    if !roots.all(|id| image.node(base, *id).is_some()) {
+        return Err(SnapshotError::Mismatch(
+            "the table refers to a missing node",
+        ));
+    }
+    drop(roots);
+    if !table
+        .as_ref()
+        .is_none_or(|table| has_known_numbers(table, worker))
+    {
+        return Err(SnapshotError::Mismatch(
+            "the table has an unknown timer or call",
+        ));
+    }
+    Ok(Tasks {
+        base: Arc::clone(base),
+        kind: definition.task_kind(),
+        image,
+        root,
+        table: table.map(Arc::new),
+    })
+}
+
+fn has_known_numbers(table: &Table, worker: &Worker) -> bool {
+    table.timer_numbers().all(|timer| timer < worker.timers)
+        && table
+            .calls
+            .iter()
+            .all(|call| CallId::sequence(call.number) < worker.calls)
+}

@@ -1,0 +1,105 @@
+//! Creates the errors with which waits reject, and converts errors to and from replies.
+
+use super::Scheduler;
+use crate::codes;
+use crate::data::value::{NodeId, Value};
+use crate::data::{Data, ErrorData, ErrorKind, PropertyTable};
+use crate::error::Trap;
+use crate::image::Attributes;
+use crate::text::Text;
+
+impl<'p> Scheduler<'_, 'p> {
+    pub(super) fn coded(&mut self, code: &str, message: &str) -> NodeId {
+        let error = self.machine.new_error(ErrorKind::Error, message);
+        self.machine.set_error_code(error, code);
+        error
+    }
+
+    pub(super) fn set_property(
+        &mut self,
+        error: NodeId,
+        name: impl Into<Text>,
+        value: &Data,
+    ) -> Result<(), Trap> {
+        let (name, value) = (name.into(), self.machine.thaw(value)?);
+        let is_enumerable = name != *"name" && name != *"message";
+        self.machine.insert(
+            error,
+            name,
+            value,
+            Attributes::METHOD.with(Attributes::ENUMERABLE, is_enumerable),
+        )
+    }
+
+    pub(super) fn timeout_error(&mut self, awaited: &str) -> Result<NodeId, Trap> {
+        let error = self.coded(
+            codes::TIMED_OUT.code,
+            &format!("timed out waiting for {awaited}"),
+        );
+        self.set_property(error, "passing", &Data::Boolean(true))
+            .map(|()| error)
+    }
+
+    /// Rejects a wait with an error whose stack shows the calls that await it.
+    pub(super) fn reject(&mut self, promise: NodeId, error: NodeId) -> Result<(), Trap> {
+        self.machine.capture_awaiters(error, promise);
+        self.machine.settle(promise, Err(Value::Node(error)))
+    }
+
+    /// Creates the error for the failure of a service, handler or child. Uncaught, it fails the run under `code`.
+    pub(super) fn remote_error(&mut self, failure: &ErrorData, code: &str) -> Result<NodeId, Trap> {
+        let error = self.coded(code, "the request failed");
+        let thrown = match failure.properties().get(&"value".into()) {
+            Some(Data::Object(thrown)) => Some(thrown.properties()),
+            Some(Data::Error(thrown)) => Some(thrown.properties()),
+            _ => None,
+        };
+        for (name, value) in failure
+            .properties()
+            .iter()
+            .chain(thrown.into_iter().flat_map(PropertyTable::iter))
+        {
+            self.set_property(error, name.clone(), value)?;
+        }
+        Ok(error)
+    }
+
+    /// Converts a thrown value to the reply that reports it: its `name`, its `message` and its own properties. `value`
+    /// holds them again, as in the failure of a tree, and tells the caller that the outcome is definite.
+    pub(super) fn error_reply(&mut self, thrown: &Value<'p>) -> Result<Data, Trap> {
+        let copy = self.normalise(thrown);
+        let uncaught = self.machine.uncaught(thrown);
+        let copy = match self.machine.caught(copy)? {
+            Ok(copy) => copy,
+            Err(_) => {
+                let text = |name| {
+                    Some(Data::Text(
+                        self.machine.plain_text(thrown.as_node()?, name)?.clone(),
+                    ))
+                };
+                let fields = ["name", "message", "code"]
+                    .into_iter()
+                    .filter_map(|name| Some((name.into(), text(name)?)));
+                Data::object(fields.collect()).unwrap_or_default()
+            }
+        };
+        let mut properties = match &copy {
+            Data::Object(object) => object.properties().clone(),
+            _ => PropertyTable::default(),
+        };
+        let message = copy
+            .as_text()
+            .cloned()
+            .unwrap_or_else(|| uncaught.message.into());
+        for (name, value) in [
+            ("message", Data::Text(message)),
+            ("code", Data::text(uncaught.code)),
+            ("value", copy),
+        ] {
+            if !properties.contains(&name.into()) {
+                properties.insert(name.into(), value);
+            }
+        }
+        Data::error(ErrorKind::Error, properties).map_err(|_| self.machine.too_deep())
+    }
+}

@@ -1,0 +1,197 @@
+//! The idempotency keys of requests to services.
+//!
+//! A key never depends on a position in the code. A request takes the key that an earlier try of its `attempt` used for
+//! it; otherwise the key of an equal request that is in doubt; otherwise a new key, from the run and a counter.
+
+use super::Scheduler;
+use super::options::Options;
+use crate::codes;
+use crate::data::Data;
+use crate::data::value::NodeId;
+use crate::error::Trap;
+use crate::image::layout::scope;
+use crate::limits::WAITS_MAX;
+use crate::turn::Note;
+use crate::turn::control::request_of;
+use crate::worker::tasks::table::{Call, Doubt, LoggedKey, RequestHash};
+use crate::worker::{StepKey, Target, explicit_key, key_text, step_hash};
+
+pub(super) struct RequestKey {
+    pub(super) key: StepKey,
+    /// `None` if the script chose the key.
+    pub(super) hash: Option<RequestHash>,
+    /// Whether an earlier request may have used the key.
+    pub(super) may_repeat: bool,
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Returns the key for a message, or `None` if its target cannot be a service. `sequence` is unique in the run.
+    pub(super) fn request_key(
+        &mut self,
+        to: &Target,
+        message: &Data,
+        options: &Options<'p>,
+        sequence: u64,
+    ) -> Result<Option<RequestKey>, Trap> {
+        let explicit = options
+            .get("key")
+            .map(|key| key_text(&self.machine.view(&key)));
+        let explicit = explicit.transpose();
+        let explicit =
+            explicit.map_err(|error| self.machine.coded_error(codes::BAD_KEY, error.message))?;
+        let service = match to {
+            Target::Address(to)
+                if to.key.is_none() && self.setting.program.worker(&to.name).is_none() =>
+            {
+                &to.name
+            }
+            _ => return Ok(None),
+        };
+        let identity = &self.setting.worker.identity;
+        if let Some(explicit) = explicit {
+            let key = explicit_key(&identity.address, &explicit);
+            return Ok(Some(RequestKey {
+                key,
+                hash: None,
+                may_repeat: true,
+            }));
+        }
+        // A race that this job has lost leaves a doubt.
+        self.follow_events();
+        let hash = step_hash(
+            b"request",
+            &[service.as_bytes(), &request_of(service, message)],
+        );
+        let logs = self.open_key_logs();
+        let used = self
+            .logged_key(&logs, hash)
+            .or_else(|| self.key_in_doubt(service, hash));
+        let fresh = || {
+            StepKey(step_hash(
+                b"task",
+                &[&identity.run, &sequence.to_le_bytes(), &hash],
+            ))
+        };
+        let key = used.unwrap_or_else(fresh);
+        if used.is_some() {
+            self.changes.table.doubts.retain(|doubt| doubt.key != key);
+        }
+        self.log_key(&logs, hash, key)?;
+        Ok(Some(RequestKey {
+            key,
+            hash: Some(hash),
+            may_repeat: used.is_some(),
+        }))
+    }
+
+    /// Returns the positions of the logs of the current scope and its parents, innermost first.
+    fn open_key_logs(&self) -> Vec<usize> {
+        let logs = &self.changes.table.key_logs;
+        let scopes = self.scopes_from(self.machine.state.scope);
+        scopes
+            .filter_map(|scope| logs.iter().rposition(|log| log.scope == scope))
+            .collect()
+    }
+
+    fn logged_key(&self, logs: &[usize], hash: RequestHash) -> Option<StepKey> {
+        logs.iter().find_map(|at| {
+            let log = &self.changes.table.key_logs[*at];
+            let is_unused = |logged: &&LoggedKey| {
+                logged.last_use != log.current && logged.last_use.attempt == log.current.attempt
+            };
+            let found = log
+                .keys
+                .iter()
+                .filter(is_unused)
+                .find(|logged| logged.hash == hash);
+            found.map(|logged| logged.key)
+        })
+    }
+
+    fn log_key(&mut self, logs: &[usize], hash: RequestHash, key: StepKey) -> Result<(), Trap> {
+        let Some(scope) = self.machine.state.scope else {
+            return Ok(());
+        };
+        for at in logs {
+            let log = &mut self.changes.table.key_logs[*at];
+            let logged = LoggedKey {
+                hash,
+                key,
+                last_use: log.current,
+                scope,
+            };
+            match log.keys.iter_mut().find(|known| known.key == key) {
+                Some(known) => *known = logged,
+                None => log.keys.push(logged),
+            }
+            self.machine.spend(1 + log.keys.len() as u64 / 16)?;
+        }
+        Ok(())
+    }
+
+    fn key_in_doubt(&mut self, service: &str, hash: RequestHash) -> Option<StepKey> {
+        let owner = self.handler_of(self.machine.state.scope);
+        let mut doubts = self.changes.table.doubts.iter();
+        let key = doubts
+            .find(|doubt| doubt.hash == hash && doubt.owner == owner)?
+            .key;
+        let at = self.location().line(self.setting.program);
+        self.changes.notes.push(Note::KeyReused(format!(
+            "the request to {service} at {at} has the idempotency key of an equal request whose outcome is unknown"
+        )));
+        Some(key)
+    }
+
+    fn handler_of(&self, scope: Option<NodeId>) -> Option<NodeId> {
+        self.scopes_from(scope)
+            .find(|id| self.machine.node(*id).word == scope::HANDLER)
+    }
+
+    /// Leaves the key of a call to the next equal request. `promise` is set if the call continues.
+    pub(super) fn add_doubt(&mut self, call: &Call, promise: Option<NodeId>) {
+        let Some((hash, key)) = call
+            .request
+            .as_ref()
+            .and_then(|request| request.hash)
+            .zip(call.key())
+        else {
+            return;
+        };
+        let owner = self.handler_of(self.scope_of(call.promise));
+        let table = &mut self.changes.table;
+        let is_running = |owner| {
+            self.changes.new_handler == Some(owner)
+                || table.handlers.iter().any(|handler| handler.scope == owner)
+        };
+        // If a retry has taken the key, the outcome of that retry decides.
+        let is_taken = |other: &Call| other.number > call.number && other.key() == Some(key);
+        if !owner.is_none_or(is_running) || table.calls.iter().any(is_taken) {
+            return;
+        }
+        table.doubts.retain(|doubt| doubt.key != key);
+        if table.doubts.len() >= WAITS_MAX {
+            table.doubts.pop_front();
+        }
+        table.doubts.push_back(Doubt {
+            hash,
+            key,
+            owner,
+            promise,
+        });
+    }
+
+    /// A call that has lost its last listener is in doubt, until somebody listens again.
+    pub(super) fn follow_call_listeners(&mut self, promise: NodeId) {
+        if self.machine.has_listener(promise) || self.machine.outcome(promise).is_some() {
+            return self
+                .changes
+                .table
+                .doubts
+                .retain(|doubt| doubt.promise != Some(promise));
+        }
+        if let Some(at) = self.call_of(promise) {
+            let call = self.changes.table.calls[at].clone();
+            self.add_doubt(&call, Some(promise));
+        }
+    }
+}

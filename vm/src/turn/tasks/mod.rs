@@ -1,0 +1,412 @@
+//! Runs the turns of async and class workers.
+//!
+//! A turn delivers its input, and then alternates between the job queue and the [`Scheduler`] until neither has work.
+//! It works on copies of the table and of the nodes that it writes, so a trap leaves the run unchanged.
+
+mod attempts;
+mod calls;
+mod cancellation;
+mod errors;
+mod handlers;
+mod host;
+mod keys;
+mod messages;
+mod options;
+mod queries;
+mod replies;
+mod sagas;
+mod scheduler;
+mod states;
+mod timers;
+mod waits;
+
+use std::mem;
+use std::sync::Arc;
+
+use super::control::End;
+use super::{Effect, Input, Note, Outcome, Turn, TurnContext, Used, without_effects};
+use crate::commands::instruction::{ClassOptions, Instruction};
+use crate::data::Data;
+use crate::data::value::{NodeId, Value};
+use crate::error::{ScriptError, Trap};
+use crate::image::{Flags, Image, Nodes};
+use crate::legacy_messages::Corruption;
+use crate::limits::Limit;
+use crate::machine::Machine;
+use crate::machine::host::Host;
+use crate::program::{Program, WorkerDefinition};
+use crate::worker::tasks::table::Caller;
+use crate::worker::tasks::{Kind, Table, Tasks};
+use crate::worker::{Phase, Wait, Worker};
+
+use host::TaskHost;
+use scheduler::{Changes, Scheduler};
+
+/// The parts of a turn that do not change.
+#[derive(Clone, Copy)]
+struct Setting<'a> {
+    program: &'a Program,
+    definition: &'a WorkerDefinition,
+    class: Option<&'a ClassOptions>,
+    worker: &'a Worker,
+    context: &'a TurnContext<'a>,
+}
+
+/// The reason why a turn is undone.
+enum Abort {
+    Trap(Trap),
+    Error(Box<ScriptError>),
+    /// A handler failed in its first turn, and its caller gets this error.
+    Refusal(Box<(Caller, Data)>),
+    /// No wait accepts the message yet.
+    Deferred,
+}
+
+impl From<Trap> for Abort {
+    fn from(trap: Trap) -> Abort {
+        Abort::Trap(trap)
+    }
+}
+
+impl From<ScriptError> for Abort {
+    fn from(error: ScriptError) -> Abort {
+        Abort::Error(Box::new(error))
+    }
+}
+
+/// The scheduler's instruction to the turn. Script code that may call the API runs here, outside the scheduler.
+enum Step<'p> {
+    /// Run the queued jobs.
+    Continue,
+    /// Call the callback of a timer or of `progress`. An error fails the run.
+    Callback {
+        function: Value<'p>,
+        arguments: Vec<Value<'p>>,
+        scope: Option<NodeId>,
+    },
+    Handle(handlers::Invocation<'p>),
+    /// Throw an error into a suspended call.
+    Interrupt {
+        call: NodeId,
+        error: NodeId,
+    },
+    End(End),
+}
+
+/// Runs a turn of an async or class worker. `run_commands` runs the commands that precede its function or class, which
+/// declare its options and wait for a `limit` slot.
+pub(super) fn turn(
+    (program, definition): (&Program, &WorkerDefinition),
+    worker: &mut Worker,
+    input: Input,
+    context: &TurnContext<'_>,
+    run_commands: impl FnOnce(&mut Worker, Input) -> Turn,
+) -> Turn {
+    if worker.tasks.is_some() {
+        return run((program, definition), worker, input, context);
+    }
+    let first = match &input {
+        Input::Start { .. } | Input::Restart { .. } => input.clone(),
+        _ => Input::Cancel,
+    };
+    let mut started = worker.clone();
+    let commands = run_commands(&mut started, input);
+    if !matches!(started.branches.first(), Some(branch) if branch.wait == Wait::Tasks) {
+        *worker = started;
+        return commands;
+    }
+    started.step = worker.step;
+    let mut turn = run((program, definition), &mut started, first, context);
+    turn.used.instructions += commands.used.instructions;
+    if !matches!(turn.outcome, Outcome::Trapped { .. }) {
+        turn.effects.splice(..0, commands.effects);
+        *worker = started;
+    }
+    turn
+}
+
+/// The result of a turn that is not undone.
+struct Committed {
+    end: End,
+    image: Image,
+    root: NodeId,
+}
+
+fn run(
+    (program, definition): (&Program, &WorkerDefinition),
+    worker: &mut Worker,
+    input: Input,
+    context: &TurnContext<'_>,
+) -> Turn {
+    static NO_IMAGE: Image = Image::new();
+    let setting = Setting {
+        program,
+        definition,
+        class: definition.class(),
+        worker,
+        context,
+    };
+    let host = TaskHost::new(setting);
+    let memory = program.pool.take();
+    let (result, used) = {
+        let code = program.code();
+        let (limits, semantics) = (context.limits, context.semantics);
+        let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
+        let image = worker
+            .tasks
+            .as_ref()
+            .map_or(&NO_IMAGE, |tasks| &tasks.image);
+        machine.heap.nodes = Nodes::new(code.shared_base(), image);
+        let end = match drive(&mut machine, &host, input) {
+            Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
+            end => end,
+        };
+        let result = end.and_then(|end| commit(&mut machine, &host, end));
+        let result = result.map_err(|abort| match abort {
+            Abort::Trap(trap) => Abort::from(machine.script_error(trap)),
+            other => other,
+        });
+        let used = machine.used();
+        let used = Used {
+            instructions: used.instructions,
+            allocated_bytes: used.allocated_bytes,
+        };
+        (result, used)
+    };
+    program.pool.give_back(memory);
+    let (changes, lines) = host.finish();
+    let mut turn = match result {
+        Ok(committed) => store((program, definition), worker, committed, changes),
+        Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
+        Err(abort) => undone(worker, abort, context),
+    };
+    turn.used = used;
+    if !lines.is_empty() {
+        turn.notes.extend(lines.into_iter().map(Note::Console));
+    }
+    turn
+}
+
+fn undone(worker: &mut Worker, abort: Abort, context: &TurnContext<'_>) -> Turn {
+    let error = match abort {
+        Abort::Refusal(refusal) => {
+            worker.step += 1;
+            return Turn {
+                effects: vec![messages::reply_effect(refusal.0, refusal.1)],
+                ..without_effects(Outcome::Waiting, Used::default())
+            };
+        }
+        Abort::Error(error) => *error,
+        Abort::Trap(_) | Abort::Deferred => {
+            ScriptError::corrupt(Corruption::UnknownInstruction, context.semantics)
+        }
+    };
+    without_effects(Outcome::Trapped { error }, Used::default())
+}
+
+/// Delivers the input, and runs until the run waits or ends.
+fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Result<End, Abort> {
+    let mut step = match host.setting.worker.tasks {
+        None => start(machine, host, input)?,
+        Some(_) => host.schedule(machine, |scheduler| scheduler.deliver(input))?,
+    };
+    loop {
+        let ran = match step {
+            Step::End(end) => return Ok(end),
+            Step::Continue => Ok(()),
+            Step::Callback {
+                function,
+                arguments,
+                scope,
+            } => machine.in_scope(scope, |machine| {
+                machine.call(&function, &arguments).map(drop)
+            }),
+            Step::Interrupt { call, error } => machine.wake(call, Err(Value::Node(error))),
+            Step::Handle(invocation) => {
+                let outcome = invocation.call(machine)?;
+                host.schedule(machine, |scheduler| {
+                    scheduler.begin_handler(invocation, outcome)
+                })?;
+                Ok(())
+            }
+        };
+        let ran = match ran {
+            Ok(()) => run_jobs(machine, host)?,
+            Err(trap) => machine.caught(Err(trap))?,
+        };
+        step = host.schedule(machine, |scheduler| match ran {
+            Ok(()) => scheduler.next_step(),
+            Err(thrown) => scheduler.fail(&thrown),
+        })?;
+    }
+}
+
+/// Runs jobs until none is left, or one throws a value that no promise receives.
+fn run_jobs<'p>(
+    machine: &mut Machine<'p>,
+    host: &TaskHost<'_>,
+) -> Result<Result<(), Value<'p>>, Abort> {
+    loop {
+        if !machine.state.events.is_empty() {
+            host.schedule(machine, |scheduler| scheduler.after_job())?;
+        }
+        let ran = machine.run_job();
+        match machine.caught(ran)? {
+            Ok(true) => {}
+            done => return Ok(done.map(drop)),
+        }
+    }
+}
+
+/// Calls the worker's function, or constructs its class.
+fn start<'p>(
+    machine: &mut Machine<'p>,
+    host: &TaskHost<'_>,
+    input: Input,
+) -> Result<Step<'p>, Abort> {
+    let Setting {
+        definition, worker, ..
+    } = host.setting;
+    let body = definition
+        .code
+        .instructions
+        .iter()
+        .find_map(|instruction| match instruction {
+            Instruction::RunTasks { body, .. } => definition.constant(*body),
+            _ => None,
+        });
+    let body = machine.thaw(body.unwrap_or(&Data::Undefined))?;
+    let [itself, outbox] = [crate::data::Symbolic::Itself, crate::data::Symbolic::Outbox]
+        .map(|name| machine.value(host.resolve(name).unwrap_or_default()));
+    let config = machine.thaw(&worker.config)?;
+    let context = machine.object_of([("config", config), ("outbox", outbox)])?;
+    let arguments = [itself, Value::Node(context)];
+    host.schedule(machine, |scheduler| scheduler.begin(input, context));
+    let started = match host.setting.class {
+        Some(_) => machine.construct(&body, &arguments),
+        None => machine
+            .call(&body, &arguments)
+            .and_then(|promise| machine.require_node(&promise, "a promise")),
+    };
+    let started = machine.caught(started)?;
+    host.schedule(machine, |scheduler| match started {
+        Ok(instance) if scheduler.setting.class.is_some() => {
+            scheduler.changes.root = instance;
+            scheduler.restore_instance()?;
+            Ok(Step::Continue)
+        }
+        Ok(promise) => {
+            scheduler.changes.root = promise;
+            scheduler
+                .machine
+                .node_mut(promise)
+                .set_flag(Flags::HANDLED, true);
+            Ok(Step::Continue)
+        }
+        // A class without an instance has no state to show or to inherit.
+        Err(thrown) => Err(scheduler.machine.uncaught(&thrown).into()),
+    })
+}
+
+/// Builds the next image, and checks the state size limit.
+fn commit(
+    machine: &mut Machine<'_>,
+    host: &TaskHost<'_>,
+    mut end: End,
+) -> Result<Committed, Abort> {
+    host.schedule(machine, |scheduler| scheduler.finish(&mut end));
+    let context = host.setting.context;
+    let changes = &mut *host.changes.borrow_mut();
+    let bytes_max = (context.limits.state_bytes).saturating_sub(changes.table.stored_bytes());
+    let mut root = changes.root;
+    let nodes = mem::take(&mut machine.heap.nodes);
+    let mut image = match changes.table.is_empty() {
+        true => nodes.commit(&mut [&mut root], bytes_max),
+        false => nodes.commit(&mut roots(&mut changes.table, &mut root), bytes_max),
+    };
+    if end != End::Waiting {
+        let base = host.setting.program.code().shared_base();
+        image.collect(base, &mut roots(&mut changes.table, &mut root));
+    }
+    if image.stored_bytes() > bytes_max {
+        return Err(
+            ScriptError::limit(Limit::StateBytes, context.limits, context.semantics).into(),
+        );
+    }
+    Ok(Committed { end, image, root })
+}
+
+fn roots<'t>(table: &'t mut Table, root: &'t mut NodeId) -> Vec<&'t mut NodeId> {
+    let mut roots = table.roots();
+    roots.push(root);
+    roots
+}
+
+fn store(
+    (program, definition): (&Program, &WorkerDefinition),
+    worker: &mut Worker,
+    Committed { end, image, root }: Committed,
+    mut changes: Changes,
+) -> Turn {
+    let table = (!changes.table.is_empty()).then(|| Arc::new(changes.table));
+    let tasks = match &mut worker.tasks {
+        Some(tasks) => {
+            (tasks.image, tasks.root, tasks.table) = (image, root, table);
+            tasks
+        }
+        none => none.insert(Box::new(Tasks {
+            base: Arc::clone(program.code().shared_base()),
+            kind: definition.task_kind(),
+            image,
+            root,
+            table,
+        })),
+    };
+    // Any turn may change what the predicate of a `receive` accepts.
+    let retries_deferred = match tasks.kind {
+        Kind::Function => tasks.accepts_messages(),
+        Kind::Class { .. } => changes.has_finished_handler,
+    };
+    (worker.spawns, worker.timers, worker.calls) = (changes.spawns, changes.timers, changes.calls);
+    if let Some(unresolved) = changes.unresolved {
+        worker.sagas.get_or_insert_default().unresolved = unresolved;
+        worker.sagas.take_if(|sagas| sagas.unresolved.is_empty());
+    }
+    worker.step += 1;
+    worker.phase = Phase::Waiting;
+    if end != End::Waiting {
+        let begins_wait =
+            |effect: &Effect| matches!(effect, Effect::SetTimer { .. } | Effect::Subscribe { .. });
+        changes.effects.retain(|effect| !begins_wait(effect));
+        worker.end();
+    }
+    Turn {
+        effects: changes.effects,
+        notes: changes.notes,
+        retries_deferred,
+        ..without_effects(end.into(), Used::default())
+    }
+}
+
+impl WorkerDefinition {
+    /// Returns whether the worker is an async function or a class.
+    pub fn is_async(&self) -> bool {
+        let mut instructions = self.code.instructions.iter();
+        instructions.any(|instruction| matches!(instruction, Instruction::RunTasks { .. }))
+    }
+
+    /// Returns the handlers and options of a class worker.
+    pub fn class(&self) -> Option<&ClassOptions> {
+        let mut instructions = self.code.instructions.iter();
+        instructions.find_map(|instruction| match instruction {
+            Instruction::RunTasks { class, .. } => class.as_deref(),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn task_kind(&self) -> Kind {
+        self.class().map_or(Kind::Function, |class| Kind::Class {
+            has_concurrent_handlers: !class.concurrent.is_empty(),
+        })
+    }
+}

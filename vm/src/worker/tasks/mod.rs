@@ -1,0 +1,84 @@
+//! The state of an async or class worker between turns: its heap, and the scheduler's table.
+
+mod status;
+pub(crate) mod table;
+
+use std::sync::Arc;
+
+use super::KeptState;
+use crate::data::Data;
+use crate::data::value::NodeId;
+use crate::image::{Base, Image, Node, Slot, view};
+
+pub(crate) use status::describe_reason;
+pub(crate) use table::Table;
+
+static EMPTY_TABLE: std::sync::LazyLock<Table> = std::sync::LazyLock::new(Table::default);
+
+/// How a worker accepts messages. It follows from the worker's definition, so it is not stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Function,
+    Class { has_concurrent_handlers: bool },
+}
+
+#[derive(Clone)]
+pub(crate) struct Tasks {
+    pub(crate) base: Arc<Base>,
+    pub(crate) kind: Kind,
+    pub(crate) image: Image,
+    /// The promise of the worker's function, or the instance of its class.
+    pub(crate) root: NodeId,
+    /// `None` if it is empty, as in an idle class.
+    pub(crate) table: Option<Arc<Table>>,
+}
+
+impl PartialEq for Tasks {
+    fn eq(&self, other: &Tasks) -> bool {
+        (&self.image, self.root, &self.table) == (&other.image, other.root, &other.table)
+    }
+}
+
+/// Omits the base, which belongs to the program.
+impl std::fmt::Debug for Tasks {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("Tasks")
+            .field("root", &self.root)
+            .field("table", &self.table)
+            .field("image", &self.image)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Tasks {
+    pub(crate) fn table(&self) -> &Table {
+        self.table.as_deref().unwrap_or_else(|| &EMPTY_TABLE)
+    }
+
+    pub(crate) fn node(&self, id: NodeId) -> Option<&Node> {
+        self.image.node(&self.base, id)
+    }
+
+    /// Copies a value to data; see [`view`].
+    pub(crate) fn view(&self, value: &Slot) -> Data {
+        view(&|id| self.node(id), value)
+    }
+
+    pub(crate) fn kept_states(&self) -> Vec<KeptState> {
+        let kept = self.states().map(|(name, object)| KeptState {
+            name: name.cloned(),
+            value: self.view(&object.into()),
+        });
+        kept.collect()
+    }
+
+    /// Iterates over the names and objects of the states. The instance of a class is the first.
+    pub(crate) fn states(&self) -> impl Iterator<Item = (Option<&String>, NodeId)> {
+        let instance = (self.kind != Kind::Function).then_some((None, self.root));
+        let states = self.table().states.iter();
+        instance
+            .into_iter()
+            .chain(states.map(|state| (state.name.as_ref(), state.object)))
+    }
+}

@@ -1,0 +1,180 @@
+//! Answers the host's questions about an async or class worker, without running its code.
+
+use super::table::{Call, Caller};
+use super::{Kind, Tasks};
+use crate::activity::Activity;
+use crate::bytecode::standard::FileOrigin;
+use crate::data::value::NodeId;
+use crate::data::{Address, Data, FunctionIndex};
+use crate::image::layout::{coroutine, promise, wait};
+use crate::image::{Class, Slot};
+use crate::program::Program;
+use crate::worker::{CallId, Unresolved, UnresolvedKind, Worker};
+
+impl Tasks {
+    pub(crate) fn accepts_messages(&self) -> bool {
+        let table = self.table();
+        match self.kind {
+            Kind::Function => table.waits.iter().any(|open| open.kind == wait::RECEIVE),
+            Kind::Class {
+                has_concurrent_handlers,
+            } => table.ending.is_none() && (has_concurrent_handlers || table.handlers.is_empty()),
+        }
+    }
+
+    /// Iterates over the open calls, including those of awaited and cancelled children.
+    pub(crate) fn calls(&self) -> impl Iterator<Item = &Call> {
+        let table = self.table();
+        table.calls.iter().chain(&table.cancelled_children)
+    }
+
+    pub(crate) fn awaited_children(&self) -> impl Iterator<Item = &Address> {
+        let children = self.table().calls.iter().filter(|call| call.is_child);
+        children.filter_map(Call::address)
+    }
+
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = (CallId, &Address)> {
+        let table = self.table();
+        let handlers = table.handlers.iter();
+        let handlers = handlers.filter_map(|handler| match &handler.caller {
+            Some(Caller::Worker(call, from)) => Some((*call, from)),
+            _ => None,
+        });
+        handlers.chain(table.questions.iter().map(|(call, from)| (*call, from)))
+    }
+
+    /// A function worker can reply to a client for as long as it keeps the received object.
+    pub(crate) fn holds(&self, call: CallId) -> bool {
+        let Some(message) = call.client_message() else {
+            return self.unanswered().any(|(held, _)| held == call);
+        };
+        if self.kind != Kind::Function {
+            let mut handlers = self.table().handlers.iter();
+            return handlers.any(|handler| handler.caller == Some(Caller::Client(message)));
+        }
+        let records = self
+            .image
+            .nodes()
+            .filter(|node| node.class == Class::Record);
+        records
+            .filter_map(CallId::of_record)
+            .any(|held| held == call)
+    }
+
+    /// Returns the number of undos that have not finished.
+    pub(crate) fn undo_count(&self) -> usize {
+        let sagas = self.table().sagas.iter();
+        sagas
+            .map(|saga| saga.undos.len() + usize::from(saga.last_undo.is_some()))
+            .sum()
+    }
+
+    pub(crate) fn undoes(&self) -> bool {
+        let table = self.table();
+        table.ending.is_some()
+            || !table.cancelled_children.is_empty()
+            || table.sagas.iter().any(|saga| saga.undo_scope.is_some())
+    }
+
+    pub(crate) fn activity(&self) -> Activity {
+        let table = self.table();
+        let has_deadline = |call: &Call| call.is_child || call.timer.is_some();
+        let intervals = table.timers.iter();
+        let intervals = intervals.filter(|timer| timer.period_ms.is_some());
+        let loop_timers: Vec<u64> = intervals.map(|timer| timer.timer).collect();
+        let unfinished = [
+            (!table.calls.is_empty(), "a call had no reply"),
+            (self.undo_count() > 0, "a saga was open"),
+            (
+                self.unanswered().next().is_some(),
+                "a caller was waiting for its reply",
+            ),
+            (!table.handlers.is_empty(), "a handler had not finished"),
+        ];
+        Activity {
+            is_working: self.undoes()
+                || table.calls.iter().any(has_deadline)
+                || table.waits.iter().any(|open| open.kind == wait::SLEEP)
+                || table.timers.len() > loop_timers.len(),
+            unfinished: unfinished
+                .into_iter()
+                .find_map(|(applies, reason)| applies.then_some(reason)),
+            loop_timers,
+        }
+    }
+
+    pub(crate) fn waits_only_for_replies(&self) -> bool {
+        let table = self.table();
+        !table.calls.is_empty()
+            && table.calls.len() == table.wait_count()
+            && !self.accepts_messages()
+    }
+
+    /// Returns the side effects that are unresolved if the run ends now without a turn.
+    pub(crate) fn abandoned(&self, program: &Program) -> Vec<Unresolved> {
+        let table = self.table();
+        let calls = table.calls.iter().filter(|call| !call.is_child);
+        let mut entries: Vec<Unresolved> = calls
+            .map(|call| call.unresolved(program, "was in flight"))
+            .collect();
+        for saga in &table.sagas {
+            let running = saga.last_undo.iter();
+            let running = running.map(|at| (at, "the undo had not finished"));
+            let pending = saga.undos.iter().rev();
+            let pending = pending.map(|undo| (&undo.at, "the run ended before the undo"));
+            entries.extend(running.chain(pending).map(|(at, reason)| {
+                Unresolved::new(UnresolvedKind::NotUndone, at.line(program), reason.into())
+            }));
+        }
+        Unresolved::summary(entries)
+    }
+
+    /// Returns the source offset of the innermost `await` of the script that the run began last.
+    pub(crate) fn wait_offset(&self, program: &Program) -> Option<u32> {
+        let code = program.code();
+        self.table().suspended.iter().rev().find_map(|id| {
+            let call = self.node(*id)?;
+            let function = self.node(call.slot(coroutine::FUNCTION).as_node()?)?;
+            let function = FunctionIndex(function.word);
+            let is_own = code.details(function)?.origin == FileOrigin::Script;
+            is_own.then(|| code.offset_of(function, call.word))?
+        })
+    }
+
+    fn describe_rejection(&self, id: NodeId) -> String {
+        let reason = self.node(id).map(|node| node.slot(promise::RESULT));
+        describe_reason(&self.view(reason.unwrap_or(&Slot::Undefined)))
+    }
+}
+
+/// Formats the reason of a rejection.
+pub(crate) fn describe_reason(reason: &Data) -> String {
+    let Data::Error(error) = reason else {
+        return reason.to_json();
+    };
+    let text = |name: &str| error.properties().get(&name.into())?.as_text();
+    let name = text("name").map_or(error.kind.name().to_owned(), ToString::to_string);
+    format!("{name}: {}", text("message").cloned().unwrap_or_default())
+}
+
+impl Call {
+    /// Returns the report for a call that has no definite reply.
+    pub(crate) fn unresolved(&self, program: &Program, reason: &str) -> Unresolved {
+        let detail = format!("the call to {} {reason}", self.target_name());
+        Unresolved {
+            key: self.key(),
+            ..Unresolved::new(UnresolvedKind::OpenCall, self.at.line(program), detail)
+        }
+    }
+}
+
+impl Worker {
+    /// Describes the latest rejected promises that have never had a listener.
+    pub fn unhandled_rejections(&self, _: &Program) -> Vec<String> {
+        let Some(tasks) = &self.tasks else {
+            return Vec::new();
+        };
+        let rejected = tasks.table().rejected.iter();
+        rejected.map(|id| tasks.describe_rejection(*id)).collect()
+    }
+}
