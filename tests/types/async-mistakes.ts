@@ -61,6 +61,8 @@ act(async () => {
   console.log((await receive((m: Event) => m.type === "paid")).carrier);
   // @ts-expect-error: the wait may resolve to the fallback
   console.log((await receive((m: Event) => m.type === "paid", { timeout: 5, otherwise: null })).cents);
+  // @ts-expect-error: only command trees debounce
+  await receive(m => m.text, { debounce: "2s" });
   // @ts-expect-error: a duration needs a unit
   await sleep("soon");
   // @ts-expect-error: a state is an object

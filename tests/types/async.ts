@@ -67,7 +67,7 @@ export const Waits = act(async (_self, { config, outbox }) => {
   const event = await receive<Event>();
   const paid = await receive((m): m is Paid => m.type === "paid", { others: "drop" });
   const late: Paid | "late" = await receive((m: Event) => m.type === "paid", { timeout: 5, otherwise: "late" });
-  const next: Event | null | undefined = await receive<Event>(undefined, { timeout: "1s", otherwise: null });
+  const next: Event | null | undefined = await receive<Event>({ timeout: "1s", otherwise: null });
   const loose = await receive(m => m.id, { timeout: "1s", otherwise: null });
   seen.events.push(untyped.anything, event.type, late, next, loose.id);
   prices.set("paid", paid.cents);
