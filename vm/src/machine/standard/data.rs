@@ -296,7 +296,7 @@ impl<'p> Machine<'p> {
             Class::Map | Class::Set => node.entries().map_or(0, Entries::len),
             Class::Array => node.word as usize,
             Class::Object | Class::Arguments | Class::Error | Class::Proxy | Class::Frozen => node.properties.len(),
-            Class::Promise => return Err(self.cannot_freeze("a promise cannot be sent or stored in a command tree; `await` it first")),
+            Class::Promise => return Err(self.cannot_freeze("a promise cannot be sent or stored; `await` it first")),
             Class::ArrayBuffer | Class::TypedArray | Class::DataView => {
                 return Err(self.cannot_freeze("binary data cannot be sent; send an array of numbers or a Base64 string"));
             }

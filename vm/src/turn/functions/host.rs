@@ -229,8 +229,20 @@ fn only_callable(machine: &mut Machine<'_>) -> Trap {
 
 /// Implements `worker("Name", key?)` at the run stage.
 fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Value<'p>, Trap> {
-    let name = match arguments.first().and_then(Value::as_text) {
-        Some(name) if !name.is_empty() => name.to_string(),
+    let name = match arguments {
+        [Value::Text(name), ..] if !name.is_empty() => name.to_string(),
+        // `remote` passes workers and addresses on.
+        [address @ Value::Frozen(Data::Address(_))]
+        | [address @ Value::Frozen(Data::Address(_)), Value::Undefined]
+            if machine.is_standard() =>
+        {
+            return Ok(*address);
+        }
+        [Value::Frozen(Data::Address(address)), ..]
+            if machine.is_standard() && address.key.is_none() =>
+        {
+            address.name.clone()
+        }
         _ => {
             let message = revised!(
                 machine.semantics,
