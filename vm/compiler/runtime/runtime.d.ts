@@ -33,7 +33,8 @@ interface Runtime {
   attempt: unknown;
   race: unknown;
   forEach: unknown;
-  /** The values of `process` and `require` in packages. */
+  /** The values of `performance`, `process` and `require` in packages. */
+  performance: unknown;
   process: unknown;
   require: unknown;
 

@@ -140,6 +140,8 @@ runtime.forEach = async function forEach<T, R>(
 
 runtime.process = { env: { NODE_ENV: "production" } };
 
+runtime.performance = { now: Date.now, timeOrigin: 0 };
+
 runtime.require = function require(name: unknown): never {
   const hint = "`require` needs a string literal that names an installed file; for Node's modules, use a service";
   throw Object.assign(new Error(`Cannot find module '${String(name)}'; ${hint}`), { code: "MODULE_NOT_FOUND" });

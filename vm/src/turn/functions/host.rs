@@ -32,6 +32,8 @@ pub(crate) struct RunHost<'a> {
     now_ms: u64,
     seed: [u8; 32],
     generator: Cell<Option<[u64; 4]>>,
+    /// The number of bytes that `crypto` has taken in this turn.
+    secure_position: Cell<u64>,
     identity: &'a Identity,
     outbox: RefCell<Cow<'a, Option<Address>>>,
     /// For each value on the branch's stack, its handle and the address of its child or sender.
@@ -57,6 +59,7 @@ impl<'a> RunHost<'a> {
             now_ms: context.now_ms,
             seed,
             generator: Cell::new(None),
+            secure_position: Cell::new(0),
             identity,
             outbox: RefCell::new(Cow::Borrowed(&worker.outbox)),
             slots: RefCell::new(SmallVec::new()),
@@ -198,6 +201,19 @@ impl<'p> Host<'p> for RunHost<'_> {
         let bits = next_bits(&mut state);
         self.generator.set(Some(state));
         Ok(bits)
+    }
+
+    fn secure_bytes(&self, bytes: &mut [u8]) -> Result<(), Trap> {
+        if self.is_reactive() {
+            return self.random_bits().map(drop);
+        }
+        let mut stream = blake3::Hasher::new_keyed(&self.seed)
+            .update(b"troupe crypto 1")
+            .finalize_xof();
+        stream.set_position(self.secure_position.get());
+        stream.fill(bytes);
+        self.secure_position.set(stream.position());
+        Ok(())
     }
 
     fn print(&self, line: String) {

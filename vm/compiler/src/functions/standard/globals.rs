@@ -65,7 +65,7 @@ impl<'a> Compiler<'a> {
                 self.read_hidden(self.common_js.map(|(_, exports)| exports))
             }
             ("require", _) if is_common_js => self.read_runtime(name),
-            ("process", FileOrigin::Package) => self.read_runtime(name),
+            ("process" | "performance", FileOrigin::Package) => self.read_runtime(name),
             ("self" | "global", FileOrigin::Package) => self.operation("#global", 0),
             ("runtime", FileOrigin::Runtime) => self.operation("#runtime", 0),
             _ => return false,

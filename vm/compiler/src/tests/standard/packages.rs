@@ -135,8 +135,8 @@ fn the_idioms_of_umd_and_old_packages_work() {
             "1",
         ),
         (
-            "module.exports = [this === exports, typeof window, typeof Buffer, self === global, process.env.NODE_ENV]",
-            "true,undefined,undefined,true,production",
+            "module.exports = [this === exports, typeof window, typeof Buffer, self === global, process.env.NODE_ENV, performance.now()]",
+            "true,undefined,undefined,true,production,0",
         ),
         (
             "module.exports = [(function () { return this })() === globalThis, (function () { 'use strict'; return this })()]",
