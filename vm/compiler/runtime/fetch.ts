@@ -19,7 +19,7 @@ interface RequestOptions {
 
 interface FetchOptions extends RequestOptions {
   timeout?: unknown;
-  retry?: unknown;
+  retry?: { unless?: unknown };
   key?: unknown;
   as?: unknown;
   otherwise?: unknown;
@@ -482,6 +482,8 @@ function send(request: Request, options: FetchOptions): Promise<unknown> {
   const target = { url: message.url, method: message.method };
   const { redirect } = request;
   const { timeout, retry, key, as, otherwise } = options;
+  // `unless` sees only errors, so a status must arrive as one.
+  if (retry?.unless) message.ok = true;
   const hasFallback = "otherwise" in options;
   const given = Object.entries({ timeout, retry, key, as }).filter(option => option[1] !== undefined);
   const call = runtime.api.call(runtime.api.worker("Http"), message, Object.fromEntries(given));

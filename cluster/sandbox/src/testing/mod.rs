@@ -48,6 +48,8 @@ mod step_tests;
 #[cfg(test)]
 mod tests;
 mod views;
+#[cfg(test)]
+mod web_tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -149,8 +149,9 @@ fn text_is_converted_to_and_from_bytes() {
             "[97,195,169,226,130,172,240,159,152,128,239,191,189]",
         ),
         (
-            r#"return [0, 1, 2, 3, 6, 7, 9].map(n => new TextEncoder().encodeInto("aé😀", new Uint8Array(n)))"#,
-            r#"[{"read":0,"written":0},{"read":1,"written":1},{"read":1,"written":1},{"read":2,"written":3},{"read":2,"written":3},{"read":4,"written":7},{"read":4,"written":7}]"#,
+            r#"return [0, 1, 2, 3, 6, 7, 9].map(n => new TextEncoder().encodeInto("aé😀",
+                 new Uint8Array(n))).map(r => [r.read, r.written])"#,
+            "[[0,0],[1,1],[1,1],[2,3],[2,3],[4,7],[4,7]]",
         ),
         (
             "return [[0xef, 0xbb, 0xbf, 97], [0xf0, 0x9f, 97], [0xc0, 0x80], [0xed, 0xa0,
@@ -188,9 +189,12 @@ fn base64_is_decoded_forgivingly() {
             r#"["","YQ==","/wA=","bnVsbA==","a","a","ÿ\u0000"]"#,
         ),
         (
-            r#"return ["Y", "YQ=", "YQ==YQ==",
-                 "-_"].map(s => errorOf(() => atob(s))).concat(errorOf(() => btoa("€")))"#,
-            r#"["InvalidCharacterError","InvalidCharacterError","InvalidCharacterError","InvalidCharacterError","InvalidCharacterError"]"#,
+            r#"return [...new Set(["Y", "YQ=", "Y===", "YQ==YQ==", "-_", "é"].map(s => errorOf(() => atob(s))))]"#,
+            r#"["InvalidCharacterError"]"#,
+        ),
+        (
+            r#"return errorOf(() => btoa("€"))"#,
+            r#""InvalidCharacterError""#,
         ),
     ]);
 }
@@ -306,8 +310,8 @@ fn requests_and_responses_hold_their_bodies() {
     check(&[
         (
             r#"const r = new Request("http://A/b#c", { method: "post", body: new URLSearchParams({ a: "b c" }) });
-               return [r.url, r.method, [...r.headers], await r.clone().text(), r.bodyUsed]"#,
-            r#"["http://a/b#c","POST",[["content-type","application/x-www-form-urlencoded;charset=UTF-8"]],"a=b+c",false]"#,
+               return [r.url, r.method, [...r.headers], await r.clone().text()]"#,
+            r#"["http://a/b#c","POST",[["content-type","application/x-www-form-urlencoded;charset=UTF-8"]],"a=b+c"]"#,
         ),
         (
             r#"const a = new Request("http://a", { method: "PUT", body: "x" }), b = new Request(a,

@@ -1,0 +1,242 @@
+//! Tests the web APIs that need a running worker: `fetch` against a mock of `Http`, timed signals and random values.
+
+use serde_json::{Value, json};
+use vm::{Intent, StepKey};
+
+use super::{Emitted, MockError, Script, TestWorker};
+
+fn start(body: &str) -> TestWorker {
+    let text = format!(
+        "const url = 'https://a.example/';
+         export const Client = act(async () => {{ {body} }});"
+    );
+    Script::compile("client.js", &text)
+        .unwrap()
+        .start()
+        .unwrap()
+}
+
+#[track_caller]
+fn result(worker: &TestWorker) -> Value {
+    let result = worker.result();
+    result.unwrap_or_else(|| panic!("{:?} {:?}", worker.status(), worker.error()))
+}
+
+fn keys(worker: &TestWorker) -> Vec<StepKey> {
+    let key = |each: &Emitted| match each.intent {
+        Intent::Request(_, terms) => Some(terms.key),
+        _ => None,
+    };
+    worker.emitted().iter().filter_map(key).collect()
+}
+
+fn stored(worker: &TestWorker) -> vm::Worker {
+    let running = worker.running.as_ref().unwrap();
+    running.worker(&running.root).unwrap()
+}
+
+fn refuse(worker: &mut TestWorker, status: u16) {
+    let error = MockError {
+        status,
+        message: "no".to_owned(),
+        body: Some(vm::Data::text("busy")),
+    };
+    let call = worker.open_calls()[0].call;
+    assert!(worker.fail_call(call, &error).unwrap());
+}
+
+#[test]
+fn a_request_becomes_a_message_to_http() {
+    let worker = start(
+        "await Promise.all([
+           fetch(url + '#part', { headers: { Authorization: { secret: 's' }, 'Content-Length': 1 } }),
+           fetch(new URL(url), { method: 'post', body: new URLSearchParams({ a: 'b c' }), redirect: 'manual' }),
+           fetch(new Request(url, { method: 'PUT', body: Uint8Array.of(255, 0) })),
+         ])",
+    );
+    let url = "https://a.example/";
+    let form = json!({ "content-type": "application/x-www-form-urlencoded;charset=UTF-8" });
+    assert_eq!(
+        worker.emitted_messages(),
+        [
+            json!({ "url": url, "method": "GET", "headers": { "authorization": { "secret": "s" } }, "raw": true }),
+            json!({
+                "url": url, "method": "POST", "headers": form, "body": "a=b+c", "redirect": "manual", "raw": true
+            }),
+            json!({ "url": url, "method": "PUT", "headers": {}, "base64": "/wA=", "raw": true }),
+        ]
+    );
+}
+
+#[test]
+fn a_reply_becomes_a_response() {
+    let mut worker = start(
+        "const [a, b, c] = [await fetch(url), await fetch(url), await fetch(url)];
+         return [a.ok, await a.json(), b.status, b.redirected, b.headers.getSetCookie(), await b.text(),
+           [...await c.bytes()]]",
+    );
+    let cookie = "a=1; Expires=Wed, 21 Oct 2026 07:28:00 GMT";
+    let headers = json!({ "set-cookie": format!("{cookie}, b=2") });
+    for reply in [
+        json!({ "status": 200, "body": { "ok": true } }),
+        json!({ "status": 404, "url": "https://b.example/", "headers": headers, "body": "é" }),
+        json!({ "status": 200, "base64": "/wA=" }),
+    ] {
+        worker.reply("Http", reply).unwrap();
+    }
+    assert_eq!(
+        result(&worker),
+        json!([true, { "ok": true }, 404, true, [cookie, "b=2"], "é", [255, 0]])
+    );
+}
+
+#[test]
+fn a_failed_request_rejects_with_a_coded_type_error() {
+    let mut worker = start(
+        "const failure = (...request) => fetch(...request).catch(error => `${error.name} ${error.code}`);
+         return [await failure(url), await failure(url, { redirect: 'error' }), await failure('/relative'),
+           await failure(url, { timeout: 50 }), await fetch(url, { timeout: 50, otherwise: 'late' })]",
+    );
+    let error = json!({ "type": "error", "code": "E-http-connection", "message": "refused", "passing": true });
+    worker.reply("Http", error).unwrap();
+    worker.reply("Http", json!({ "status": 302 })).unwrap();
+    worker.advance(100).unwrap();
+    assert_eq!(
+        result(&worker),
+        json!([
+            "TypeError E-http-connection",
+            "TypeError E-http-redirect",
+            "TypeError undefined",
+            "TypeError E0317",
+            "late"
+        ])
+    );
+}
+
+#[test]
+fn a_loop_keeps_its_key_until_the_outcome_is_known() {
+    let mut worker = start(
+        "const charge = options => fetch(url, { method: 'POST', body: '5', ...options });
+         await Promise.race([charge(), sleep(10)]);
+         await charge({ signal: AbortSignal.timeout(10) }).catch(() => {});
+         const seen = [];
+         for (let n = 0; n < 4; n++) seen.push((await charge()).status);
+         return seen",
+    );
+    worker.advance(20).unwrap();
+    for status in [503, 500, 200, 200] {
+        let call = worker.open_calls().last().unwrap().call;
+        match status {
+            500 => {
+                let error = MockError {
+                    status,
+                    message: String::new(),
+                    body: None,
+                };
+                worker.fail_call(call, &error).unwrap()
+            }
+            _ => {
+                let reply = vm::Data::object_from([("status", f64::from(status).into())]).unwrap();
+                worker.reply_to(call, reply).unwrap()
+            }
+        };
+    }
+    assert_eq!(result(&worker), json!([503, 500, 200, 200]));
+    let keys = keys(&worker);
+    assert_eq!(keys[..5], [keys[0]; 5]);
+    assert_ne!(keys[5], keys[0]);
+}
+
+#[test]
+fn retry_returns_the_last_response() {
+    for (unless, attempts) in [("", 3), (", unless: error => error.status === 502", 2)] {
+        let mut worker = start(&format!(
+            "const response = await fetch(url, {{ retry: {{ attempts: 3, backoff: 10{unless} }} }});
+             return [response.status, await response.text()]"
+        ));
+        let statuses = &[503, 502, 500][..attempts];
+        for status in statuses {
+            refuse(&mut worker, *status);
+            worker.advance(100).unwrap();
+        }
+        assert_eq!(result(&worker), json!([statuses.last(), "busy"]));
+    }
+}
+
+#[test]
+fn a_signal_withdraws_the_request() {
+    let mut worker = start(
+        "const controller = new AbortController(), { signal } = controller;
+         setTimeout(() => controller.abort('enough'), 5);
+         const reasons = [await fetch(url, { signal }).catch(String), await fetch(url, { signal }).catch(String)];
+         const either = AbortSignal.any([new AbortController().signal, AbortSignal.timeout(5)]);
+         reasons.push(await fetch(url, { signal: either }).catch(error => error.name));
+         await receive();
+         return reasons",
+    );
+    worker.advance(10).unwrap();
+    assert_eq!((keys(&worker).len(), worker.open_calls().len()), (2, 0));
+    worker.process_message(1).unwrap();
+    assert_eq!(result(&worker), json!(["enough", "enough", "TimeoutError"]));
+}
+
+#[test]
+fn a_finished_request_leaves_no_timer_for_its_signal() {
+    let mut worker = start(
+        "const signal = AbortSignal.any([AbortSignal.timeout(50)]);
+         await fetch(url, { signal });
+         const before = signal.aborted;
+         await receive();
+         return [before, signal.reason.name]",
+    );
+    assert_eq!(stored(&worker).timers().count(), 1);
+    worker.reply("Http", json!({ "status": 204 })).unwrap();
+    assert_eq!(stored(&worker).timers().count(), 0);
+    worker.advance(50).unwrap();
+    worker.process_message(1).unwrap();
+    assert_eq!(result(&worker), json!([false, "TimeoutError"]));
+}
+
+#[test]
+fn requests_with_signals_derived_from_one_do_not_accumulate() {
+    let mut worker = start(
+        "const { signal } = new AbortController();
+         for (;;) await fetch(url, { signal: AbortSignal.any([signal, AbortSignal.timeout(50)]) })",
+    );
+    let mut largest_of = |rounds: usize| {
+        let sizes = (0..rounds).map(|_| {
+            worker.reply("Http", json!({ "status": 204 })).unwrap();
+            stored(&worker).encode(worker.program()).len()
+        });
+        sizes.max().unwrap()
+    };
+    let (early, late) = (largest_of(20), largest_of(100));
+    assert!(late < early + early / 4, "{early} bytes, then {late}");
+}
+
+#[test]
+fn cancellation_is_not_a_failed_request() {
+    let mut worker = start("await fetch(url).catch(error => console.log(error.name, error.code))");
+    worker.cancel(None).unwrap();
+    assert!(worker.open_calls().is_empty());
+    assert!(
+        format!("{:?}", worker.log()).contains("Error E-cancelled"),
+        "{:?}",
+        worker.log()
+    );
+    assert!(!format!("{:?}", worker.log()).contains("TypeError"));
+}
+
+#[test]
+fn random_values_differ_between_calls() {
+    let worker = start(
+        r"const ids = [crypto.randomUUID(), crypto.randomUUID()], array = new Uint32Array(4);
+          crypto.getRandomValues(array.subarray(1, 3));
+          const format = /^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/;
+          return [new Set(ids).size, ids.every(id => format.test(id)), [...array].map(number => number > 0)]",
+    );
+    assert_eq!(
+        result(&worker),
+        json!([2, true, [false, true, true, false]])
+    );
+}
