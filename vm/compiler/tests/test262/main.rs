@@ -73,7 +73,7 @@ fn conforming_tests_pass() {
         ),
         (
             "flags: [module]",
-            "import one from './part_FIXTURE.js'; assert.equal(one, 1); // eval('1')",
+            "import one from './part_FIXTURE.js'; assert.equal(one, 1);\n// eval('1')",
         ),
         (ASYNC, "Promise.resolve().then($DONE);"),
         (SYNTAX_ERROR, "with (a) {}"),
