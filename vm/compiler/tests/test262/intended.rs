@@ -8,6 +8,18 @@ type Reason = (&'static str, &'static [&'static str]);
 const REASONS: &[Reason] = &[
     ("tail calls use stack space", &["/tco"]),
     (
+        "the nesting of regular expression groups is limited",
+        &["groups nest deeper"],
+    ),
+    (
+        "regular expressions have no Unicode properties of strings",
+        &[
+            "property-of-strings",
+            "unicodeSets/generated/rgi-emoji-",
+            "property-escapes/generated/strings/",
+        ],
+    ),
+    (
         "`import(…)` always rejects",
         &["/dynamic-import", "`import(…)` is not supported"],
     ),
@@ -23,6 +35,13 @@ const REASONS: &[Reason] = &[
         "there is no global code: a file is a module or the body of a CommonJS function",
         &[
             "language/global-code/",
+            "language/statements/variable/S12.2_A11.js",
+            "language/statements/variable/S12.2_A9.js",
+            "language/types/object/S8.6.2_A5_T3.js",
+            "built-ins/Array/from/elements-deleted-after.js",
+            "built-ins/Array/from/source-array-boundary.js",
+            "built-ins/Object/defineProperty/15.2.3.6-4-625gs.js",
+            "built-ins/String/S15.5.1.1_A1_T9.js",
             "language/statements/return/S12.9_A1_",
             "namespace-unambiguous-if-export-star-as-from-and-import",
         ],

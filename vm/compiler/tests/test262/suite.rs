@@ -8,6 +8,7 @@ use std::path::Path;
 const DYNAMIC_CODE: &str = "need `eval` or the `Function` constructor";
 const LATER: &str = "cover features newer than ECMAScript 2024";
 const SHARED_MEMORY: &str = "need shared memory";
+const REALMS: &str = "need a second realm";
 const BROWSERS: &str = "cover the syntax of Annex B or `document.all`";
 
 /// The directories that are excluded, each with the reason.
@@ -32,7 +33,7 @@ const EXCLUDED_FEATURES: &[(&str, &[&str])] = &[
     ),
     ("need decorators", &["decorators"]),
     ("need top-level `await`", &["top-level-await"]),
-    ("need a second realm", &["cross-realm"]),
+    (REALMS, &["cross-realm"]),
     (BROWSERS, &["IsHTMLDDA"]),
 ];
 
@@ -160,6 +161,9 @@ impl<'t> Test<'t> {
             .find(|(_, features)| needs(features))
         {
             return Some(reason);
+        }
+        if self.body.contains("$262.createRealm(") {
+            return Some(REALMS);
         }
         if self.flags.contains(&"noStrict") {
             return Some("run only in sloppy mode");

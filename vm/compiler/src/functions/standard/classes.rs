@@ -7,7 +7,7 @@ use oxc_ast::ast::{
     PropertyDefinition, PropertyKey, TSAccessibility,
 };
 use oxc_semantic::SymbolId;
-use oxc_span::GetSpan;
+use oxc_span::{GetSpan, Span};
 use vm::bytecode::Instruction;
 use vm::bytecode::standard::FunctionKind;
 
@@ -232,7 +232,7 @@ impl<'a> Compiler<'a> {
             name: &name
                 .map(|name| format!("{prefix}{name}"))
                 .unwrap_or_default(),
-            span: Some(method.span),
+            span: Some(self.method_source(method)),
             home: Some(side.holder),
             is_private: matches!(
                 method.accessibility,
@@ -250,6 +250,26 @@ impl<'a> Compiler<'a> {
             self.operation("#method", 5);
         }
         self.emit(Instruction::Pop);
+    }
+
+    /// Returns the range of a method's source text, which does not include `static`.
+    fn method_source(&self, method: &MethodDefinition<'a>) -> Span {
+        let text = self.file.source.slice(method.span.into());
+        let Some(mut rest) = text.strip_prefix("static").filter(|_| method.r#static) else {
+            return method.span;
+        };
+        loop {
+            rest = rest.trim_start();
+            let comment = match rest.get(..2) {
+                Some("/*") => rest[2..].split_once("*/"),
+                Some("//") => rest.split_once(['\n', '\r']),
+                _ => None,
+            };
+            match comment {
+                Some((_, after)) => rest = after,
+                None => return Span::new(method.span.end - rest.len() as u32, method.span.end),
+            }
+        }
     }
 
     /// Emits code that pushes the key of a member. Returns its name unless it is computed.
