@@ -6,14 +6,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use compiler::functions::{Module, Names, compile_module};
+use compiler::functions::{Module, Names, compile_module, compile_standard};
 use rquickjs::{CatchResultExt, Context, Runtime};
-use vm::data::FunctionIndex;
+use vm::bytecode::standard::FileOrigin;
 use vm::data::value::Value;
+use vm::error::Trap;
 use vm::machine::Machine;
 use vm::machine::host::NoHost;
 use vm::machine::memory::Memory;
-use vm::{BuildLimits, Data, Limits, Source};
+use vm::{BuildLimits, Limits, Source};
 
 /// The result of an expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +26,9 @@ pub(crate) enum Outcome {
     /// The program exceeded a limit.
     OverLimit,
 }
+
+/// Runs each of a batch of programs in one of the ways that Troupe has.
+pub(crate) type Engine = fn(&[String]) -> Vec<Outcome>;
 
 const PRELUDE: &str = r"
 const show = (v, d = 0) => {
@@ -93,7 +97,7 @@ impl Names for NoNames {
     }
 }
 
-fn limits() -> Limits {
+pub(crate) fn limits() -> Limits {
     Limits {
         turn_instructions: 3_000_000,
         turn_regex_steps: 300_000,
@@ -102,7 +106,7 @@ fn limits() -> Limits {
     }
 }
 
-fn module(programs: &[String]) -> Result<Module, String> {
+fn module(programs: &[String], is_standard: bool) -> Result<Module, String> {
     let mut text = PRELUDE.to_owned();
     text.push_str("export default [run");
     for program in programs {
@@ -116,15 +120,28 @@ fn module(programs: &[String]) -> Result<Module, String> {
         nesting_depth: 1_000,
         ..BuildLimits::default()
     };
-    compile_module(&source, &NoNames, &limits).map_err(|diagnostics| {
+    let compiled = match is_standard {
+        true => compile_standard(&source, FileOrigin::Script, &limits),
+        false => compile_module(&source, &NoNames, &limits),
+    };
+    compiled.map_err(|diagnostics| {
         let first = &diagnostics[0];
         format!("{} {}", first.code.code, first.message)
     })
 }
 
-/// Evaluates programs in Troupe's VM.
-pub(crate) fn ours(programs: &[String]) -> Vec<Outcome> {
-    match module(programs) {
+/// Evaluates expressions in a restricted program.
+pub(crate) fn restricted(programs: &[String]) -> Vec<Outcome> {
+    ours(programs, false)
+}
+
+/// Evaluates expressions in a standard program.
+pub(crate) fn standard(programs: &[String]) -> Vec<Outcome> {
+    ours(programs, true)
+}
+
+fn ours(programs: &[String], is_standard: bool) -> Vec<Outcome> {
+    match module(programs, is_standard) {
         Ok(module) => (0..programs.len())
             .map(|at| ours_of(&module, at + 1))
             .collect(),
@@ -132,8 +149,15 @@ pub(crate) fn ours(programs: &[String]) -> Vec<Outcome> {
         // One invalid program fails the whole batch, so compile each program separately.
         Err(_) => programs
             .iter()
-            .flat_map(|program| ours(std::slice::from_ref(program)))
+            .flat_map(|program| ours(std::slice::from_ref(program), is_standard))
             .collect(),
+    }
+}
+
+fn item<'p>(machine: &mut Machine<'p>, array: &Value<'p>, at: usize) -> Result<Value<'p>, Trap> {
+    match array.as_node() {
+        Some(array) => machine.get(array, at as u64),
+        None => Ok(machine.array_item(array, at).unwrap_or(Value::Undefined)),
     }
 }
 
@@ -141,13 +165,9 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
     let limits = limits();
     let memory = Memory::default();
     let mut machine = Machine::new(&module.code, &NoHost, &limits, &memory);
-    let main =
-        Data::function(FunctionIndex(0), Vec::new()).expect("a function without captures is flat");
-    let main = machine.value(main);
-    let result = machine.call(&main, &[]).and_then(|exports| {
-        let all = machine.array_item(&exports, 0).unwrap_or(Value::Undefined);
-        let run = machine.array_item(&all, 0).unwrap_or(Value::Undefined);
-        let function = machine.array_item(&all, at).unwrap_or(Value::Undefined);
+    let result = machine.run_modules().and_then(|exports| {
+        let all = exports[0];
+        let (run, function) = (item(&mut machine, &all, 0)?, item(&mut machine, &all, at)?);
         machine.call(&run, &[function])
     });
     match result {

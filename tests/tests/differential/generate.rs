@@ -1,10 +1,9 @@
-//! Generates random programs from `grammar`, as trees that can be shrunk.
+//! Generates random programs from `grammar` and `async_grammar`, as trees that can be shrunk.
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
-use crate::grammar::{RULES, SIMPLEST};
-use crate::patterns;
+use crate::{async_grammar, grammar, patterns};
 
 /// A seeded generator of small integers.
 pub(crate) struct Random(u64);
@@ -32,10 +31,13 @@ enum Piece {
     Text(String),
     /// A variable that the rule declares, written `@x`.
     Name(char),
-    /// A placeholder for an expression: its type letter, and the variables in scope as (name, type, assignable).
-    Hole(char, Vec<(char, char, bool)>),
+    /// A placeholder for an expression: its type letter, the variables in scope as (name, type, assignable), and its
+    /// change of context, such as `/a` or `+l`.
+    Hole(char, Vec<(char, char, bool)>, String),
     /// A placeholder for an assignable variable of the given type, written `«=N»`.
     Target(char),
+    /// A context that the rule needs, written `«?a»`.
+    Needs(char),
 }
 
 struct Parsed {
@@ -46,7 +48,19 @@ struct Parsed {
     is_leaf: bool,
 }
 
-static PARSED: LazyLock<Vec<Parsed>> = LazyLock::new(|| RULES.iter().map(parsed).collect());
+static PARSED: LazyLock<Vec<Parsed>> = LazyLock::new(|| {
+    grammar::RULES
+        .iter()
+        .chain(async_grammar::RULES)
+        .map(parsed)
+        .collect()
+});
+
+/// Returns the simplest program of a kind.
+fn simplest(kind: char) -> Option<&'static str> {
+    let mut all = grammar::SIMPLEST.iter().chain(async_grammar::SIMPLEST);
+    all.find(|(known, _)| *known == kind).map(|(_, text)| *text)
+}
 
 fn parsed((kind, text): &(char, &'static str)) -> Parsed {
     let mut pieces = vec![Piece::Text(String::new())];
@@ -87,8 +101,10 @@ fn parsed((kind, text): &(char, &'static str)) -> Parsed {
 fn hole(inside: &str) -> Piece {
     let (kind, names) = inside.split_once('|').unwrap_or((inside, ""));
     let mut letters = kind.chars();
-    if let (Some('='), Some(kind)) = (letters.next(), letters.next()) {
-        return Piece::Target(kind);
+    match (letters.next(), letters.next()) {
+        (Some('='), Some(kind)) => return Piece::Target(kind),
+        (Some('?'), Some(context)) => return Piece::Needs(context),
+        _ => {}
     }
     let names = names.split_whitespace().filter_map(|name| {
         let mut letters = name.chars();
@@ -98,7 +114,11 @@ fn hole(inside: &str) -> Piece {
             letters.next() == Some('!'),
         ))
     });
-    Piece::Hole(kind.chars().next().unwrap_or('V'), names.collect())
+    Piece::Hole(
+        kind.chars().next().unwrap_or('V'),
+        names.collect(),
+        kind.chars().skip(1).collect(),
+    )
 }
 
 /// A program, or a part of one.
@@ -122,25 +142,36 @@ struct Name {
 struct Generator {
     random: Random,
     names: Vec<Name>,
+    /// The letters of the enclosing constructs, such as `a` in an async function.
+    context: String,
     next_id: u32,
     /// The number of syntax tree nodes that may still be added.
     left: i32,
 }
 
-/// Generates the program for a seed.
+/// Generates the expression for a seed.
 pub(crate) fn program(seed: u64) -> Node {
-    let mut random = Random::new(seed);
-    let left = 8 + random.below(32) as i32;
-    let mut generator = Generator {
-        random,
-        names: Vec::new(),
-        next_id: 0,
-        left,
-    };
-    generator.node('V', 6)
+    Generator::new(seed, 8).node('V', 6)
+}
+
+/// Generates the async function for a seed.
+pub(crate) fn async_program(seed: u64) -> Node {
+    Generator::new(seed, 50).node('m', 9)
 }
 
 impl Generator {
+    fn new(seed: u64, size_min: i32) -> Generator {
+        let mut random = Random::new(seed);
+        let left = size_min + random.below(32) as i32;
+        Generator {
+            random,
+            names: Vec::new(),
+            context: String::new(),
+            next_id: 0,
+            left,
+        }
+    }
+
     fn node(&mut self, kind: char, depth: u32) -> Node {
         self.left -= 1;
         let kind = if kind == 'V' && self.random.below(3) > 0 {
@@ -161,13 +192,13 @@ impl Generator {
                     let mut names = self.names.iter();
                     names.any(|name| name.may_be_assigned && (target == name.kind || target == 'V'))
                 };
-                rule.kind == kind && rule.is_leaf == is_leaf && rule.target.is_none_or(can_assign)
+                let is_allowed = |piece: &Piece| !matches!(piece, Piece::Needs(letter) if !self.context.contains(*letter));
+                rule.kind == kind && rule.is_leaf == is_leaf && rule.target.is_none_or(can_assign) && rule.pieces.iter().all(is_allowed)
             })
             .collect();
         if rules.is_empty() {
-            let simplest = SIMPLEST.iter().find(|(known, _)| *known == kind);
-            return match simplest {
-                Some((kind, text)) => Node::Leaf(*kind, (*text).to_owned()),
+            return match simplest(kind) {
+                Some(text) => Node::Leaf(kind, text.to_owned()),
                 // Helper kinds, such as the names of `Math` functions, have no entry in `SIMPLEST`.
                 None => self.any_of(kind),
             };
@@ -207,8 +238,12 @@ impl Generator {
         let mut children = Vec::new();
         for piece in &PARSED[rule].pieces {
             match piece {
-                Piece::Hole(kind, names) => {
-                    let outer = self.names.len();
+                Piece::Hole(kind, names, change) => {
+                    let (outer, context) = (self.names.len(), self.context.clone());
+                    if change.starts_with('/') {
+                        self.context.clear();
+                    }
+                    self.context.push_str(change);
                     self.names
                         .extend(names.iter().map(|(letter, kind, assigned)| Name {
                             name: format!("{letter}{id}"),
@@ -218,6 +253,7 @@ impl Generator {
                     let child = self.node(*kind, depth.saturating_sub(1));
                     children.push(child);
                     self.names.truncate(outer);
+                    self.context = context;
                 }
                 Piece::Target(kind) => {
                     let fits =
@@ -226,7 +262,7 @@ impl Generator {
                     let target = self.random.pick(&targets).name.clone();
                     children.push(Node::Leaf('=', target));
                 }
-                Piece::Text(_) | Piece::Name(_) => {}
+                Piece::Text(_) | Piece::Name(_) | Piece::Needs(_) => {}
             }
         }
         Node::Rule { rule, id, children }
@@ -285,6 +321,7 @@ impl Node {
                 for piece in &PARSED[*rule].pieces {
                     match piece {
                         Piece::Text(text) => out.push_str(text),
+                        Piece::Needs(_) => {}
                         Piece::Name(letter) => {
                             write!(out, "{letter}{id}").expect("writing to a string cannot fail");
                         }
@@ -312,15 +349,16 @@ impl Node {
         let mut all = Vec::new();
         if let Node::Rule { children, .. } = self {
             let kind = self.kind();
-            let fits =
-                |child: &&Node| child.kind() != '=' && (child.kind() != 'P') == (kind != 'P');
+            let fits = |child: &&Node| match kind.is_ascii_lowercase() {
+                true => child.kind() == kind,
+                false => child.kind() != '=' && (child.kind() != 'P') == (kind != 'P'),
+            };
             all.extend(children.iter().filter(fits).cloned());
         }
-        let simplest = SIMPLEST.iter().find(|(kind, _)| *kind == self.kind());
-        if let Some((kind, text)) = simplest
+        if let Some(text) = simplest(self.kind())
             && self.render().len() > text.len()
         {
-            all.push(Node::Leaf(*kind, (*text).to_owned()));
+            all.push(Node::Leaf(self.kind(), text.to_owned()));
         }
         if let Node::Rule { rule, id, children } = self {
             for (at, child) in children.iter().enumerate() {

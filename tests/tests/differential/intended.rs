@@ -1,6 +1,6 @@
 //! The deliberate differences between Troupe's VM and QuickJS. A test checks that each example still differs.
 
-use crate::engines::{Outcome, QuickJs, ours};
+use crate::engines::{Outcome, QuickJs, restricted};
 
 /// A difference, with its reason, an example, and the result in each engine.
 struct Difference {
@@ -107,7 +107,7 @@ fn intended_differences_still_hold() {
             Outcome::Shown(text) | Outcome::Rejected(text) => text.clone(),
             Outcome::OverLimit => "over a limit".to_owned(),
         };
-        let mine = text_of(&ours(&[case.program.to_owned()])[0]);
+        let mine = text_of(&restricted(&[case.program.to_owned()])[0]);
         let theirs = text_of(&quickjs.run(case.program));
         assert!(
             mine.starts_with(case.ours),

@@ -1,10 +1,12 @@
-//! Runs random pure functions in Troupe's VM and in QuickJS, and compares the results.
+//! Runs random pure functions and async programs in Troupe's VM and in QuickJS, and compares the results.
 //!
 //! The test runs for a time budget. `TROUPE_TEST_SEED` sets the first seed, and `TROUPE_DIFFERENTIAL_PROGRAMS` a fixed
 //! number of programs. A mismatch is minimised and printed with its seed. `intended.rs` lists deliberate differences.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
+mod async_grammar;
+mod async_programs;
 mod engines;
 mod generate;
 mod grammar;
@@ -13,7 +15,7 @@ mod patterns;
 
 use std::collections::BTreeMap;
 
-use engines::{Outcome, QuickJs, ours};
+use engines::{Engine, Outcome, QuickJs};
 use generate::{Node, program};
 use tests::budget::Budget;
 
@@ -35,11 +37,11 @@ fn setting(name: &str) -> Option<u64> {
 }
 
 /// Returns the first seed of each batch, for the configured number of programs or the time budget.
-fn batches(first: u64) -> Box<dyn Iterator<Item = u64>> {
+fn batches(first: u64, seconds: u64) -> Box<dyn Iterator<Item = u64>> {
     let start = move |batch: u64| first + batch * BATCH;
     match setting("TROUPE_DIFFERENTIAL_PROGRAMS") {
         Some(count) => Box::new((0..count.div_ceil(BATCH)).map(start)),
-        None => Box::new(Budget::seconds(SECONDS).numbers(0).map(start)),
+        None => Box::new(Budget::seconds(seconds).numbers(0).map(start)),
     }
 }
 
@@ -55,11 +57,20 @@ struct Statistics {
 
 #[test]
 fn the_vm_and_quickjs_agree() {
+    compare_expressions(engines::restricted, SECONDS);
+}
+
+#[test]
+fn standard_programs_agree_with_quickjs() {
+    compare_expressions(engines::standard, SECONDS / 5);
+}
+
+fn compare_expressions(ours: Engine, seconds: u64) {
     let first = setting("TROUPE_TEST_SEED").unwrap_or(1);
     let quickjs = QuickJs::new();
     let mut seen = Statistics::default();
     let mut tried = 0;
-    for seed in batches(first) {
+    for seed in batches(first, seconds) {
         if seen.differences.len() >= DIFFERENCES_MAX {
             break;
         }
@@ -69,7 +80,7 @@ fn the_vm_and_quickjs_agree() {
             let theirs = quickjs.run(&texts[at]);
             compare(
                 &mut seen,
-                &quickjs,
+                (ours, &quickjs),
                 (seed + at as u64, &programs[at]),
                 (mine, theirs),
             );
@@ -96,7 +107,7 @@ fn the_vm_and_quickjs_agree() {
 
 fn compare(
     seen: &mut Statistics,
-    quickjs: &QuickJs,
+    (ours, quickjs): (Engine, &QuickJs),
     (seed, program): (u64, &Node),
     outcomes: (Outcome, Outcome),
 ) {
@@ -110,8 +121,8 @@ fn compare(
             *seen.rejected.entry(format!("both: {why}")).or_default() += 1;
         }
         _ => {
-            let whole = difference(&program.render(), quickjs);
-            let small = shrink(program, |text| difference(text, quickjs) == whole);
+            let whole = difference(&program.render(), ours, quickjs);
+            let small = shrink(program, |text| difference(text, ours, quickjs) == whole);
             let text = small.render();
             if let Some(reason) = intended::reason(&text) {
                 *seen.intended.entry(reason).or_default() += 1;
@@ -134,7 +145,7 @@ enum Difference {
     Order,
 }
 
-fn difference(text: &str, quickjs: &QuickJs) -> Option<Difference> {
+fn difference(text: &str, ours: Engine, quickjs: &QuickJs) -> Option<Difference> {
     let mine = ours(&[text.to_owned()]).remove(0);
     let theirs = quickjs.run(text);
     let value = |shown: &str| shown.split(" after ").next().map(str::to_owned);
