@@ -169,12 +169,16 @@ pub enum Fault {
 pub enum Work {
     /// Throughput and latency of adds: HTTP requests that each durably increment a counter
     Adds,
+    /// The `adds` benchmark with a class instead of a command tree
+    ClassAdds,
     /// Throughput of messages passed around a ring of instances; --shards 1 excludes traffic between shards
     Ring,
     /// Throughput of messages that many instances forward to a single instance
     FanIn,
     /// Throughput of five-step workflows; each step calls an instance in the workflow's own shard
     Workflow,
+    /// The `workflow` benchmark with an async function and a class instead of command trees
+    AsyncWorkflow,
     /// Throughput of five-step workflows; each step calls an instance in any shard
     WorkflowAcross,
     /// How late timers fire, with a fixed number of timers started per second

@@ -135,6 +135,8 @@ async fn measure(
             | Work::FanIn
             | Work::Workflow
             | Work::WorkflowAcross
+            | Work::ClassAdds
+            | Work::AsyncWorkflow
             | Work::Mixed
             | Work::Ring
             | Work::Messages
@@ -179,6 +181,14 @@ async fn on_servers(
         Work::Workflow => {
             let workflows = Workflows::new("w", StepPlacement::Colocated, count);
             load::requests(servers, arguments, workflows, &[64]).await?
+        }
+        Work::AsyncWorkflow => {
+            let workflows = Workflows::new("w", StepPlacement::Colocated, count).asynchronous();
+            load::requests(servers, arguments, workflows, &[64]).await?
+        }
+        Work::ClassAdds => {
+            let adds = Adds::new("durable add to a class", "c", count).of_class();
+            load::requests(servers, arguments, adds, &[1, 64, 256]).await?
         }
         Work::WorkflowAcross => {
             let workflows = Workflows::new("a", StepPlacement::Distributed, count);

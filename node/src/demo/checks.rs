@@ -9,7 +9,7 @@ use bench::Client;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
-use super::examples::Transaction;
+use super::examples::{CASHBACK_BUDGET, Transaction};
 use super::{SETTLE_WITHIN, report};
 use crate::output;
 
@@ -95,6 +95,27 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
+    /// Checks the wallets, which are class workers that async workers call once per transaction.
+    pub(super) async fn cashback(&mut self) -> anyhow::Result<()> {
+        let (mut payments, mut cents) = (BTreeMap::new(), BTreeMap::new());
+        for transaction in self.transactions {
+            let user = transaction.user_id.as_str();
+            *payments.entry(user).or_insert(0_u64) += 1;
+            let granted = cents.entry(user).or_insert(0);
+            *granted = CASHBACK_BUDGET.min(*granted + transaction.amount / 100);
+        }
+        let mut wrong = self.differing("Wallet", "payments", &payments).await?;
+        wrong.extend(self.differing("Wallet", "cents", &cents).await?);
+        let count = self.transactions.len();
+        let text = format!(
+            "{count} async functions paid a cashback into {} class workers, each once{}",
+            cents.len(),
+            list(&wrong)
+        );
+        self.record(wrong.is_empty() && count > 0, &text);
+        Ok(())
+    }
+
     /// Waits until an instance's outermost state has the expected properties. Returns `false` on timeout.
     async fn settles(&mut self, name: &str, key: &str, expected: &Value) -> anyhow::Result<bool> {
         let start = Instant::now();
@@ -132,8 +153,9 @@ impl<'a> Checks<'a> {
             let mut still = Vec::new();
             for key in wrong {
                 let path = format!("/v1/workers/{name}/instances/{key}");
-                let view: InstanceView = self.client.get(&path).await?;
-                let value = first_state(&view).get(property).cloned();
+                // An instance does not exist before its first message has arrived.
+                let view = self.client.get::<InstanceView>(&path).await.ok();
+                let value = view.and_then(|view| first_state(&view).get(property).cloned());
                 if value != Some(expected[key.as_str()].into()) {
                     still.push(key);
                 }
@@ -184,8 +206,8 @@ impl<'a> Checks<'a> {
             .collect();
         let node = self.cluster.live().next().context("no node is up")?;
         let (mut turns, mut differing) = (0_u64, Vec::new());
-        for user in users.into_iter().take(REPLAYED_INSTANCES / 2) {
-            for name in ["FraudMonitor", "LedgerService"] {
+        for user in users.into_iter().take(REPLAYED_INSTANCES / 3) {
+            for name in ["FraudMonitor", "LedgerService", "Wallet"] {
                 let address = node
                     .components
                     .gateway

@@ -44,11 +44,18 @@ const SCRIPTS: &[(&str, &str)] = &[
         "email.js",
         include_str!("../../../examples/report/email.js"),
     ),
+    (
+        "cashback.ts",
+        include_str!("../../../examples/async/cashback.ts"),
+    ),
 ];
 const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jsonl");
 
 /// The largest transfer that the example's ledger accepts. Must match `TRANSFER_LIMIT` in `ledger.js`.
 pub(super) const TRANSFER_LIMIT: u64 = 1_000_000;
+
+/// The cashback that one user can get. Must match `BUDGET_CENTS` in `cashback.ts`.
+pub(super) const CASHBACK_BUDGET: u64 = 5_000;
 
 /// One line of `examples/data/transactions.jsonl`.
 #[derive(Clone, Debug, Deserialize)]

@@ -56,6 +56,7 @@ pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     report::heading("Checks");
     let mut checks = checks::Checks::new(&cluster, &transactions[..sent.transactions]);
     checks.exactly_once().await?;
+    checks.cashback().await?;
     checks.replicas_agree().await?;
     checks.replays_agree().await?;
     checks.report_of_the_day().await?;

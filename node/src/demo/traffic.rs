@@ -1,4 +1,4 @@
-//! Sends each transaction to the fraud monitor and the transfer worker over HTTP.
+//! Sends each transaction to the fraud monitor, the transfer worker and the cashback worker over HTTP.
 //!
 //! Clients retry on the next node with an idempotency key derived from the transaction id. At the time limit they
 //! finish their current transaction, so the sent transactions are always a prefix of the data file.
@@ -154,6 +154,11 @@ async fn send(
                 "/v1/workers/FundTransfer/messages",
                 "paid",
                 transaction.transfer().to_string(),
+            ),
+            (
+                "/v1/workers/Cashback/messages",
+                "rewarded",
+                transaction.line.clone(),
             ),
         ];
         for (path, purpose, body) in requests {

@@ -65,12 +65,22 @@ fn adds_and_hops_are_measured_with_their_costs() {
 #[test]
 fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
     let _guard = reserve_machine();
-    let work = ["fan-in", "workflow", "workflow-across", "timers", "mixed"];
+    let work = [
+        "fan-in",
+        "workflow",
+        "async-workflow",
+        "class-adds",
+        "workflow-across",
+        "timers",
+        "mixed",
+    ];
     let results = bench(&work, &["--rate", "10", "--clients", "8", "--shards", "2"]);
     for work in [
         "message, many to one",
         "workflow of 5 durable steps",
         "workflow of 5 durable steps across shards",
+        "async workflow of 5 durable steps",
+        "durable add to a class",
         "timer, beyond its delay",
         "mixed: adds, reads, workflows",
     ] {

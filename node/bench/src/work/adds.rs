@@ -11,6 +11,7 @@ pub(crate) struct Adds {
     name: String,
     family: String,
     tally: Tally,
+    is_class: bool,
 }
 
 impl Adds {
@@ -20,11 +21,25 @@ impl Adds {
             name: name.to_owned(),
             family: family.to_owned(),
             tally: Tally::new(counters),
+            is_class: false,
+        }
+    }
+
+    /// Uses the counter that is written as a class.
+    pub(crate) fn of_class(self) -> Adds {
+        Adds {
+            is_class: true,
+            ..self
         }
     }
 
     fn path(&self, counter: u64) -> String {
-        format!("/v1/workers/Counter/instances/{}{counter}", self.family)
+        let worker = if self.is_class {
+            "ClassCounter"
+        } else {
+            "Counter"
+        };
+        format!("/v1/workers/{worker}/instances/{}{counter}", self.family)
     }
 
     /// Returns a request that reads the counter incremented by operation `number`.
@@ -39,12 +54,22 @@ impl Workload for Adds {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![COUNTER]
+        match self.is_class {
+            true => vec![(
+                "class_counter.js",
+                include_str!("../workers/class_counter.js"),
+            )],
+            false => vec![COUNTER],
+        }
     }
 
     fn operation(&self, number: u64) -> Operation {
         let path = self.path(self.tally.counter_for(number)) + "/messages";
-        Operation::post(path, Bytes::from_static(br#"{"type":"ADD","amount":1}"#))
+        let message = match self.is_class {
+            true => r#"{"type":"add","args":[1]}"#,
+            false => r#"{"type":"ADD","amount":1}"#,
+        };
+        Operation::post(path, Bytes::from_static(message.as_bytes()))
     }
 
     fn done(&self, number: u64, _response: &Bytes) -> Result<(), String> {

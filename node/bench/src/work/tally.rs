@@ -137,13 +137,15 @@ async fn read_each(
     Ok(read)
 }
 
-/// Returns an instance's first state as an integer, or 0 if it is not a number.
+/// Returns an instance's first state, or the field `total` of a class, as an integer. It is 0 if that is not a number.
 pub(crate) fn number(view: &InstanceView) -> u64 {
     let first = view
         .state
         .first()
-        .and_then(|state| state.read::<f64>().ok());
-    first.unwrap_or(0.0) as u64
+        .and_then(|state| state.read::<serde_json::Value>().ok());
+    first
+        .and_then(|state| state.get("total").unwrap_or(&state).as_f64())
+        .unwrap_or(0.0) as u64
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ pub(crate) struct Workflows {
     family: &'static str,
     steps: StepPlacement,
     done: Tally,
+    is_async: bool,
 }
 
 impl Workflows {
@@ -32,6 +33,23 @@ impl Workflows {
             family,
             steps,
             done: Tally::new(workers),
+            is_async: false,
+        }
+    }
+
+    /// Uses the workflow that is written as an async function.
+    pub(crate) fn asynchronous(self) -> Workflows {
+        Workflows {
+            is_async: true,
+            ..self
+        }
+    }
+
+    fn worker(&self) -> &'static str {
+        if self.is_async {
+            "AsyncWorkflow"
+        } else {
+            "Workflow"
         }
     }
 
@@ -57,21 +75,28 @@ impl Workload for Workflows {
             StepPlacement::Colocated => "",
             StepPlacement::Distributed => " across shards",
         };
-        format!("workflow of {STEPS} durable steps{across}")
+        let form = if self.is_async { "async " } else { "" };
+        format!("{form}workflow of {STEPS} durable steps{across}")
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![("workflow.js", include_str!("../workers/workflow.js"))]
+        match self.is_async {
+            true => vec![(
+                "async_workflow.js",
+                include_str!("../workers/async_workflow.js"),
+            )],
+            false => vec![("workflow.js", include_str!("../workers/workflow.js"))],
+        }
     }
 
     fn operation(&self, number: u64) -> Operation {
         let steps: Vec<_> = self
             .step_instances(number)
-            .map(|index| json!({ "$address": format!("WorkflowStep/{}{index}", self.family) }))
+            .map(|index| json!({ "$address": format!("{}Step/{}{index}", self.worker(), self.family) }))
             .collect();
         let start = json!({ "key": self.key(number), "message": { "steps": steps } });
         Operation::post(
-            "/v1/workers/Workflow/instances?wait=outcome".to_owned(),
+            format!("/v1/workers/{}/instances?wait=outcome", self.worker()),
             start.to_string(),
         )
     }
@@ -98,7 +123,13 @@ impl Workload for Workflows {
     }
 
     async fn check(&self, servers: &Servers) -> anyhow::Result<String> {
-        let path = |index| format!("/v1/workers/WorkflowStep/instances/{}{index}", self.family);
+        let path = |index| {
+            format!(
+                "/v1/workers/{}Step/instances/{}{index}",
+                self.worker(),
+                self.family
+            )
+        };
         let summary = self.done.check(servers, path).await?;
         Ok(format!("steps: {summary}"))
     }

@@ -6,13 +6,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Options};
+use tests::cluster::{Cluster, Options, run, troupe, troupe_binary};
 use tests::services::{HttpServer, RecordedRequest};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
+use crate::{reserve_machine, share_machine};
 
 const ORDERS: usize = 1000;
+const CLIENTS: usize = 8;
 /// The number of orders whose responses are dropped until the node is killed.
 const UNACKNOWLEDGED: usize = 50;
 
@@ -88,9 +89,8 @@ fn provide(books: &Mutex<Books>, received: &RecordedRequest) -> Option<String> {
     response("200 OK", &json!({ "charge": charge }))
 }
 
-#[test]
-fn an_order_is_charged_once_whatever_fails() {
-    let _guard = share_machine();
+/// Starts the provider, and returns options that allow requests to it.
+fn provider() -> (Arc<Mutex<Books>>, HttpServer, Options) {
     let books: Arc<Mutex<Books>> = Arc::default();
     let kept = Arc::clone(&books);
     let server = HttpServer::start(move |received| provide(&kept, received));
@@ -98,6 +98,13 @@ fn an_order_is_charged_once_whatever_fails() {
         settings: format!("http_allow = [\"{}\"]\n", server.host()),
         ..Options::default()
     };
+    (books, server, options)
+}
+
+#[test]
+fn an_order_is_charged_once_whatever_fails() {
+    let _guard = share_machine();
+    let (books, server, options) = provider();
     let mut cluster = Cluster::single(&options);
     cluster.deploy(&[ORDER]);
     let url = format!("http://{}/charges", server.host());
@@ -120,7 +127,12 @@ fn an_order_is_charged_once_whatever_fails() {
     lock(&books).breaks = false;
     cluster.nodes[0].restart();
     send(&cluster, ORDERS / 2..ORDERS);
+    assert_charged_once(&cluster, &books);
+}
 
+/// Waits for all orders to complete, and returns their results.
+fn assert_charged_once(cluster: &Cluster, books: &Mutex<Books>) -> Vec<Value> {
+    let mut results = Vec::new();
     let node = cluster.any().http();
     for order in 1..=ORDERS {
         let path = format!("/v1/workers/Order/instances/{order}");
@@ -130,8 +142,9 @@ fn an_order_is_charged_once_whatever_fails() {
             has_ended.then_some(view)
         });
         assert_eq!(view["status"], "completed", "{view}");
+        results.push(view["result"].clone());
     }
-    let books = lock(&books);
+    let books = lock(books);
     let twice = books.orders.iter().filter(|(_, charges)| charges.len() > 1);
     assert_eq!(twice.collect::<Vec<_>>(), [], "charged more than once");
     assert_eq!(books.orders.len(), ORDERS);
@@ -140,4 +153,119 @@ fn an_order_is_charged_once_whatever_fails() {
         "only {} requests: the provider did not fail",
         books.requests
     );
+    results
+}
+
+/// Validates an order with zod, and charges it in a hand-written retry loop.
+const ASYNC_ORDER: &str = r#"
+import { z } from "zod";
+
+const OrderSchema = z.object({ order: z.number().int().positive(), url: z.string() });
+
+async function charge({ order, url }) {
+  for (;;) {
+    try {
+      const body = JSON.stringify({ order, cents: 100 });
+      const response = await fetch(url, { method: "POST", body, timeout: 400 });
+      if (response.ok) return (await response.json()).charge;
+    } catch (error) {
+      console.log(error.code);
+    }
+    await sleep(20);
+  }
+}
+
+export const Order = act(async () => saga(async undo => {
+  const order = OrderSchema.parse(await receive());
+  undo(() => console.log("refund"));
+  const id = await charge(order);
+  await receive(m => m.shipped);
+  return { id, version: 1 };
+}), { key: m => m.order });
+"#;
+
+#[test]
+fn async_orders_are_charged_once_across_failovers_and_a_migration() {
+    let _guard = reserve_machine();
+    let (books, server, options) = provider();
+    let (Some(packages), Some(mut cluster)) =
+        (tests::services::packages(), Cluster::start(3, &options))
+    else {
+        return;
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let modules = packages
+        .canonicalize()
+        .unwrap()
+        .with_file_name("node_modules");
+    std::os::unix::fs::symlink(modules, directory.path().join("node_modules")).unwrap();
+    let deploy = |cluster: &Cluster, source: &str, arguments: &[&str]| {
+        std::fs::write(directory.path().join("order.js"), source).unwrap();
+        let mut command = std::process::Command::new(troupe_binary());
+        command
+            .current_dir(&directory)
+            .args(["deploy", "order.js", "--url", &cluster.any().url()]);
+        run(command.args(arguments)).expect_code(0);
+    };
+    let send = |cluster: &Cluster, orders: std::ops::Range<usize>, more: Value| {
+        let node = cluster.any().http();
+        std::thread::scope(|scope| {
+            for client in 0..CLIENTS {
+                let (node, orders, mut message) = (&node, orders.clone(), more.clone());
+                scope.spawn(move || {
+                    for order in orders.skip(client).step_by(CLIENTS) {
+                        message["order"] = json!(order + 1);
+                        let path = format!("/v1/workers/Order/instances/{}/messages", order + 1);
+                        let key = format!("{order}-{}", message["shipped"]);
+                        until("an accepted message", TIMEOUT, || {
+                            let response = node.try_post(
+                                &path,
+                                &[("Idempotency-Key", &key)],
+                                &message.to_string(),
+                            );
+                            response.ok().filter(|response| response.status < 300)
+                        });
+                    }
+                });
+            }
+        });
+    };
+    deploy(&cluster, ASYNC_ORDER, &[]);
+    let url = json!({ "url": format!("http://{}/charges", server.host()) });
+    let quarter = ORDERS / 4;
+    for round in 0..4 {
+        let (first, end) = (round * quarter, (round + 1) * quarter);
+        send(&cluster, first..end - UNACKNOWLEDGED, url.clone());
+        // The provider charges these orders without responding, so they are in the loop during the fault.
+        lock(&books).breaks = true;
+        send(&cluster, end - UNACKNOWLEDGED..end, url.clone());
+        until("a charge whose response is dropped", TIMEOUT, || {
+            lock(&books)
+                .orders
+                .contains_key(&(end as u64))
+                .then_some(())
+        });
+        if round == 2 {
+            let changed = ASYNC_ORDER
+                .replace("version: 1", "version: 2")
+                .replace("sleep(20)", "sleep(30)");
+            deploy(&cluster, &changed, &["--migrate"]);
+        } else {
+            let leader = cluster.leader_of("Order", &end.to_string());
+            cluster.nodes[leader].kill();
+            cluster.nodes[leader].restart();
+        }
+        lock(&books).breaks = false;
+    }
+    send(&cluster, 0..ORDERS, json!({ "shipped": true }));
+    let results = assert_charged_once(&cluster, &books);
+    for (order, result) in (1..).zip(results) {
+        assert_eq!(
+            result,
+            json!({ "id": lock(&books).orders[&order][0], "version": 2 })
+        );
+    }
+    cluster.await_equal_replicas(TIMEOUT);
+    let verified = troupe(&["verify", "Order", "--url", &cluster.any().url()]);
+    verified.expect_code(0).prints(&["all as recorded"]);
 }

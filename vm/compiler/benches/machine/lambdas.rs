@@ -22,7 +22,7 @@ use crate::table::{Table, count};
 /// Number of calls that share one VM.
 const CALLS: u64 = 16;
 
-const FUNCTIONS: [(&str, &str); 18] = [
+pub(crate) const FUNCTIONS: [(&str, &str); 18] = [
     ("arithmetic", "m => ((m.a * 3 + m.b) / 7 - m.c % 5) * 2 + (m.a | m.c) - (m.b & 255) + Math.floor(m.a / 3)"),
     ("predicate", "m => m.type === 'ORDER' && m.user !== 'u9' && m.amount > 10"),
     ("reads", "m => m.order.customer.address.city.length + m.order.customer.name.length + m.order.lines[1].price"),
@@ -47,7 +47,7 @@ const FUNCTIONS: [(&str, &str); 18] = [
 ];
 
 /// The argument passed to every function.
-const ARGUMENT: &str = r#"{
+pub(crate) const ARGUMENT: &str = r#"{
     "type": "ORDER", "user": "u1", "amount": 12.5, "currency": "EUR", "a": 10, "b": 20, "c": 33,
     "email": "ada.lovelace@example.org",
     "text": "the quick brown fox jumps over the lazy dog and runs away",

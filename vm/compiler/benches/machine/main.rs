@@ -1,7 +1,9 @@
 //! Benchmarks the VM on one core, without a log or network.
 //!
-//! `cargo bench -p troupe-compiler` prints all tables. Arguments after `--` select tables (`turns`, `lambdas`, `state`,
-//! `memory`) or individual functions. Timings are medians; see `measure`. Functions are compared with QuickJS in the
+//! `cargo bench -p troupe-compiler` prints all tables. Arguments after `--` select tables (`turns`, `forms`, `lambdas`,
+//! `state`, `memory`) or individual functions.
+//!
+//! Timings are medians; see `measure`. Functions are compared with QuickJS in the
 //! same process. The allocator is mimalloc, as in the product.
 
 #![allow(
@@ -11,6 +13,7 @@
     reason = "benchmark code"
 )]
 
+mod forms;
 mod lambdas;
 mod measure;
 mod memory;
@@ -28,8 +31,9 @@ fn main() {
         .skip(1)
         .filter(|argument| !argument.starts_with('-'))
         .collect();
-    let parts: [(&str, fn()); 4] = [
+    let parts: [(&str, fn()); 5] = [
         ("turns", turns::print),
+        ("forms", forms::print),
         ("lambdas", lambdas::print),
         ("state", state::print),
         ("memory", memory::print),

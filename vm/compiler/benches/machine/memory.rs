@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use mimalloc::MiMalloc;
 
 use crate::table::{Table, count};
-use crate::workers::{ACCOUNT, COUNTER, Runner, TRANSFER};
+use crate::workers::{ACCOUNT, ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, TRANSFER};
 
 static LIVE_BYTES: AtomicU64 = AtomicU64::new(0);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
@@ -60,6 +60,8 @@ pub(crate) fn print() {
     let mut kept = Vec::new();
     for (name, script) in [
         ("counter", &COUNTER),
+        ("class counter", &CLASS_COUNTER),
+        ("async counter", &ASYNC_COUNTER),
         ("account", &ACCOUNT),
         ("transfer", &TRANSFER),
     ] {

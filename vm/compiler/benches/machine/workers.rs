@@ -23,6 +23,23 @@ pub(crate) static COUNTER: Script = Script {
     message: r#"{"type":"ADD","amount":1}"#,
 };
 
+pub(crate) static CLASS_COUNTER: Script = Script {
+    name: "Counter",
+    text: "export const Counter = act(class { total = 0; add(amount) { return this.total += amount } })",
+    config: "null",
+    message: r#"{"type":"add","args":[1]}"#,
+};
+
+pub(crate) static ASYNC_COUNTER: Script = Script {
+    name: "Counter",
+    text: "export const Counter = act(async () => {
+             const count = state({ total: 0 })
+             for (;;) count.total += (await receive(m => m.type === 'ADD')).amount
+           })",
+    config: "null",
+    message: r#"{"type":"ADD","amount":1}"#,
+};
+
 /// An account with realistic state: limits, an owner, recent entries and holds.
 pub(crate) static ACCOUNT: Script = Script {
     name: "Account",
