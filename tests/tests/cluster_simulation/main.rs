@@ -232,6 +232,7 @@ fn seeds() {
 }
 
 #[test]
+#[ignore = "takes minutes; ./test --long runs it"]
 fn seeded_bugs_are_caught() {
     let missed = parallel_map(Bug::ALL.into_iter(), |(bug, first)| {
         let fails = |seed: &u64| process(*seed, bug, None).report.is_none();
