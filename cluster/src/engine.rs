@@ -33,6 +33,11 @@ pub trait Program: Send + Sync {
     /// Returns the properties of the named worker, whether or not it is exported.
     fn worker(&self, name: &str) -> Option<WorkerFacts>;
 
+    /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
+    fn is_standard(&self) -> bool {
+        false
+    }
+
     /// Returns the names of the exported workers.
     fn exported(&self) -> Vec<String>;
 
@@ -130,6 +135,8 @@ pub struct WorkerFacts {
     pub reactive: bool,
     /// Whether its instances have labels.
     pub labelled: bool,
+    /// Whether it is a class, whose handlers reply only to a client that waits.
+    pub class: bool,
 }
 
 impl WorkerFacts {
@@ -376,6 +383,10 @@ pub struct TurnResult {
 pub struct Remarks {
     /// Descriptions of the side effects whose outcome is unknown or that were not undone.
     pub unresolved: Vec<String>,
+    /// Descriptions of unhandled rejections, and of calls that inherited an idempotency key.
+    pub notes: Vec<String>,
+    /// The number of promises that the turn rejected and left without a listener.
+    pub unhandled_rejections: u32,
     /// Whether semantics before version 4 would have produced a different state.
     pub needs_version_4: bool,
 }

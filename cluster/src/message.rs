@@ -75,6 +75,30 @@ impl Body {
     }
 }
 
+/// If a reply is an error, returns a plain object with its `name`, `message` and own properties, as clients see it.
+#[must_use]
+pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
+    let vm::Data::Error(error) = reply else {
+        return None;
+    };
+    let mut fields = vm::data::PropertyTable::default();
+    fields.insert("name".into(), vm::Data::from(error.kind.name()));
+    fields.insert("message".into(), vm::Data::from(""));
+    for (name, value) in error.properties().iter() {
+        fields.insert(name.clone(), value.clone());
+    }
+    // For callers in scripts, `value` repeats the other properties.
+    if let Some(vm::Data::Object(value)) = fields.get(&"value".into())
+        && value
+            .properties()
+            .iter()
+            .all(|(name, value)| fields.get(name) == Some(value))
+    {
+        fields.remove(&"value".into());
+    }
+    vm::Data::object(fields).ok()
+}
+
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Body {
         Body::from_bytes(bytes)

@@ -1,4 +1,4 @@
-//! Verifies a program before the system group stores it.
+//! Verifies a program before the system group or a shard stores it.
 
 use crate::codes;
 use crate::engine::script;
@@ -16,11 +16,27 @@ pub(crate) struct Inspected {
     pub subscriptions: Vec<(String, Subscription)>,
 }
 
+/// Rejects a standard program under a semantics version that cannot run it. A node of an earlier release could not read
+/// the program, so storing it would prevent a rollback of the upgrade.
+pub(crate) fn check_semantics(is_standard: bool, semantics: u32) -> Result<(), Rejection> {
+    if !is_standard || vm::semantics::runs_standard_programs(semantics) {
+        return Ok(());
+    }
+    Err(Rejection::new(
+        codes::SEMANTICS,
+        format!(
+            "the script uses standard JavaScript, such as async functions or classes, which needs semantics version \
+             4, but version {semantics} is active; finish the upgrade of all nodes and deploy again"
+        ),
+    ))
+}
+
 /// Verifies an encoded program and extracts its metadata.
-pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Rejection> {
+pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
     match script::decode(bytes) {
         Ok(program) => {
+            check_semantics(program.is_standard(), semantics)?;
             let exported = || program.workers().filter(|worker| worker.exported);
             let subscription = |worker: &vm::WorkerDefinition| {
                 let subscription = worker.options.subscribe.clone()?;
@@ -32,9 +48,14 @@ pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Rejection> {
                 subscriptions: exported().filter_map(subscription).collect(),
             })
         }
-        Err(reason) => Err(Rejection::new(
-            codes::BAD_PROGRAM,
-            format!("invalid or unsupported program: {reason}"),
-        )),
+        Err(reason) => Err(invalid(&reason)),
     }
+}
+
+/// Returns the rejection of a program that cannot be decoded.
+pub(crate) fn invalid(reason: &str) -> Rejection {
+    Rejection::new(
+        codes::BAD_PROGRAM,
+        format!("invalid or unsupported program: {reason}"),
+    )
 }

@@ -45,6 +45,8 @@ pub struct Replay<'a> {
     programs: BTreeMap<ProgramId, Arc<dyn Program>>,
     run: Option<(RunId, Box<dyn Run>)>,
     restarts: bool,
+    /// Whether the run's program is a standard program, which older semantics versions never ran.
+    is_standard: bool,
     /// Whether a recorded program was replaced by a different one.
     is_changed: bool,
     /// The timers set since the replay started, with their due times.
@@ -78,6 +80,7 @@ impl<'a> Replay<'a> {
             programs: BTreeMap::new(),
             run: None,
             restarts: false,
+            is_standard: false,
             is_changed: false,
             timers: BTreeMap::new(),
             subscriptions: BTreeMap::new(),
@@ -118,6 +121,7 @@ impl<'a> Replay<'a> {
         let run = run.map_err(|reason| ReplayError::Unreadable { program, reason })?;
         let facts = known.worker(&frame.worker);
         self.restarts = facts.is_some_and(|facts| facts.restarts);
+        self.is_standard = known.is_standard();
         self.run = Some((frame.run, run));
         Ok(())
     }
@@ -184,7 +188,13 @@ impl<'a> Replay<'a> {
         let since = self.limits_since.iter().rev();
         let held = since.skip_while(|(at_ms, _)| *at_ms > record.time_ms);
         let limits = held.map(|(_, limits)| limits).next();
-        let (ran, same) = replay_turn(run, input, record, limits.unwrap_or(&self.limits));
+        let (ran, same) = replay_turn(
+            run,
+            input,
+            record,
+            limits.unwrap_or(&self.limits),
+            self.is_standard,
+        );
         self.turns += 1;
         note_timers(&mut self.timers, &record.input, &ran.effects);
         note_subscriptions(&mut self.subscriptions, &record.input, &ran.effects);
@@ -233,6 +243,7 @@ impl<'a> Replay<'a> {
         let known = self.programs.get(&program).ok_or_else(|| missing.clone())?;
         let started = known.start(worker, &self.address, run.0).ok_or(missing)?;
         self.restarts = known.worker(worker).is_some_and(|facts| facts.restarts);
+        self.is_standard = known.is_standard();
         self.run = Some((run, started));
         Ok(())
     }
@@ -284,6 +295,7 @@ fn replay_turn(
     input: Input<'_>,
     record: &HistoryRecord,
     limits: &Limits,
+    is_standard: bool,
 ) -> (TurnResult, bool) {
     let context = Context {
         now_ms: record.time_ms,
@@ -297,7 +309,10 @@ fn replay_turn(
     if is_recorded(&ran, record) {
         return (ran, true);
     }
-    for semantics in (vm::semantics::OLDEST..vm::semantics::LATEST).rev() {
+    let older = (vm::semantics::OLDEST..vm::semantics::LATEST).rev();
+    for semantics in
+        older.filter(|version| !is_standard || vm::semantics::runs_standard_programs(*version))
+    {
         let context = Context {
             // Version 1 had no input ids.
             input: context

@@ -564,8 +564,11 @@ pub struct SendArguments {
     /// Recipient, as `NAME/KEY` or a worker `NAME`. For a worker, its `key` option picks the instance from the message;
     /// without that option, each message starts a new run unless the worker is a daemon
     pub target: String,
-    /// Message as JSON; `-` reads standard input
+    /// Message as JSON, or the name of a handler of a class; `-` reads JSON from standard input
     pub message: String,
+    /// Arguments of the handler, each as JSON or as plain text
+    #[arg(value_name = "ARG", allow_negative_numbers = true)]
+    pub args: Vec<String>,
     /// Deliver the message only if the instance is already running, instead of starting a run
     #[arg(long)]
     pub existing: bool,
@@ -583,8 +586,11 @@ pub struct CallArguments {
     /// Recipient, as `NAME/KEY` or a worker `NAME`. For a worker, its `key` option picks the instance from the message;
     /// without that option, each message starts a new run unless the worker is a daemon
     pub target: String,
-    /// Message as JSON; `-` reads standard input
+    /// Message as JSON, or the name of a handler of a class; `-` reads JSON from standard input
     pub message: String,
+    /// Arguments of the handler, each as JSON or as plain text
+    #[arg(value_name = "ARG", allow_negative_numbers = true)]
+    pub args: Vec<String>,
     /// Stop waiting after this duration, such as `30s` or `5m`; the worker keeps running
     #[arg(long, value_name = "DURATION", value_parser = cancel::duration_ms)]
     pub timeout: Option<u64>,

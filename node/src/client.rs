@@ -129,11 +129,30 @@ impl Client {
         body: &B,
         idempotency_key: Option<&str>,
     ) -> anyhow::Result<T> {
-        let mut request = self.agent.post(self.address(path)?);
-        if let Some(key) = idempotency_key {
-            request = request.header("Idempotency-Key", key);
-        }
-        self.read(request.send_json(body))
+        self.read(self.post_request(path, idempotency_key)?.send_json(body))
+    }
+
+    /// Like [`Client::post`], for a message whose reply the caller will fetch.
+    pub fn ask(
+        &self,
+        path: &str,
+        message: &api::JsonText,
+        idempotency_key: Option<&str>,
+    ) -> anyhow::Result<api::Accepted> {
+        let request = self.post_request(path, idempotency_key)?;
+        self.read(request.header(api::EXPECT_REPLY, "true").send_json(message))
+    }
+
+    fn post_request(
+        &self,
+        path: &str,
+        idempotency_key: Option<&str>,
+    ) -> anyhow::Result<ureq::RequestBuilder<ureq::typestate::WithBody>> {
+        let request = self.agent.post(self.address(path)?);
+        Ok(match idempotency_key {
+            Some(key) => request.header("Idempotency-Key", key),
+            None => request,
+        })
     }
 
     /// Sends a `DELETE` request to `path` under `/v1`.

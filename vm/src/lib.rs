@@ -44,9 +44,9 @@ pub use source::{Source, Sources};
 pub use text::closest;
 pub use turn::{
     Command, Effect, Input, Labels, Note, Notes, Outcome, TracedTurn, Turn, TurnContext, Used,
-    turn, turn_traced,
+    turn, turn_stepped, turn_traced,
 };
 pub use worker::{
-    CallId, Counts, Identity, Intent, KeptState, RequestOptions, StepKey, Target, Unresolved,
-    UnresolvedKind, Worker, WorkerError, is_retryable,
+    CallId, Counts, HeapSize, Identity, Intent, KeptState, RequestOptions, StepKey, Target,
+    Unresolved, UnresolvedKind, WaitingCall, WaitingStack, Worker, WorkerError, is_retryable,
 };

@@ -96,6 +96,8 @@ impl Committed for Command {
         match self {
             Command::Send(request)
             | Command::SendExisting(request)
+            | Command::Ask(request)
+            | Command::AskExisting(request)
             | Command::BusMessage(request) => {
                 commit(&request.gateway.stamp, times, sink);
             }

@@ -13,6 +13,9 @@ use vm::error::StackFrame;
 use vm::worker::OUTBOX_PREFIX;
 use vm::{CallId, Data, Intent, ScriptError};
 
+/// The recipient that is shown for the reply of a class worker to a client.
+pub(crate) const CLIENT: &str = "client";
+
 /// An event in the sandbox. Times are virtual milliseconds from the start.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
@@ -22,7 +25,7 @@ pub enum Event {
         at_ms: u64,
         /// The sender.
         from: Address,
-        /// `outbox`, `NAME/KEY` of an instance, or the bare name of a service.
+        /// `outbox`, `client` for the reply of a class, `NAME/KEY` of an instance, or the bare name of a service.
         to: String,
         /// The message body.
         message: Data,
@@ -77,6 +80,15 @@ pub enum Event {
         /// The reply body.
         message: Data,
     },
+    /// The runtime added a note to an instance's history, such as an unhandled rejection.
+    Note {
+        /// Time of the event.
+        at_ms: u64,
+        /// The instance.
+        worker: Address,
+        /// The note.
+        line: String,
+    },
     /// A worker called `console.log`.
     Console {
         /// Time of the event.
@@ -112,73 +124,22 @@ impl Log {
 
     /// Adds a shard event. `started_ms` is the shard time at which the sandbox started.
     pub(crate) fn add(&mut self, started_ms: u64, at_ms: u64, event: ShardEvent) {
-        let event = match event {
-            ShardEvent::Routed { message, instance } => return self.route(message, &instance),
+        match &event {
+            ShardEvent::Routed { message, instance } => self.route(*message, instance),
             ShardEvent::Sent {
-                message: id,
-                from,
-                to,
-                body,
-                intent,
-            } => {
-                if to.as_ref().is_some_and(|to| to.key().is_none()) {
-                    self.bare.insert(id, self.events.len());
-                }
-                Event::Sent {
-                    at_ms,
-                    from,
-                    to: recipient_name(to.as_ref()),
-                    message: data(&body),
-                    intent,
-                }
+                message,
+                to: Some(to),
+                ..
+            } if to.key().is_none() => {
+                self.bare.insert(*message, self.events.len());
             }
-            ShardEvent::Spawned {
-                parent,
-                child,
-                config,
-                call,
-            } => Event::Spawned {
-                at_ms,
-                parent,
-                child,
-                config: data(&config),
-                call,
-            },
-            ShardEvent::DeadLetter { message, cause } => Event::DeadLetter {
-                at_ms,
-                message: data(&message.body),
-                from: message.from,
-                to: message.to,
-                intent: message.intent,
-                cause: script_error(&cause, None),
-            },
-            ShardEvent::Failed {
-                instance,
-                failure,
-                value,
-                restarts_at_ms,
-            } => {
-                let error = script_error(&failure, value);
-                self.failures.insert(instance.clone(), error.clone());
-                Event::Failed {
-                    at_ms,
-                    worker: instance,
-                    error,
-                    restarts_at_ms: restarts_at_ms.map(|ms| ms.saturating_sub(started_ms)),
-                }
-            }
-            ShardEvent::Late { to, body } => Event::Late {
-                at_ms,
-                to,
-                message: data(&body),
-            },
-            ShardEvent::Console { instance, line } => Event::Console {
-                at_ms,
-                worker: instance,
-                line,
-            },
-        };
-        self.events.push(event);
+            _ => {}
+        }
+        let event = converted(started_ms, at_ms, event);
+        if let Some(Event::Failed { worker, error, .. }) = &event {
+            self.failures.insert(worker.clone(), error.clone());
+        }
+        self.events.extend(event);
     }
 
     /// Replaces the bare name in a `Sent` event with the instance that the message was routed to.
@@ -188,6 +149,86 @@ impl Log {
             *to = instance.to_string();
         }
     }
+}
+
+fn converted(started_ms: u64, at_ms: u64, event: ShardEvent) -> Option<Event> {
+    Some(match event {
+        ShardEvent::Routed { .. } => return None,
+        ShardEvent::Sent {
+            from,
+            to,
+            body,
+            intent,
+            ..
+        } => Event::Sent {
+            at_ms,
+            from,
+            to: recipient_name(to.as_ref()),
+            message: data(&body),
+            intent,
+        },
+        ShardEvent::Responded { from, body } => Event::Sent {
+            at_ms,
+            from,
+            to: CLIENT.to_owned(),
+            message: data(&body),
+            intent: Intent::Answer(CallId::WAITING_CLIENT),
+        },
+        ShardEvent::Spawned {
+            parent,
+            child,
+            config,
+            call,
+        } => Event::Spawned {
+            at_ms,
+            parent,
+            child,
+            config: data(&config),
+            call,
+        },
+        ShardEvent::DeadLetter { message, cause } => Event::DeadLetter {
+            at_ms,
+            message: data(&message.body),
+            from: message.from,
+            to: message.to,
+            intent: message.intent,
+            cause: script_error(&cause, None),
+        },
+        ShardEvent::Failed {
+            instance,
+            failure,
+            value,
+            restarts_at_ms,
+        } => Event::Failed {
+            at_ms,
+            worker: instance,
+            error: script_error(&failure, value),
+            restarts_at_ms: restarts_at_ms.map(|ms| ms.saturating_sub(started_ms)),
+        },
+        event => return diagnostic(at_ms, event),
+    })
+}
+
+/// Converts the events that only inform the user.
+fn diagnostic(at_ms: u64, event: ShardEvent) -> Option<Event> {
+    Some(match event {
+        ShardEvent::Late { to, body } => Event::Late {
+            at_ms,
+            to,
+            message: data(&body),
+        },
+        ShardEvent::Note { instance, line } => Event::Note {
+            at_ms,
+            worker: instance,
+            line,
+        },
+        ShardEvent::Console { instance, line } => Event::Console {
+            at_ms,
+            worker: instance,
+            line,
+        },
+        _ => return None,
+    })
 }
 
 fn recipient_name(to: Option<&Address>) -> String {

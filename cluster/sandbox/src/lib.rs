@@ -48,6 +48,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use cluster::message::error_fields;
 pub use driver::Sandbox;
 pub use event::Event;
 pub use services::{ExternalServices, NoServices};

@@ -1,5 +1,6 @@
 //! The JSON lines that `troupe run` prints: one per sent message, then one with the final status.
 
+use cluster::message::error_fields;
 use vm::data::quote_json;
 use vm::text::Text;
 use vm::{Data, ScriptError};
@@ -7,7 +8,7 @@ use vm::{Data, ScriptError};
 use crate::{Event, InstanceSummary};
 
 impl Event {
-    /// Returns the output line of a `Sent` event. Other events have none.
+    /// Returns the output line of a `Sent` event. Other events have none. A handler's error has the field `error`.
     pub fn to_line(&self) -> Option<String> {
         let Event::Sent {
             at_ms,
@@ -19,9 +20,13 @@ impl Event {
         else {
             return None;
         };
-        let (from, to, message) = (quoted(&from.to_string()), quoted(to), message.to_json());
+        let (field, value) = match error_fields(message) {
+            Some(error) => ("error", error.to_json()),
+            None => ("message", message.to_json()),
+        };
+        let (from, to) = (quoted(&from.to_string()), quoted(to));
         Some(format!(
-            "{{\"at\":{at_ms},\"from\":{from},\"to\":{to},\"message\":{message}}}"
+            "{{\"at\":{at_ms},\"from\":{from},\"to\":{to},\"{field}\":{value}}}"
         ))
     }
 }

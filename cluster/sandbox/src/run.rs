@@ -122,6 +122,12 @@ impl<'p> Run<'p> {
         messages: &[TimedMessage],
     ) -> Result<(Vec<Event>, InstanceSummary), RunError> {
         let mut sandbox = self.start()?;
+        // The user reads the output, and so counts as a client that waits for the replies of a class.
+        let worker = self.program.worker(self.root.name());
+        let intent = match worker.and_then(|worker| worker.class()) {
+            Some(_) => Intent::ASK_OF_CLIENT,
+            None => Intent::Tell,
+        };
         let mut last_ms = 0;
         for message in messages {
             let at_ms = message.at_ms.unwrap_or(last_ms);
@@ -135,7 +141,7 @@ impl<'p> Run<'p> {
                 to: self.root.clone(),
                 from: None,
                 body: message.body.clone(),
-                intent: Intent::Tell,
+                intent,
             })?;
         }
         let until_ms = last_ms.saturating_add(AFTER_LAST_MS);

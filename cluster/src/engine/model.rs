@@ -118,6 +118,7 @@ impl Program for ModelProgram {
             idle_ms: worker.idle_ms,
             retention_ms: None,
             reactive: false,
+            class: false,
             labelled: false,
         })
     }

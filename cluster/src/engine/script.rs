@@ -97,7 +97,12 @@ impl Program for Script {
             retention_ms: options.retention_ms,
             reactive: options.reactive,
             labelled: worker.has_labels(),
+            class: worker.class().is_some(),
         })
+    }
+
+    fn is_standard(&self) -> bool {
+        self.0.is_standard()
     }
 
     fn exported(&self) -> Vec<String> {
@@ -191,8 +196,8 @@ impl Run for ScriptRun {
             console: Vec::new(),
             instructions: turn.used.instructions,
             remarks: Remarks {
-                unresolved: Vec::new(),
                 needs_version_4: turn.needs_saga_tracking,
+                ..Remarks::default()
             },
         };
         if let End::Failed(thrown) | End::Trapped(thrown) = &mut ran.end
@@ -204,10 +209,15 @@ impl Run for ScriptRun {
             match note {
                 vm::Note::Dropped => ran.dropped = true,
                 vm::Note::Late => ran.late = true,
-                vm::Note::Console(line) | vm::Note::Unhandled(line) | vm::Note::KeyReused(line) => {
-                    ran.console.push(line)
-                }
+                vm::Note::Console(line) => ran.console.push(line),
                 vm::Note::Unresolved(line) => ran.remarks.unresolved.push(line),
+                vm::Note::Unhandled(line) => {
+                    ran.remarks.unhandled_rejections += 1;
+                    ran.remarks
+                        .notes
+                        .push(format!("unhandled rejection: {line}"));
+                }
+                vm::Note::KeyReused(line) => ran.remarks.notes.push(line),
                 vm::Note::Ignored => {}
             }
         }

@@ -133,6 +133,8 @@ pub struct TurnEvent {
     pub is_dead_letter: bool,
     /// Instructions executed.
     pub instructions: u64,
+    /// The number of promises that the turn rejected and left without a listener.
+    pub unhandled_rejections: u32,
     /// Shard time in milliseconds.
     pub time_ms: u64,
 }

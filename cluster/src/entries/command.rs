@@ -92,6 +92,10 @@ pub enum Command {
     Control(Control),
     /// Set the quota of a namespace, or report its usage in other shards.
     Quota(QuotaChange),
+    /// Deliver the message of a client that waits for the reply of a class worker. Requires semantics version 4.
+    Ask(SendRequest),
+    /// Like [`Command::Ask`], for an existing run; never start one.
+    AskExisting(SendRequest),
 }
 
 /// Background work with an instruction budget, which the leader derives from the time that entries take to apply.

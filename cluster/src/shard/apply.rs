@@ -2,6 +2,8 @@
 //!
 //! A command's result depends on earlier commands and the entry's time and randomness, never on how they were batched.
 
+use vm::Intent;
+
 use crate::codes;
 use crate::entries::action::{Action, Applied};
 use crate::entries::agreement::Verdict;
@@ -56,8 +58,14 @@ impl Shard {
         }
         let outcome = match command {
             Command::Deliver(deliver) => commands::deliver::apply(self, deliver),
-            Command::Send(request) => commands::send::apply(self, request),
-            Command::SendExisting(request) => commands::send::existing(self, request),
+            Command::Send(request) => commands::send::apply(self, request, Intent::Tell),
+            Command::SendExisting(request) => {
+                commands::send::apply(self, request, Intent::Existing)
+            }
+            Command::Ask(request) => commands::send::apply(self, request, Intent::ASK_OF_CLIENT),
+            Command::AskExisting(request) => {
+                commands::send::apply(self, request, Intent::AskExisting)
+            }
             Command::Start(request) => commands::start::apply(self, request),
             Command::Kill(request) => commands::kill::apply(self, request),
             Command::Cancel(request) => commands::kill::cancel(self, request),

@@ -22,7 +22,7 @@ pub(super) fn install(
         id,
         workers,
         subscriptions,
-    } = program::inspect(bytes)?;
+    } = program::inspect(bytes, state.semantics)?;
     if state.programs.contains_key(&id) {
         return Ok(());
     }

@@ -90,6 +90,48 @@ pub struct InstanceView {
     /// Notes on numbers in `state` and `result`, such as `NaN`, that JSON cannot represent and shows as `null`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
+    /// The waits of an async or class worker with their suspended calls; at most 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stacks: Vec<StackView>,
+    /// The size of an async or class worker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<SizeView>,
+}
+
+/// A chain of suspended calls, each of which awaits the one before it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct StackView {
+    /// What the innermost call waits for, such as `a message` or `a reply from Bank`.
+    pub waits_for: String,
+    /// The time at which the wait ends or times out, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ms: Option<u64>,
+    /// For the handler of a class: the instance that waits for its result, or `client`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caller: Option<String>,
+    /// The calls, innermost first; at most 50.
+    pub frames: Vec<FrameView>,
+}
+
+/// A suspended call.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct FrameView {
+    /// The name of the function; empty if it has none.
+    pub function: String,
+    /// The location of the `await`.
+    pub at: crate::LineView,
+}
+
+/// The size of an async or class worker.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SizeView {
+    /// The size of the stored run in bytes.
+    pub stored_bytes: u64,
+    /// The size that counts towards the `state_bytes` limit.
+    pub state_bytes: u64,
+    /// The part of `state_bytes` that the instance's copies of module objects take, by package or file.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub modules: BTreeMap<String, u64>,
 }
 
 /// Side effects of one kind, at one script line, that were not compensated and may need manual cleanup.

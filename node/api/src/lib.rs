@@ -33,9 +33,9 @@ pub use dead_letters::{
 };
 pub use health::{FailingSubscription, Readiness};
 pub use instances::{
-    CountPage, CountView, ErrorView, HistoryEvent, HistoryPage, InstancePage, InstanceSummary,
-    InstanceView, LineView, OutboxMessage, OutboxPage, QueryResultView, StackFrame, StartRequest,
-    UnresolvedView,
+    CountPage, CountView, ErrorView, FrameView, HistoryEvent, HistoryPage, InstancePage,
+    InstanceSummary, InstanceView, LineView, OutboxMessage, OutboxPage, QueryResultView, SizeView,
+    StackFrame, StackView, StartRequest, UnresolvedView,
 };
 pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
 pub use json::JsonText;
@@ -54,3 +54,6 @@ pub use replay::{
 };
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{ServicePage, ServiceView};
+
+/// The request header with which the sender of a message announces that it will fetch the reply in a later request.
+pub const EXPECT_REPLY: &str = "Troupe-Expect-Reply";

@@ -25,7 +25,8 @@ pub struct Problem {
     /// The rendered compiler diagnostics, if a script failed to compile.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub diagnostics: Vec<String>,
-    /// The value that the worker passed to `fail`, if the client waited for a reply and the run failed instead.
+    /// If the client waited for a reply: the value that the worker passed to `fail`, or the `name`, `message` and own
+    /// properties of the error that a handler threw.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
 }

@@ -128,6 +128,16 @@ pub struct StepView {
     /// The details of the turn; absent if no script ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turn: Option<TurnView>,
+    /// The value of the `show` expression.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "crate::json::present"
+    )]
+    pub value: Option<JsonText>,
+    /// The error message, if the `show` expression threw.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub threw: Option<String>,
 }
 
 /// The execution trace of a turn: what the script did to process one input.
@@ -140,13 +150,16 @@ pub struct TurnView {
     pub before: Vec<JsonText>,
     /// The values of the open `withState` blocks after the turn, outermost first.
     pub after: Vec<JsonText>,
-    /// The executed commands; at most 1,000.
+    /// The executed commands, or the statements of an async or class worker; at most 1,000.
     pub commands: Vec<CommandView>,
     /// The messages that the turn sent.
     pub sent: Vec<SentView>,
     /// The line at which the run waits after the turn; absent if the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_at: Option<LineView>,
+    /// The suspended calls after the turn. Present only for an async or class worker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stacks: Option<Vec<crate::StackView>>,
 }
 
 /// An executed script command.

@@ -13,7 +13,7 @@ use crate::output;
 const ONE_WAIT: Duration = Duration::from_secs(70);
 
 pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
-    let message = super::json::argument("the message", &arguments.message)?;
+    let message = super::json::message(&arguments.message, &arguments.args)?;
     let (name, key) = instance(&arguments.target);
     let route = match key {
         Some(key) => format!(
@@ -24,7 +24,7 @@ pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
         None => format!("/workers/{}/messages", segment(name)),
     };
     let client = Client::new(&arguments.client);
-    let accepted = client.post(&route, &message, arguments.idempotency_key.as_deref())?;
+    let accepted = client.ask(&route, &message, arguments.idempotency_key.as_deref())?;
     let Some(timeout_ms) = arguments.timeout else {
         return print_reply(name, &accepted, |path| client.get(path));
     };

@@ -1,6 +1,6 @@
 //! `troupe get`: prints the status and state of an instance. The read is linearizable unless `--local` is set.
 
-use api::{ErrorView, InstanceView, QueryResultView};
+use api::{ErrorView, FrameView, InstanceView, QueryResultView, SizeView, StackView};
 
 use crate::arguments::{GetArguments, Output};
 use crate::client::{Client, instance, instance_path, segment};
@@ -39,6 +39,9 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     for state in &view.state {
         output::line(&format!("state     {state}"));
     }
+    if let Some(size) = &view.size {
+        print_size(size);
+    }
     if !view.labels.is_empty() {
         let labels = view.labels.iter();
         let labels: Vec<String> = labels
@@ -68,6 +71,9 @@ fn print_wait(view: &InstanceView) {
     if let Some(deadlock) = &view.deadlock {
         output::line(&format!("deadlock  {deadlock}"));
     }
+    if view.size.is_some() {
+        return print_stacks(view);
+    }
     if let Some(at) = &view.waits_at {
         output::line(&format!("waits at  {}:{}  {}", at.file, at.line, at.text));
     }
@@ -80,6 +86,56 @@ fn print_wait(view: &InstanceView) {
     }
     if let Some(until_ms) = view.waits_until_ms {
         output::line(&format!("until     {}", timestamps::iso(until_ms)));
+    }
+}
+
+fn print_stacks(view: &InstanceView) {
+    for (name, text) in view.stacks.iter().flat_map(stack_lines) {
+        output::line(&format!("{name:<9} {text}"));
+    }
+    // The timeouts of calls and the backoff after a failure are not part of any stack.
+    let is_listed = |ms: &u64| view.stacks.iter().any(|stack| stack.until_ms == Some(*ms));
+    if let Some(until_ms) = view.waits_until_ms.filter(|ms| !is_listed(ms)) {
+        output::line(&format!("until     {}", timestamps::iso(until_ms)));
+    }
+}
+
+/// Formats a waiting stack as rows of a name and a text.
+pub(super) fn stack_lines(stack: &StackView) -> Vec<(&'static str, String)> {
+    let mut heading = stack.waits_for.clone();
+    heading.extend(
+        stack
+            .until_ms
+            .map(|ms| format!(", until {}", timestamps::iso(ms))),
+    );
+    heading.extend(
+        stack
+            .caller
+            .iter()
+            .map(|caller| format!(" (called by {caller})")),
+    );
+    let frames = stack.frames.iter().map(|FrameView { function, at }| {
+        let location = format!("{}:{}", at.file, at.line);
+        let text = &at.text;
+        match function.as_str() {
+            "" => ("", format!("at {location}  {text}")),
+            function => ("", format!("at {function} ({location})  {text}")),
+        }
+    });
+    std::iter::once(("waits for", heading))
+        .chain(frames)
+        .collect()
+}
+
+fn print_size(size: &SizeView) {
+    output::line(&format!(
+        "size      {} bytes stored; {} count towards `state_bytes`",
+        size.stored_bytes, size.state_bytes
+    ));
+    for (module, bytes) in &size.modules {
+        output::line(&format!(
+            "          {bytes} in modified objects of {module}"
+        ));
     }
 }
 

@@ -83,7 +83,7 @@ fn execute(
 /// Prints console output, dead letters, failures and late replies to standard error.
 fn print_event(event: &Event, compiled: &compiler::Compiled) {
     match event {
-        Event::Console { worker, line, .. } => {
+        Event::Console { worker, line, .. } | Event::Note { worker, line, .. } => {
             line.lines().for_each(|line| eprintln!("{worker}: {line}"));
         }
         Event::DeadLetter {

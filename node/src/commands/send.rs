@@ -8,7 +8,7 @@ use crate::client::{Client, instance, segment};
 use crate::output;
 
 pub(super) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
-    let message = super::json::argument("the message", &arguments.message)?;
+    let message = super::json::message(&arguments.message, &arguments.args)?;
     let (name, key) = instance(&arguments.target);
     let route = match key {
         Some(key) => format!(
@@ -26,7 +26,7 @@ pub(super) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
     if arguments.delivery.wait == Wait::Reply {
-        let accepted = client.post(&format!("{route}?{start}"), &message, key)?;
+        let accepted = client.ask(&format!("{route}?{start}"), &message, key)?;
         return super::call::print_reply(name, &accepted, |path| client.get(path));
     }
     let path = format!("{route}?wait={}{start}", arguments.delivery.wait.as_str());

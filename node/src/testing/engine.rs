@@ -263,6 +263,16 @@ impl Engine<'_> {
                 ..Failure::default()
             });
         }
+        let unhandled = self.shared.take_unhandled();
+        if failed.is_ok() && !unhandled.is_empty() {
+            failed = Err(Failure {
+                message: format!(
+                    "a promise of a worker was rejected and never handled; await it or add a `catch`\n{}",
+                    unhandled.join("\n")
+                ),
+                ..Failure::default()
+            });
+        }
         result.duration = started.elapsed();
         result.output = self.shared.take_output();
         if let Err(mut failure) = failed {

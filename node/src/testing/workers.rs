@@ -5,7 +5,9 @@ use std::rc::Rc;
 
 use rquickjs::function::IntoJsFunc;
 use rquickjs::{Array, Ctx, Exception, Function, Object, Result, Value};
-use sandbox::testing::{Emitted, Failure, TestError, TestOptions, TestSource, TestWorker};
+use sandbox::testing::{
+    CALLER_RUN, Emitted, Failure, TestError, TestOptions, TestSource, TestWorker,
+};
 use sandbox::{Address, InstanceSummary, Namespace};
 use vm::data::ErrorKind;
 use vm::{CallId, Data, Intent, Limits, codes};
@@ -27,6 +29,8 @@ struct WorkerUnderTest {
     worker: TestWorker,
     /// The number of this worker's failures that the test has already read, or that have already failed a test.
     seen: usize,
+    /// The unhandled rejections that have already failed a test.
+    reported_rejections: Vec<String>,
     /// The number of log lines that have been printed.
     printed: usize,
     /// Whether the test has been warned that it sent this instance a message whose key selects another instance.
@@ -75,6 +79,22 @@ impl Shared {
             tested.seen = tested.worker.failures().len();
         }
         unseen
+    }
+
+    /// Describes the rejected promises that have no listener and have not failed an earlier test.
+    pub(super) fn take_unhandled(&self) -> Vec<String> {
+        let mut unhandled = Vec::new();
+        for tested in self.workers.borrow_mut().iter_mut() {
+            let mut rejections = tested.worker.unhandled_rejections();
+            let reported = std::mem::replace(&mut tested.reported_rejections, rejections.clone());
+            for old in reported {
+                if let Some(at) = rejections.iter().position(|rejection| *rejection == old) {
+                    rejections.remove(at);
+                }
+            }
+            unhandled.append(&mut rejections);
+        }
+        unhandled
     }
 
     /// Calls `act` on a worker, then prints the worker's new log lines.
@@ -137,6 +157,7 @@ impl Shared {
             script: at,
             worker,
             seen: 0,
+            reported_rejections: Vec::new(),
             printed: 0,
             mixes_keys: false,
         });
@@ -295,10 +316,13 @@ fn install_calls<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>)
     let answer_to = move |ctx: Ctx<'js>, id: u32, number: f64| {
         own.with(&ctx, id, |worker| {
             let answer = worker.reply_of(CallId {
-                run: [0; 16],
+                run: CALLER_RUN,
                 number: number as u64,
             });
-            Ok(answer.map(Data::to_json))
+            Ok(answer.map(|answer| match sandbox::error_fields(answer) {
+                Some(error) => format!("{{\"error\":{}}}", error.to_json()),
+                None => format!("{{\"value\":{}}}", answer.to_json()),
+            }))
         })
     };
     define(ctx, native, "answerTo", answer_to)?;

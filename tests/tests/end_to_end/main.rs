@@ -3,6 +3,7 @@
 //! Each test has its own processes. Tests run in parallel, except those that measure time or partition the network.
 #![allow(clippy::unwrap_used)]
 
+mod async_workers;
 mod backup;
 mod bench;
 mod bus;

@@ -49,11 +49,24 @@ impl Code {
         let steps = (0..self.functions.len() as u32).map(|index| {
             let heights = verify::heights(self, index);
             let heights = heights.expect("linked code is verified");
-            steps::translate(self, FunctionIndex(index), &heights)
+            steps::translate(self, FunctionIndex(index), &heights, &[])
         });
         self.links.steps = steps.collect();
         self.links.lines.take();
         Ok(())
+    }
+
+    /// Translates the script's own functions again, so that they report each statement to the host.
+    pub(crate) fn link_statements(&mut self) {
+        for at in 0..self.functions.len() {
+            let index = FunctionIndex(at as u32);
+            let marked = self
+                .details(index)
+                .map_or(&[][..], |details| &details.statements);
+            if let (false, Ok(heights)) = (marked.is_empty(), verify::heights(self, index.0)) {
+                self.links.steps[at] = steps::translate(self, index, &heights, marked);
+            }
+        }
     }
 
     /// Decodes the base of a standard program, or creates the one on which its modules are evaluated.

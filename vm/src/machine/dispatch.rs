@@ -64,6 +64,10 @@ impl<'p> Machine<'p> {
                 self.text_step(r(to), r(from))?;
                 Ok(Flow::Next)
             }
+            Statement => {
+                self.host.statement(self);
+                Ok(Flow::Next)
+            }
             _ => self.work_step(step, base),
         }
     }

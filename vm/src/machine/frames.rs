@@ -7,10 +7,11 @@ use super::Machine;
 use super::stack::Stack;
 use crate::bytecode::steps::Steps;
 use crate::codes;
-use crate::data::FunctionData;
 use crate::data::value::{ClosureId, NodeId, Value};
+use crate::data::{FunctionData, FunctionIndex};
 use crate::error::{Trap, TrapKind};
 use crate::heap::emptied;
+use crate::image::Slot;
 use crate::limits::Limit;
 
 /// The maximum number of frames in a script stack.
@@ -314,6 +315,32 @@ impl<'p> Machine<'p> {
         self.meter.switch(self.frame.counted(), counted);
         self.frame.next = step;
         self.frame.within = 0;
+    }
+
+    /// Returns the function of the current call, its closure and the instruction of its last step.
+    pub(crate) fn current_call(&self) -> (FunctionIndex, Slot, u32) {
+        let closure = match self.frame.captured {
+            Captured::Node(id) => Slot::Node(id),
+            _ => Slot::Undefined,
+        };
+        let origin = self
+            .frame
+            .code
+            .origins
+            .get((self.frame.next as usize).wrapping_sub(1));
+        (
+            self.frame.code.index,
+            closure,
+            origin.map_or(0, |origin| origin.site),
+        )
+    }
+
+    /// Returns a variable slot of the current call.
+    pub(crate) fn register(&self, at: usize) -> Slot {
+        match at < usize::from(self.frame.code.slots) {
+            true => self.stack[self.frame.base as usize + at].into(),
+            false => Slot::Undefined,
+        }
     }
 
     /// Returns the function and instruction of each active call, innermost first.

@@ -68,6 +68,9 @@ pub trait Host<'p> {
         ))
     }
 
+    /// Observes the interpreter before a statement. Only a program that was prepared for tracing calls it.
+    fn statement(&self, _: &Machine<'p>) {}
+
     /// Returns the value of an undeclared identifier that ends in `Handle`.
     fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
         Err(Trap::fatal(

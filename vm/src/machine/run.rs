@@ -311,7 +311,7 @@ impl<'p> FastPath<'_, 'p> {
             Call { .. } | CallMethod { .. } | CallWithReceiver { .. } | CallNative { .. } => false,
             Return { .. } => false,
             ReturnAdd { .. } | ReturnSubtract { .. } | ReturnMultiply { .. } | ReturnProperty { .. } => false,
-            Text { .. } | PushHandler { .. } | Stack { .. } => false,
+            Text { .. } | PushHandler { .. } | Stack { .. } | Statement => false,
         }
     }
 }

@@ -12,13 +12,18 @@ use crate::program::{Program, WorkerDefinition};
 use crate::source::Span;
 
 impl Program {
-    /// Lists the control instructions of all workers, followed by the instructions of all functions.
+    /// Lists the control instructions of all workers, followed by those of the functions in the script's own files.
     pub fn disassemble(&self) -> String {
         let mut out = String::new();
         for worker in self.workers() {
             self.write_worker(worker, &mut out);
         }
         for (index, function) in self.code().functions.iter().enumerate() {
+            let file = self.sources().locate(function.span.start);
+            let is_pruned = self.is_standard() && function.span == Span::default();
+            if is_pruned || file.is_some_and(|(source, _)| !source.is_own()) {
+                continue;
+            }
             let name = if function.name.is_empty() {
                 "(anonymous)".to_owned()
             } else {

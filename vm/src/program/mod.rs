@@ -4,6 +4,8 @@
 
 pub(crate) mod disassemble;
 
+use std::sync::OnceLock;
+
 use crate::bytecode::Code;
 use crate::bytecode::standard::Standard;
 use crate::bytecode::verify::VerifyError;
@@ -48,6 +50,8 @@ pub struct Program {
     hash: ProgramHash,
     /// Reusable memory for turns.
     pub(crate) pool: MemoryPool,
+    /// The result of `with_statements`, built on first use.
+    with_statements: OnceLock<Box<Program>>,
 }
 
 /// The encoded part of a program.
@@ -190,6 +194,21 @@ impl Program {
             content,
             hash: ProgramHash(*blake3::hash(bytes).as_bytes()),
             pool: MemoryPool::default(),
+            with_statements: OnceLock::new(),
+        })
+    }
+
+    /// Returns a copy that reports each statement to its host, and otherwise behaves and costs the same.
+    pub(crate) fn with_statements(&self) -> &Program {
+        self.with_statements.get_or_init(|| {
+            let mut content = self.content.clone();
+            content.code.link_statements();
+            Box::new(Program {
+                content,
+                hash: self.hash,
+                pool: MemoryPool::default(),
+                with_statements: OnceLock::new(),
+            })
         })
     }
 
@@ -330,6 +349,11 @@ impl Program {
     /// Returns all source files, the entry module first.
     pub fn sources(&self) -> &Sources {
         &self.content.code.sources
+    }
+
+    /// Iterates over the script's own files, the entry module first.
+    pub fn own_sources(&self) -> impl Iterator<Item = &Source> {
+        self.sources().iter().filter(|source| source.is_own())
     }
 
     /// Returns the program's compiled JavaScript functions.

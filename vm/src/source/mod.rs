@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 /// The start of the name of a file that belongs to a package, as in `npm:zod/index.js`.
 pub const PACKAGE_PREFIX: &str = "npm:";
 
+/// The start of the name of a file of the runtime, which the compiler adds to the programs that need it.
+pub const RUNTIME_PREFIX: &str = "troupe:";
+
 /// A script file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
@@ -107,6 +110,16 @@ impl Source {
     /// Returns whether the file belongs to a package.
     pub fn is_package(&self) -> bool {
         self.name.starts_with(PACKAGE_PREFIX)
+    }
+
+    /// Returns whether the file belongs to the runtime.
+    pub fn is_runtime(&self) -> bool {
+        self.name.starts_with(RUNTIME_PREFIX)
+    }
+
+    /// Returns whether the file is one of the script's own, rather than part of a package or of the runtime.
+    pub fn is_own(&self) -> bool {
+        !self.is_package() && !self.is_runtime()
     }
 
     /// Returns whether the file has a TypeScript extension.

@@ -26,7 +26,7 @@ use control::End;
 use functions::RunHost;
 
 pub use functions::{Labels, RUN_STAGE_NAMES};
-pub use trace::{Command, TracedTurn, turn_traced};
+pub use trace::{Command, TracedTurn, turn_stepped, turn_traced};
 
 /// The input of a turn.
 #[derive(Clone, Debug, PartialEq)]
@@ -348,6 +348,7 @@ pub(crate) fn turn_by(
             worker,
             input,
             context,
+            None,
             |worker, input| run_commands((program, definition), worker, input, context, run_all),
         );
     }

@@ -1,16 +1,19 @@
-//! Runs a turn and records the commands that it executes, for recordings and the debugger.
+//! Runs a turn and records the commands or statements that it executes, for recordings and the debugger.
 //!
 //! The outcome and effects are identical to those of [`crate::turn`].
 
-use super::{Effect, Input, Outcome, Turn, TurnContext, turn_by};
+use std::cell::RefCell;
+
+use super::tasks::{self, Tracer};
+use super::{Effect, Input, Outcome, Turn, TurnContext, run_commands, turn_by};
 use crate::data::Data;
 use crate::program::Program;
 use crate::worker::{Worker, open_states};
 
 /// The maximum number of commands recorded per turn. A loop may execute millions.
-const COMMANDS_MAX: usize = 1000;
+pub(super) const COMMANDS_MAX: usize = 1000;
 
-/// A command that a turn executed.
+/// A command that a turn executed, or a statement of an async or class worker.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
     /// The command's source offset, for [`crate::Sources::locate`].
@@ -28,10 +31,75 @@ pub struct TracedTurn {
     pub commands: Vec<Command>,
     /// The source offset of the command that produced each effect.
     pub effect_offsets: Vec<u32>,
+    /// The variables before the statement that was passed to [`turn_stepped`].
+    pub variables: Vec<(String, Data)>,
 }
 
-/// Runs one turn like [`crate::turn`], and records its commands.
+/// Runs one turn like [`crate::turn`], and records its commands. For an async or class worker, it records only the
+/// offsets of the effects, because each statement would need a copy of the states.
 pub fn turn_traced(
+    program: &Program,
+    worker: &mut Worker,
+    input: Input,
+    context: &TurnContext<'_>,
+) -> TracedTurn {
+    trace(program, worker, input, context, Tracer::default())
+}
+
+/// Like [`turn_traced`], but also records the statements of an async or class worker, and its variables before the
+/// statement with the index `stop`.
+pub fn turn_stepped(
+    program: &Program,
+    worker: &mut Worker,
+    input: Input,
+    context: &TurnContext<'_>,
+    stop: Option<usize>,
+) -> TracedTurn {
+    trace(program, worker, input, context, Tracer::stepping(stop))
+}
+
+fn trace(
+    program: &Program,
+    worker: &mut Worker,
+    input: Input,
+    context: &TurnContext<'_>,
+    mut tracer: Tracer,
+) -> TracedTurn {
+    let Some(definition) = program
+        .definition(worker.definition)
+        .filter(|worker| worker.is_async())
+    else {
+        return trace_commands(program, worker, input, context);
+    };
+    let program = program.with_statements();
+    let waits_at = worker
+        .tasks
+        .as_ref()
+        .and_then(|tasks| tasks.wait_offset(program));
+    tracer.offset = waits_at.unwrap_or(definition.span.start);
+    let tracer = RefCell::new(tracer);
+    let turn = tasks::turn(
+        (program, definition),
+        worker,
+        input,
+        context,
+        Some(&tracer),
+        |worker, input| {
+            run_commands((program, definition), worker, input, context, |run| {
+                run.run()
+            })
+        },
+    );
+    let tracer = tracer.into_inner();
+    TracedTurn {
+        effect_offsets: tracer.offsets_of(&turn.effects),
+        turn,
+        commands: tracer.commands,
+        variables: tracer.variables,
+    }
+}
+
+fn trace_commands(
     program: &Program,
     worker: &mut Worker,
     input: Input,
@@ -63,5 +131,6 @@ pub fn turn_traced(
         turn,
         commands,
         effect_offsets: effect_offsets.into_iter().map(|(at, _)| at).collect(),
+        variables: Vec::new(),
     }
 }

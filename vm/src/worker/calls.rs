@@ -169,14 +169,25 @@ pub enum Intent {
     Existing,
     /// A `Tell` (without a call id) or an `Ask` that has already started one run and must not start another.
     Began(Option<CallId>),
+    /// Like `Existing`, from a client that waits for the reply.
+    AskExisting,
 }
 
 impl Intent {
+    /// A message from a client that waits for the reply of a class worker.
+    pub const ASK_OF_CLIENT: Intent = Intent::Ask(CallId::WAITING_CLIENT);
+
+    /// Returns whether the message must not start a run.
+    pub fn needs_existing_run(self) -> bool {
+        matches!(self, Intent::Existing | Intent::AskExisting)
+    }
+
     /// Returns the call that waits for a reply to this message.
     pub fn call_id(self) -> Option<CallId> {
         match self {
             Intent::Ask(call) | Intent::Request(call, _) => Some(call),
             Intent::Began(call) => call,
+            Intent::AskExisting => Some(CallId::WAITING_CLIENT),
             _ => None,
         }
     }

@@ -4,6 +4,7 @@
 //! and restarts are managed by the host (the caller of this crate).
 
 mod calls;
+pub(crate) mod inspect;
 mod key;
 mod open_calls;
 mod renewals;
@@ -30,6 +31,7 @@ pub use calls::{
     outbox_of,
 };
 pub(crate) use calls::{is_outbox_of, limiter_of};
+pub use inspect::{HeapSize, WaitingCall, WaitingStack};
 pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};

@@ -32,6 +32,8 @@ pub struct WorkerActivity {
     pub cancelled: u64,
     /// Messages to the worker that became dead letters.
     pub dead_letters: u64,
+    /// Promises that were rejected while they had no listener.
+    pub unhandled_rejections: u64,
 }
 
 type Names = BTreeMap<Namespace, BTreeMap<String, WorkerActivity>>;
@@ -59,6 +61,7 @@ impl Activity {
                     let counts = of(&mut names, &turn.instance);
                     counts.turns += 1;
                     counts.instructions += turn.instructions;
+                    counts.unhandled_rejections += u64::from(turn.unhandled_rejections);
                     counts.dead_letters += u64::from(turn.is_dead_letter);
                     if has_failed(&turn.outcome) {
                         counts.failures += 1;

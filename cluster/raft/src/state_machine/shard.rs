@@ -327,9 +327,11 @@ impl Protocol for ShardProtocol {
                 Command::Deliver(deliver) => {
                     deliver.parcels.iter().map(|parcel| parcel.len() + 4).sum()
                 }
-                Command::Send(send) | Command::SendExisting(send) | Command::BusMessage(send) => {
-                    send.body.bytes().len()
-                }
+                Command::Send(send)
+                | Command::SendExisting(send)
+                | Command::Ask(send)
+                | Command::AskExisting(send)
+                | Command::BusMessage(send) => send.body.bytes().len(),
                 Command::Start(start) => body(&start.config) + body(&start.message),
                 Command::Install(install) => install.program.len(),
                 Command::Activate(activate) => activate.names.len() * 64,
@@ -348,6 +350,8 @@ impl Protocol for ShardProtocol {
             command,
             Command::Send(_)
                 | Command::SendExisting(_)
+                | Command::Ask(_)
+                | Command::AskExisting(_)
                 | Command::Start(_)
                 | Command::Read(_)
                 | Command::RetryDeadLetter(_)

@@ -29,7 +29,7 @@ impl Recording {
         &self,
         programs: &Programs<'_>,
     ) -> Result<Option<Difference>, RecordingError> {
-        let mut replay = Replay::new(programs);
+        let mut replay = Replay::of(self, programs);
         // The first step at which each instance's state differed: the likely cause of later differences.
         let mut since: BTreeMap<&str, String> = BTreeMap::new();
         for step in &self.steps {

@@ -39,6 +39,8 @@ pub(super) struct Runs {
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
     /// The updates that recorded runs received from their subscriptions, as (run, subscription number, version).
     pub(super) source_updates: BTreeSet<(Bytes16, u64, u64)>,
+    /// The calls that were open when the recording began.
+    pub(super) pending_calls: BTreeSet<CallId>,
 }
 
 /// A recorded timer that fired within this time after a simulated timer is due counts as the same timer.
@@ -133,6 +135,10 @@ impl Recorded {
 impl Program for Recorded {
     fn worker(&self, name: &str) -> Option<WorkerFacts> {
         self.script.worker(name)
+    }
+
+    fn is_standard(&self) -> bool {
+        self.script.is_standard()
     }
 
     fn exported(&self) -> Vec<String> {

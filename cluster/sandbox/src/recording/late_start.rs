@@ -1,11 +1,12 @@
 //! Lets a recording begin in the middle of a run, by replacing the earlier steps with one synthetic restart step.
 //!
-//! This works only if restarting the worker with its current state reproduces the run exactly.
+//! For a command tree, this works only if restarting the worker with its current state reproduces the run exactly. For
+//! an async or class worker, the step holds the run itself.
 
 use vm::{Counts, Limits, Program, TurnContext, Worker};
 
 use super::replay::states;
-use super::{Input, RecordedValue, RecordingError, Step};
+use super::{Input, RecordedValue, RecordingError, RunInProgress, Step};
 
 /// Returns a restart step whose replay leaves a new run in the same state as `worker` is in after `step`.
 ///
@@ -30,16 +31,33 @@ pub fn late_start(worker: &Worker, program: &Program, step: &Step) -> Result<Ste
         );
         RecordingError::LateStart(message)
     })?;
-    Ok(Step {
+    Ok(restart_step(worker, program, step, counts, None))
+}
+
+/// Returns a step that continues `run`, the stored form of `worker` after `step`.
+#[must_use]
+pub fn resumed_start(worker: &Worker, program: &Program, step: &Step, run: RunInProgress) -> Step {
+    restart_step(worker, program, step, worker.counts(), Some(Box::new(run)))
+}
+
+fn restart_step(
+    worker: &Worker,
+    program: &Program,
+    step: &Step,
+    counts: Counts,
+    in_progress: Option<Box<RunInProgress>>,
+) -> Step {
+    Step {
         input: Input::Restart {
             worker: worker.name().to_owned(),
             config: RecordedValue::of(worker.config()),
             outbox: worker.outbox().map(ToString::to_string),
             states: states(worker, program),
             counts,
+            in_progress,
         },
         ..step.clone()
-    })
+    }
 }
 
 /// Starts a new run with the states of `worker`.

@@ -6,6 +6,8 @@
 //! first message that differs. [`Simulation`] injects only the external inputs into a sandbox, so that changed
 //! behaviour propagates between instances.
 
+#[cfg(test)]
+mod async_tests;
 mod call;
 mod comparison;
 mod difference;
@@ -14,6 +16,7 @@ mod file;
 mod fork;
 #[cfg(test)]
 mod fork_tests;
+mod in_progress;
 mod late_start;
 mod migrated;
 mod migration_check;
@@ -43,7 +46,8 @@ pub use comparison::Comparison;
 pub use difference::Difference;
 pub use file::{read, write};
 pub use fork::{ForkResult, ForkSetup, ForkedInstance, LaterInput, Replacement, Subscription};
-pub use late_start::late_start;
+pub use in_progress::RunInProgress;
+pub use late_start::{late_start, resumed_start};
 pub use migration_check::{BlockedWait, MigrationFailure, MigrationOptions, MigrationReport};
 pub use playback::Playback;
 pub use redact::redact;
@@ -203,6 +207,9 @@ pub enum Input {
         /// The initial values of the run's counters, such as the number of turns and calls.
         #[serde(default)]
         counts: Counts,
+        /// The run itself, if the recording of an async or class worker begins midway. No turn runs for this input.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        in_progress: Option<Box<RunInProgress>>,
     },
     /// A message.
     Message {
@@ -265,6 +272,15 @@ impl Input {
         matches!(self, Input::Start { .. } | Input::Restart { .. })
     }
 
+    /// Returns the run with which a recording begins midway, if this input holds one.
+    #[must_use]
+    pub fn in_progress(&self) -> Option<&RunInProgress> {
+        match self {
+            Input::Restart { in_progress, .. } => in_progress.as_deref(),
+            _ => None,
+        }
+    }
+
     /// Returns the sender, or `None` for clients, timers, starts and ends.
     #[must_use]
     pub fn from(&self) -> Option<&str> {
@@ -306,7 +322,7 @@ pub enum Outcome {
 pub struct Sent {
     /// `send`, `call`, `reply`, `spawn`, `kill` or `cancel`; `timer` for a delay or timeout.
     pub kind: String,
-    /// `outbox`, `NAME/KEY` or a bare name; for a timer, its duration.
+    /// `outbox`, `client`, `NAME/KEY` or a bare name; for a timer, its duration.
     pub to: String,
     /// The message body, or a child's configuration.
     #[serde(default, skip_serializing_if = "RecordedValue::is_nothing")]

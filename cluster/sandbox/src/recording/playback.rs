@@ -81,7 +81,7 @@ fn replay(
     recording: &Recording,
     programs: &Programs<'_>,
 ) -> Result<PlaybackResult, RecordingError> {
-    let mut replay = Replay::new(programs);
+    let mut replay = Replay::of(recording, programs);
     let mut played = PlaybackResult::default();
     let mut outcomes = BTreeMap::new();
     let began_ms = recording.steps.first().map_or(0, |step| step.time);

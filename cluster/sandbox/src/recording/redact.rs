@@ -20,12 +20,21 @@ const TRIES: u64 = 20;
 /// inside any `customer`. Paths pass through arrays.
 ///
 /// # Errors
-/// Fails if a path matches nothing or the scripts' behaviour depends on the redacted values.
+/// Fails if a path matches nothing, the scripts' behaviour depends on the redacted values, or the recording holds the
+/// heap of a run.
 pub fn redact(
     recording: &mut Recording,
     patterns: &[String],
     programs: &Programs<'_>,
 ) -> Result<(), RecordingError> {
+    let mut steps = recording.steps.iter();
+    if let Some(step) = steps.find(|step| step.input.in_progress().is_some()) {
+        return Err(RecordingError::NotRedacted(format!(
+            "the recording of {} begins in the middle of a run and holds its heap, in which data cannot be hidden; \
+             record from the start of the run, or without --hide",
+            step.of
+        )));
+    }
     let mut replacements = Replacements::default();
     for pattern in patterns {
         let path = parts(pattern);

@@ -12,12 +12,13 @@ use vm::{
     Worker,
 };
 
-use super::scripts::Scripts;
+use super::scripts::{Script, Scripts};
 use super::{
     Call, Input, Outcome, RecordedInstance, RecordedValue, Recording, RecordingError, Sent, State,
     Step,
 };
 use crate::Status;
+use crate::event::CLIENT;
 
 /// Looks up the program of a run by its first step and its worker name.
 pub type Programs<'a> = dyn Fn(&Step, &str) -> Option<Arc<Program>> + 'a;
@@ -25,6 +26,8 @@ pub type Programs<'a> = dyn Fn(&Step, &str) -> Option<Arc<Program>> + 'a;
 /// Replays recorded instances step by step.
 pub struct Replay<'a> {
     programs: &'a Programs<'a>,
+    /// The recorded scripts, from which a run that was recorded midway is migrated.
+    scripts: &'a [Script],
     limits: Limits,
     actors: BTreeMap<String, ReplayedInstance>,
 }
@@ -58,8 +61,17 @@ impl<'a> Replay<'a> {
     pub fn new(programs: &'a Programs<'a>) -> Replay<'a> {
         Replay {
             programs,
+            scripts: &[],
             limits: Limits::default(),
             actors: BTreeMap::new(),
+        }
+    }
+
+    /// Creates a replay of a recording with programs that may differ from the recorded ones.
+    pub(super) fn of(recording: &'a Recording, programs: &'a Programs<'a>) -> Replay<'a> {
+        Replay {
+            scripts: &recording.scripts,
+            ..Replay::new(programs)
         }
     }
 
@@ -105,15 +117,12 @@ impl<'a> Replay<'a> {
             let message = format!("the first recorded step of {} is not a start", step.of);
             RecordingError::Unreadable(message)
         })?;
+        if step.input.in_progress().is_some() {
+            return Ok(actor.without_turn(Outcome::Waiting));
+        }
         let Some(input) = input(&step.input)? else {
             actor.status = Status::Killed;
-            return Ok(StepResult {
-                outcome: Outcome::Killed,
-                error: None,
-                sent: Vec::new(),
-                state_hash: actor.state_hash(),
-                changed_at: String::new(),
-            });
+            return Ok(actor.without_turn(Outcome::Killed));
         };
         Ok(actor.turn(input, step, &self.limits))
     }
@@ -123,6 +132,15 @@ impl<'a> Replay<'a> {
             worker: worker.to_owned(),
         };
         let program = (self.programs)(step, worker).ok_or_else(unknown)?;
+        if let Some(run) = step.input.in_progress() {
+            let resumed = run.resume(step, &program, self.scripts)?;
+            return Ok(ReplayedInstance {
+                program,
+                worker: resumed.worker,
+                status: Status::Waiting,
+                timers: resumed.timers,
+            });
+        }
         let identity = Identity {
             address: address(&step.of),
             run: step.run.0,
@@ -173,6 +191,16 @@ impl<'a> Replay<'a> {
 }
 
 impl ReplayedInstance {
+    fn without_turn(&self, outcome: Outcome) -> StepResult {
+        StepResult {
+            outcome,
+            error: None,
+            sent: Vec::new(),
+            state_hash: self.state_hash(),
+            changed_at: String::new(),
+        }
+    }
+
     fn turn(&mut self, input: vm::Input, step: &Step, limits: &Limits) -> StepResult {
         let context = TurnContext {
             now_ms: step.time,
@@ -187,7 +215,7 @@ impl ReplayedInstance {
         }
         let shown = vm::turn_traced(&self.program, &mut self.worker, input, &context);
         track_timers(&mut self.timers, &shown.turn.effects);
-        let sent = sent(&self.program, &shown, step.time);
+        let sent = sent(&self.program, &self.worker, &shown, step.time);
         let changed_at = changed_at(&self.program, &before, &shown);
         let mut thrown = None;
         let (status, outcome) = match shown.turn.outcome {
@@ -265,7 +293,16 @@ pub(super) fn states(worker: &Worker, program: &Program) -> Vec<State> {
 pub(super) const TIMER: &str = "timer";
 
 /// Returns the messages and timers of a turn, each with the line of its command.
-pub(super) fn sent(program: &Program, shown: &TracedTurn, now_ms: u64) -> Vec<Sent> {
+pub(super) fn sent(
+    program: &Program,
+    worker: &Worker,
+    shown: &TracedTurn,
+    now_ms: u64,
+) -> Vec<Sent> {
+    // Existing recordings of command trees do not list replies to clients.
+    let is_class = program
+        .worker(worker.name())
+        .is_some_and(|worker| worker.class().is_some());
     let effects = shown.turn.effects.iter().zip(&shown.effect_offsets);
     let sent = effects.filter_map(|(effect, offset)| {
         let mut call = None;
@@ -286,6 +323,9 @@ pub(super) fn sent(program: &Program, shown: &TracedTurn, now_ms: u64) -> Vec<Se
             } => {
                 call = waits.map(Call);
                 ("spawn", child.to_string(), config.clone())
+            }
+            Effect::Respond { message, .. } if is_class => {
+                ("reply", CLIENT.to_owned(), message.clone())
             }
             Effect::Kill { target } => ("kill", target.to_string(), Data::Undefined),
             Effect::Cancel { target, .. } => ("cancel", target.to_string(), Data::Undefined),
@@ -335,7 +375,7 @@ pub(super) fn kind_of(intent: Intent) -> Option<&'static str> {
         | Intent::Repeat(_)
         | Intent::Existing
         | Intent::Began(_) => Some("send"),
-        Intent::Ask(_) | Intent::Request(..) => Some("call"),
+        Intent::Ask(_) | Intent::AskExisting | Intent::Request(..) => Some("call"),
         Intent::Answer(_) => Some("reply"),
         Intent::Subscribe(_)
         | Intent::Unsubscribe(_)

@@ -31,10 +31,9 @@ pub(super) struct Scripts(BTreeMap<ProgramHash, Script>);
 impl Scripts {
     /// Adds the program that a run starts with.
     pub(super) fn add(&mut self, run: RunId, program: &Program) {
-        let is_own = |file: &&Source| !file.is_package() && !file.name.starts_with("troupe:");
         let script = self.0.entry(program.hash()).or_insert_with(|| Script {
             runs: Vec::new(),
-            files: program.sources().iter().filter(is_own).cloned().collect(),
+            files: program.own_sources().cloned().collect(),
             program: program
                 .is_standard()
                 .then(|| STANDARD.encode(program.encode())),
@@ -61,7 +60,7 @@ impl Recording {
 }
 
 impl Script {
-    fn compile(&self) -> Result<Program, RecordingError> {
+    pub(super) fn compile(&self) -> Result<Program, RecordingError> {
         let entry = self.files.first().map_or("", |entry| entry.name.as_str());
         if let Some(encoded) = &self.program {
             let unreadable = |error: &dyn std::fmt::Display| {

@@ -89,7 +89,12 @@ impl Simulation {
             Input::Message { from, .. } | Input::Told { from, .. } => {
                 from.as_deref().is_none_or(|from| !is_simulated(from))
             }
-            _ => false,
+            // The simulation does not make these calls again, so nothing else would answer them.
+            Input::Reply { call, from, .. } | Input::Progress { call, from, .. } => {
+                runs.pending_calls.contains(&call.0)
+                    && from.as_deref().is_none_or(|from| !is_simulated(from))
+            }
+            Input::Timer { .. } => false,
         });
         Ok(Simulation {
             inputs: external.cloned().collect(),
@@ -377,12 +382,20 @@ fn runs(
     let mut runs = Runs::default();
     let mut starts: BTreeMap<String, Vec<RunStart>> = BTreeMap::new();
     let mut instance_programs = BTreeMap::new();
-    let mut replay = Replay::new(programs);
+    let mut replay = Replay::of(recording, programs);
     for step in &recording.steps {
         let carried_over = match &step.input {
             Input::Restart { states, counts, .. } => Some((kept_states(states)?, *counts)),
             _ => None,
         };
+        replay.step(step)?;
+        let replayed = replay.worker(&step.of);
+        let mut in_progress = None;
+        if let (Some(run), Some((worker, program))) = (step.input.in_progress(), replayed) {
+            let effects = run.pending_effects(replay.timers(&step.of))?;
+            in_progress = Some((worker.encode(program).into(), effects));
+            runs.pending_calls.extend(worker.calls());
+        }
         if let Input::Start { worker, .. } | Input::Restart { worker, .. } = &step.input {
             let unknown = || RecordingError::Worker {
                 worker: worker.clone(),
@@ -393,13 +406,10 @@ fn runs(
             starts.entry(step.of.clone()).or_default().push(RunStart {
                 run,
                 carried_over,
-                in_progress: None,
+                in_progress,
             });
         }
-        replay.step(step)?;
-        let turns = replay
-            .worker(&step.of)
-            .map_or(0, |(worker, _)| worker.counts().turns);
+        let turns = replayed.map_or(0, |(worker, _)| worker.counts().turns);
         runs.add_step(step, turns.saturating_sub(1));
     }
     runs.instances = instance_programs.keys().cloned().collect();

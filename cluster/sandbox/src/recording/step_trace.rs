@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vm::{Data, Identity, Limits, Program, TurnContext, Worker};
+use vm::{Data, Identity, Limits, Program, TurnContext, WaitingStack, Worker};
 
 use super::replay::{TIMER, address, input, sent};
 use super::{Input, RecordingError, Sent, Step};
@@ -22,6 +22,10 @@ pub struct StepTrace {
     pub after: Vec<Data>,
     /// The line at which the run waits now; `None` if it has ended.
     pub waits_at: Option<SourceLine>,
+    /// For an async or class worker, the suspended calls after the turn.
+    pub stacks: Option<Vec<WaitingStack>>,
+    /// For an async or class worker, the variables before the requested statement, or else after the turn.
+    pub variables: Vec<(String, Data)>,
 }
 
 /// A line of a script.
@@ -53,6 +57,7 @@ impl SourceLine {
 }
 
 /// Replays and traces one step. `before` is the run after the previous step; a start does not need it.
+/// `statement` is the index in [`StepTrace::commands`] at which to read the variables.
 ///
 /// # Errors
 /// Fails if `before` is needed and missing, or a recorded value is invalid.
@@ -60,24 +65,9 @@ pub fn trace_step(
     program: &Arc<Program>,
     before: Option<Worker>,
     step: &Step,
+    statement: Option<usize>,
 ) -> Result<StepTrace, RecordingError> {
-    let gone = || {
-        let message = format!(
-            "the state of {} before step {} is no longer retained",
-            step.of, step.step
-        );
-        RecordingError::LateStart(message)
-    };
-    let mut worker = match &step.input {
-        Input::Start { worker, .. } | Input::Restart { worker, .. } => {
-            let identity = Identity {
-                address: address(&step.of),
-                run: step.run.0,
-            };
-            Worker::new(program, worker, identity).map_err(|_| gone())?
-        }
-        _ => before.ok_or_else(gone)?,
-    };
+    let mut worker = worker_before(program, before, step)?;
     let is_first = matches!(step.input, Input::Start { .. } | Input::Restart { .. });
     let waits = |worker: &Worker| {
         let (source, position) = worker.waits_at(program)?;
@@ -93,6 +83,8 @@ pub fn trace_step(
             commands: Vec::new(),
             sent: Vec::new(),
             waits_at: None,
+            stacks: None,
+            variables: Vec::new(),
         });
     };
     let limits = Limits::default();
@@ -103,8 +95,8 @@ pub fn trace_step(
         input: Some(step.id.0),
         semantics: vm::semantics::LATEST,
     };
-    let shown = vm::turn_traced(program, &mut worker, vm_input, &context);
-    let mut sent = sent(program, &shown, step.time);
+    let shown = vm::turn_stepped(program, &mut worker, vm_input, &context, statement);
+    let mut sent = sent(program, &worker, &shown, step.time);
     sent.retain(|sent| sent.kind != TIMER);
     let commands = shown.commands.into_iter().filter_map(|command| {
         let (source, position) = program.sources().locate(command.offset)?;
@@ -121,5 +113,35 @@ pub fn trace_step(
         sent,
         after: worker.open_states(),
         waits_at: waits(&worker).filter(|_| !has_ended),
+        stacks: worker.stacks(program),
+        variables: match statement {
+            Some(_) => shown.variables,
+            None => worker.variables(program),
+        },
     })
+}
+
+/// Returns the run to which a step delivers its input.
+fn worker_before(
+    program: &Program,
+    before: Option<Worker>,
+    step: &Step,
+) -> Result<Worker, RecordingError> {
+    let gone = || {
+        let message = format!(
+            "the state of {} before step {} is no longer retained",
+            step.of, step.step
+        );
+        RecordingError::LateStart(message)
+    };
+    match &step.input {
+        Input::Start { worker, .. } | Input::Restart { worker, .. } => {
+            let identity = Identity {
+                address: address(&step.of),
+                run: step.run.0,
+            };
+            Worker::new(program, worker, identity).map_err(|_| gone())
+        }
+        _ => before.ok_or_else(gone),
+    }
 }

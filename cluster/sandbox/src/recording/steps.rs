@@ -71,6 +71,7 @@ fn input(of: &Address, step: u64, input: &TurnInput) -> Result<Option<Input>, Re
                 RecordingError::LateStart(message)
             })?),
             counts: Counts::default(),
+            in_progress: None,
         },
         TurnInput::Message { from, body, call } => Input::Message {
             from: text(from),

@@ -3,7 +3,7 @@
 //! A mock service sees each attempt once. Errors and progress reports are in `service_errors`.
 
 use cluster::dispatch::RequestEvent;
-use cluster::message::Body;
+use cluster::message::{Body, error_fields};
 use serde_json::Value;
 use transport::Address;
 use vm::{CallId, Data, Intent};
@@ -14,6 +14,9 @@ use super::{TestError, TestWorker, address, json, listed};
 
 /// The sender of calls that a test makes.
 const CALLER: &str = "caller";
+
+/// The run id in the calls that a test makes. It must differ from that of [`CallId::CLIENT`].
+pub const CALLER_RUN: [u8; 16] = [0xff; 16];
 
 /// A mock service. `None` leaves the call unanswered.
 pub(super) type Service = Box<dyn FnMut(&Value) -> Option<Value>>;
@@ -128,6 +131,9 @@ impl TestWorker {
     }
 
     /// Calls the worker and returns its reply, if it replies immediately.
+    ///
+    /// # Errors
+    /// [`TestError::Handler`] if the handler of a class throws.
     pub fn call(&mut self, message: impl Into<Value>) -> Result<Option<Value>, TestError> {
         let body = self.data_of(&message.into())?;
         let answer = self.call_data(body)?;
@@ -137,14 +143,17 @@ impl TestWorker {
     /// Like [`TestWorker::call`], but with script values.
     pub fn call_data(&mut self, body: Data) -> Result<Option<Data>, TestError> {
         let call = self.start_call(body)?;
-        Ok(self.reply_of(call).cloned())
+        match self.reply_of(call).and_then(error_fields) {
+            Some(error) => Err(TestError::Handler(json::value_of(&error))),
+            None => Ok(self.reply_of(call).cloned()),
+        }
     }
 
     /// Calls the worker without waiting. Use [`TestWorker::reply_of`] to get the reply.
     pub fn start_call(&mut self, body: Data) -> Result<CallId, TestError> {
         self.calls_made += 1;
         let call = CallId {
-            run: [0; 16],
+            run: CALLER_RUN,
             number: self.calls_made,
         };
         self.inject(None, address(CALLER), body, Intent::Ask(call))?;

@@ -62,7 +62,7 @@ use vm::{Data, Intent, Limits, Program, ScriptError};
 use crate::run::{RunError, named_worker};
 use crate::{InjectedMessage, SandboxError};
 
-pub use calls::OpenCall;
+pub use calls::{CALLER_RUN, OpenCall};
 pub use options::TestOptions;
 pub use record::{DeadLetter, Emitted, Failure, Logged};
 pub use script::{NewWorker, Script};
@@ -88,6 +88,9 @@ pub enum TestError {
     /// The worker's `key` function failed for its first message.
     #[error("the worker's `key` function failed for its first message: {0}")]
     Key(Box<ScriptError>),
+    /// A handler of a class threw. Holds the error's `name`, `message` and own properties.
+    #[error("the handler failed: {0}")]
+    Handler(Value),
     /// A query function failed.
     #[error("the query failed: {0}")]
     Query(Box<ScriptError>),

@@ -156,8 +156,11 @@ impl Record {
             {
                 self.log.push(Logged { worker, line });
             }
-            // Ignore late replies, and the failures and log lines of instances that are not under test.
-            Event::Late { .. } | Event::Failed { .. } | Event::Console { .. } => {}
+            // Ignore late replies, notes, and the failures and log lines of instances that are not under test.
+            Event::Late { .. }
+            | Event::Note { .. }
+            | Event::Failed { .. }
+            | Event::Console { .. } => {}
         }
     }
 

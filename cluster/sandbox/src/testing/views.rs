@@ -36,7 +36,7 @@ impl TestWorker {
         self.running.as_ref()?.state_of(child, name)
     }
 
-    /// Runs a function of the `query` option on the state of the worker or a child.
+    /// Runs a function of the `query` option on the state of the worker or a child, or a getter of its class.
     pub fn query(
         &self,
         child: Option<&Address>,
@@ -44,14 +44,15 @@ impl TestWorker {
         arguments: &[Data],
     ) -> Result<Data, TestError> {
         let worker = child.map_or(self.name.as_str(), Address::name);
-        let state = match child {
-            Some(child) => self.state_of(child, None),
-            None => self.state_data(None),
+        let running = self.running.as_ref();
+        let result = match running
+            .and_then(|running| running.worker(child.unwrap_or(&running.root)))
+        {
+            Some(run) => run.query(&self.program, query, arguments, &self.limits),
+            None => self
+                .program
+                .query((worker, query), Data::Undefined, arguments, &self.limits),
         };
-        let about = (worker, query);
-        let result = self
-            .program
-            .query(about, state.unwrap_or_default(), arguments, &self.limits);
         let result = result.ok_or_else(|| TestError::NoQuery {
             worker: worker.to_owned(),
             query: query.to_owned(),
@@ -108,6 +109,22 @@ impl TestWorker {
     /// and timeouts.
     pub fn failures(&self) -> &[Failure] {
         &self.record.failures
+    }
+
+    /// Describes the rejected promises of the worker and its children that have not had a listener so far.
+    pub fn unhandled_rejections(&self) -> Vec<String> {
+        let Some(running) = self.running.as_ref().filter(|_| self.program.is_standard()) else {
+            return Vec::new();
+        };
+        let mut all = Vec::new();
+        for address in std::iter::once(&running.root).chain(&self.record.children) {
+            let run = running.worker(address);
+            let rejections = run
+                .iter()
+                .flat_map(|run| run.unhandled_rejections(&self.program));
+            all.extend(rejections.map(|rejection| format!("{address}: {rejection}")));
+        }
+        all
     }
 
     /// Returns the messages that could not be delivered or whose turn failed.

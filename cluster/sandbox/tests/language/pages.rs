@@ -352,6 +352,11 @@ fn event_text(event: &Event) -> Option<String> {
             at_ms,
             worker,
             line,
+        }
+        | Event::Note {
+            at_ms,
+            worker,
+            line,
         } => format!("# {at_ms} {worker} says {line}"),
     })
 }

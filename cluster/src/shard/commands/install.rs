@@ -1,22 +1,14 @@
 //! `Install`: verifies a program and stores it in this shard.
 
-use crate::codes;
 use crate::entries::command::Install;
-use crate::entries::outcome::{Outcome, Rejection};
-use crate::shard::{ShardError, Workers};
+use crate::entries::outcome::Outcome;
+use crate::shard::{Outbox, ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, install: &Install) -> Result<Outcome, ShardError> {
-    let installed = workers
-        .outbox
-        .programs
-        .install(&mut *workers.outbox.records.store, &install.program);
-    let outcome = match installed {
-        Ok(_) => Outcome::Done,
-        Err(reason) => Outcome::Rejected(Rejection::new(
-            codes::BAD_PROGRAM,
-            format!("invalid or unsupported program: {reason}"),
-        )),
-    };
+    let Outbox {
+        programs, records, ..
+    } = &mut workers.outbox;
+    let installed = programs.install(&mut *records.store, &install.program, records.semantics);
     workers.run_queue()?;
-    Ok(outcome)
+    Ok(installed.map_or_else(Outcome::Rejected, |_| Outcome::Done))
 }

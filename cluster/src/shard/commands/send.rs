@@ -1,4 +1,4 @@
-//! `Send`, `SendExisting` and `BusMessage`: a message from a gateway.
+//! `Send`, `Ask`, their variants for an existing run, and `BusMessage`: a message from a gateway.
 //!
 //! The message is applied once, however often the gateway or the client repeats it. It is rejected while the shard is
 //! overloaded.
@@ -12,13 +12,12 @@ use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::Message;
 use crate::shard::{GENERATED_KEY_PREFIX, Shard, ShardError, Workers};
 
-pub(crate) fn apply(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
-    accept(shard, request, true, Intent::Tell)
-}
-
-/// Like [`apply`], but rejects the message if the instance is not running.
-pub(crate) fn existing(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
-    accept(shard, request, true, Intent::Existing)
+pub(crate) fn apply(
+    shard: &mut Shard,
+    request: &SendRequest,
+    intent: Intent,
+) -> Result<Outcome, ShardError> {
+    accept(shard, request, true, intent)
 }
 
 /// Like [`apply`], for a message whose sender gets no response.

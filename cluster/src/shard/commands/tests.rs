@@ -6,6 +6,7 @@ mod calls;
 mod cancelling;
 mod channels;
 mod children;
+mod classes;
 mod dead_letters;
 mod dispatch;
 mod ends;

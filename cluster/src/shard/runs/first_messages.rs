@@ -93,7 +93,7 @@ impl Workers {
         number: Option<u64>,
     ) -> Result<(), ShardError> {
         match message.intent {
-            Intent::Existing => {
+            Intent::Existing | Intent::AskExisting => {
                 let records = &mut self.outbox.records;
                 return records.reject_new_run(message, Some(last.status));
             }
@@ -170,7 +170,7 @@ impl Workers {
 
     /// Delivers a message to an instance that does not exist.
     pub(in crate::shard) fn deliver_first(&mut self, message: Message) -> Result<(), ShardError> {
-        if message.intent == Intent::Existing {
+        if message.intent.needs_existing_run() {
             return self.outbox.records.reject_new_run(message, None);
         }
         let known = message

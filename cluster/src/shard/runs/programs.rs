@@ -11,8 +11,10 @@ use std::sync::Arc;
 use transport::{Address, Namespace};
 
 use crate::engine::{Engine, Program, WorkerFacts};
+use crate::entries::outcome::Rejection;
 use crate::keys::{self, decode};
 use crate::message::ProgramId;
+use crate::program::{check_semantics, invalid};
 use crate::record::{NameRecord, Tick};
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
@@ -62,8 +64,10 @@ impl Programs {
         &mut self,
         store: &mut dyn StateStore,
         bytes: &bytes::Bytes,
-    ) -> Result<ProgramId, String> {
-        let program = self.engine.load(bytes)?;
+        semantics: u32,
+    ) -> Result<ProgramId, Rejection> {
+        let program = self.engine.load(bytes).map_err(|reason| invalid(&reason))?;
+        check_semantics(program.is_standard(), semantics)?;
         let id = ProgramId(*blake3::hash(bytes).as_bytes());
         self.cache(id, program);
         store.put(&keys::program(id), bytes.clone());

@@ -275,7 +275,7 @@ impl Workers {
         let (undoes, until_ms) = (stop.effect, stop.until.millis());
         let is_work = matches!(
             message.intent.to_worker().without_started_run(),
-            Intent::Tell | Intent::Ask(_) | Intent::Existing
+            Intent::Tell | Intent::Ask(_) | Intent::Existing | Intent::AskExisting
         );
         if !is_work || is_limiter(&message.to) {
             return Ok(false);

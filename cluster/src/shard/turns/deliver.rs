@@ -103,7 +103,11 @@ impl Workers {
     }
 
     /// Queues a message for a service, which is any name without a deployed worker.
-    fn hand_to_service(&mut self, message: Message) -> Result<(), ShardError> {
+    fn hand_to_service(&mut self, mut message: Message) -> Result<(), ShardError> {
+        // The class that the client called has been undeployed, and a service cannot reply to a client.
+        if message.from.is_none() && message.intent.call_id() == Some(CallId::WAITING_CLIENT) {
+            message.intent = Intent::Tell;
+        }
         match self.outbox.records.uses_dispatchers() {
             true => self.request_service(message),
             false => self.service_put(message),

@@ -186,6 +186,7 @@ impl Outbox {
             Effect::Unsubscribe { watch } => self.unsubscribe_watch(record, stamp, watch),
             Effect::Respond { to, body } => {
                 self.index_reply(record, to)?;
+                self.emit_responded(record, &body)?;
                 self.records.reply_to_client(to, body)
             }
             Effect::SetTimer { .. } | Effect::CancelTimer { .. } => Ok(()),
@@ -308,6 +309,7 @@ fn hash_effect(parts: &mut Parts, effect: &Effect) {
                 | Intent::Withdraw(_)
                 | Intent::Report
                 | Intent::Existing
+                | Intent::AskExisting
                 | Intent::Began(_) => {}
                 Intent::Ask(call) | Intent::Request(call, _) => part(12, &call_bytes(call)),
                 Intent::Answer(call) => part(13, &call_bytes(call)),

@@ -8,10 +8,10 @@ use vm::{CallId, Data, Intent};
 use crate::address::is_limiter;
 use crate::engine::{Thrown, TurnResult};
 use crate::message::{Body, Message};
-use crate::record::{Failure, TurnInput};
+use crate::record::{Failure, InstanceRecord, TurnInput};
 use crate::shard::state::cache::Instance;
 use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Records, Shard};
+use crate::shard::{Outbox, Records, Shard, ShardError};
 
 /// An event in a shard.
 #[derive(Clone, Debug)]
@@ -72,6 +72,20 @@ pub enum Event {
         /// The reply body.
         body: Body,
     },
+    /// A handler of a class worker replied to a client.
+    Responded {
+        /// The instance.
+        from: Address,
+        /// The handler's result or error.
+        body: Body,
+    },
+    /// The runtime added a note to history, such as an unhandled rejection.
+    Note {
+        /// The instance.
+        instance: Address,
+        /// The note.
+        line: String,
+    },
     /// A line of `console.log`.
     Console {
         /// The instance that wrote it.
@@ -96,6 +110,28 @@ impl Shard {
             .as_mut()
             .map(std::mem::take)
             .unwrap_or_default()
+    }
+}
+
+impl Outbox {
+    /// Emits the event for a reply to a client, if it is the result of a class's handler.
+    pub(in crate::shard) fn emit_responded(
+        &mut self,
+        record: &InstanceRecord,
+        body: &Body,
+    ) -> Result<(), ShardError> {
+        if self.records.events.is_none() {
+            return Ok(());
+        }
+        let program = self.programs.get(&*self.records.store, record.program)?;
+        let facts = program.and_then(|program| program.worker(&record.worker));
+        if facts.is_some_and(|facts| facts.class) {
+            self.records.emit_event(|| Event::Responded {
+                from: record.address.clone(),
+                body: body.clone(),
+            });
+        }
+        Ok(())
     }
 }
 
@@ -125,7 +161,7 @@ impl Records {
         }
     }
 
-    /// Emits the events for a turn's console output and for a late reply.
+    /// Emits the events for a turn's console output and notes, and for a late reply.
     pub(in crate::shard) fn emit_notes(
         &mut self,
         instance: &Instance,
@@ -138,6 +174,12 @@ impl Records {
         }
         for line in &ran.console {
             self.emit_event(|| Event::Console {
+                instance: address.clone(),
+                line: line.clone(),
+            });
+        }
+        for line in &ran.remarks.notes {
+            self.emit_event(|| Event::Note {
                 instance: address.clone(),
                 line: line.clone(),
             });

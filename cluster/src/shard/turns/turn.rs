@@ -44,6 +44,7 @@ impl TurnTrigger {
         let Message { from, body, .. } = message;
         let call = match message.intent.without_started_run() {
             Intent::Ask(call) => Some(call),
+            Intent::AskExisting => Some(CallId::WAITING_CLIENT),
             _ => None,
         };
         TurnTrigger {
@@ -74,6 +75,29 @@ impl TurnTrigger {
             *call = call.or(Some(CallId::CLIENT));
         }
         self
+    }
+
+    /// Returns the input without the mark of a waiting client, if it has one. Only class workers know the mark; others
+    /// receive it if a deploy changed the worker while the message was on its way.
+    fn without_waiting_client(&self) -> Option<TurnTrigger> {
+        let TurnInput::Message {
+            from: None,
+            body,
+            call: Some(CallId::WAITING_CLIENT),
+        } = &self.input
+        else {
+            return None;
+        };
+        let (body, call) = (body.clone(), Some(CallId::CLIENT));
+        Some(TurnTrigger {
+            stamp: self.stamp.clone(),
+            input: TurnInput::Message {
+                from: None,
+                body,
+                call,
+            },
+            ..*self
+        })
     }
 
     /// Converts the input back to a message for the instance `to`.
@@ -121,11 +145,16 @@ impl Workers {
         trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
         let program = self.outbox.program_of(&instance)?;
+        let facts = program.worker(&instance.record.worker).unwrap_or_default();
+        if !facts.class
+            && let Some(trigger) = trigger.without_waiting_client()
+        {
+            return self.turn(handle, instance, &trigger);
+        }
         self.outbox.load_run(&mut instance)?;
         instance.record.step += 1;
         let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
         let seed = self.outbox.records.seed(instance.record.step);
-        let facts = program.worker(&instance.record.worker).unwrap_or_default();
         let before = match &*instance.run {
             Some(run) if facts.restarts => Some(run.copy()),
             _ => None,
@@ -191,10 +220,11 @@ impl Workers {
         done.hash = ran.remarks.mark(done.hash);
         let outcome = outcome_of(ran);
         let mut notes = std::mem::take(&mut ran.console);
+        notes.append(&mut ran.remarks.notes);
         notes.append(&mut ran.remarks.unresolved);
         let records = &mut self.outbox.records;
         records.note_turn(instance, trigger, seed, &done, &outcome, notes)?;
-        records.announce_turn(&instance.record, trigger, outcome, ran.instructions);
+        records.announce_turn(&instance.record, trigger, outcome, ran);
         Ok(())
     }
 }
@@ -206,7 +236,7 @@ impl Records {
         record: &InstanceRecord,
         trigger: &TurnTrigger,
         outcome: TurnOutcome,
-        instructions: u64,
+        ran: &TurnResult,
     ) {
         if self.observed {
             let is_message = matches!(trigger.input, TurnInput::Message { .. });
@@ -217,7 +247,8 @@ impl Records {
                 step: record.step,
                 stamp: trigger.stamp.clone(),
                 outcome,
-                instructions,
+                instructions: ran.instructions,
+                unhandled_rejections: ran.remarks.unhandled_rejections,
                 time_ms: self.now_ms,
             }));
         }

@@ -166,6 +166,12 @@ impl Deployment {
             program: bytes.clone(),
         })
         .await?;
+        if program.is_standard() {
+            // A shard's leader logs the version in the background, which this deploy may overtake.
+            let version = self.gateway.system().semantics;
+            self.propose_everywhere(&Command::SetSemantics(version))
+                .await?;
+        }
         self.propose_everywhere(&Command::Install(Install { program: bytes }))
             .await
     }

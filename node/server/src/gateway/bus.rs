@@ -88,6 +88,7 @@ async fn admit(
             to,
             body,
             existing: false,
+            expects_reply: waits,
             from_subscription: false,
             delivery,
         })

@@ -6,6 +6,9 @@ use cluster::outcome::Rejection;
 use sandbox::recording::RecordingError;
 use transport::AddressError;
 
+/// The code for an error that the handler of a class worker threw.
+pub(super) const HANDLER_FAILED: &str = "E-handler-failed";
+
 /// The reason why a request failed or has an unknown outcome.
 #[derive(Debug, thiserror::Error)]
 pub enum GatewayError {
@@ -52,6 +55,9 @@ pub enum GatewayError {
     /// The worker processed the message without replying. Holds the reason and the value passed to `fail`.
     #[error("{0}")]
     NoReply(String, Option<api::JsonText>),
+    /// The handler of a class worker threw. Holds the message, and the error's `name`, `message` and own properties.
+    #[error("{0}")]
+    HandlerFailed(String, Option<api::JsonText>),
     /// A function of the `query` option threw an error.
     #[error("{0}")]
     QueryFailed(String),
@@ -124,6 +130,7 @@ impl GatewayError {
             GatewayError::NoValue(_) => "E-no-value",
             GatewayError::QueryFailed(_) => "E-query-failed",
             GatewayError::NoReply(..) => "E-no-reply",
+            GatewayError::HandlerFailed(..) => HANDLER_FAILED,
             GatewayError::Script(_) => "E-script",
             GatewayError::Recording(error) => error.code(),
             GatewayError::ReplayDiffers(_) => "E-replay-differs",
@@ -142,7 +149,7 @@ impl GatewayError {
         if let GatewayError::Script(diagnostics) = self {
             problem.diagnostics.clone_from(diagnostics);
         }
-        if let GatewayError::NoReply(_, value) = self {
+        if let GatewayError::NoReply(_, value) | GatewayError::HandlerFailed(_, value) = self {
             problem.value.clone_from(value);
         }
         if let Some(hint) = self.hint() {
@@ -179,6 +186,7 @@ impl GatewayError {
             GatewayError::NoValue(_) => (504, "no value yet"),
             GatewayError::QueryFailed(_) => (422, "the worker's query failed"),
             GatewayError::NoReply(..) => (422, "the worker did not reply"),
+            GatewayError::HandlerFailed(..) => (422, "the worker's handler failed"),
             GatewayError::Script(_) => (422, "the script does not compile"),
             GatewayError::Recording(_) => (422, "recording failed"),
             GatewayError::ReplayDiffers(_) => (500, "replay differs from history"),

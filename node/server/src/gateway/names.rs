@@ -29,18 +29,31 @@ impl Gateway {
     ///
     /// # Errors
     /// As for [`Gateway::require_worker`].
-    pub(super) async fn require_receiver(&self, to: &Address) -> Result<(), GatewayError> {
-        if self.serving(to).await?.is_some() {
-            return Ok(());
+    pub(super) async fn require_receiver(&self, to: &Address) -> Result<ProgramId, GatewayError> {
+        if let Some(program) = self.serving(to).await? {
+            return Ok(program);
         }
         let found = match to.key() {
             Some(_) => self.instance(to, Consistency::Linearisable).await?,
             None => None,
         };
         match found {
-            Some(found) if found.view.status == InstanceStatus::Running => Ok(()),
+            Some(found) if found.view.status == InstanceStatus::Running => Ok(found.view.program),
             _ => Err(self.unknown_worker(to)),
         }
+    }
+
+    /// Returns whether a program defines the worker of an address as a class.
+    ///
+    /// # Errors
+    /// If the program cannot be read.
+    pub(super) async fn is_class(&self, id: ProgramId, to: &Address) -> Result<bool, GatewayError> {
+        if !self.supports(vm::semantics::runs_standard_programs) {
+            return Ok(false);
+        }
+        let program = self.program(id, to).await?;
+        let worker = program.worker(to.name());
+        Ok(worker.is_some_and(|worker| worker.class().is_some()))
     }
 
     /// Returns the active program of a worker name, if any.

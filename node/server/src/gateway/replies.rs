@@ -2,13 +2,14 @@
 //!
 //! The reply is stored with the message, so any node can wait for it and a retried request gets the same reply.
 
-use api::{JsonText, Outcome};
-use cluster::message::Body;
+use api::{ErrorView, JsonText, Outcome};
+use cluster::message::{Body, error_fields};
 use cluster::record::{Failure, InstanceStatus, shown_status};
 use cluster_raft::state_machine::events::Topic;
 use tokio::time::Instant;
 use transport::{Address, MessageId};
 
+use super::error::HANDLER_FAILED;
 use super::listen::{Listener, Wakeup};
 use super::queries::Reply;
 use super::reply_status::ReplyStatus;
@@ -20,18 +21,37 @@ use super::{Admitted, Gateway, GatewayError, outcomes};
 pub enum Replied {
     /// The reply, or the result of the run.
     Value(Body),
+    /// The handler of a class worker threw this error.
+    Threw(ErrorView),
     /// The worker will never reply. The outcome gives the reason.
     Never(Outcome),
 }
 
 impl Replied {
+    /// Classifies a stored reply.
+    fn of(body: Body) -> Result<Replied, GatewayError> {
+        let Some(fields) = error_fields(&outcomes::data(&body)?) else {
+            return Ok(Replied::Value(body));
+        };
+        let text = |name: &str| Some(fields.property(name)?.as_text()?.to_string_lossy());
+        Ok(Replied::Threw(ErrorView {
+            code: text("code").unwrap_or_else(|| HANDLER_FAILED.to_owned()),
+            message: text("message").unwrap_or_default(),
+            value: Some(JsonText::of(fields.to_json())),
+            stack: Vec::new(),
+        }))
+    }
+
     /// Returns the reply as JSON.
     ///
     /// # Errors
-    /// `NoReply`, with the message's outcome.
+    /// `HandlerFailed` with the handler's error, or `NoReply` with the message's outcome.
     pub fn value(self, admitted: &Admitted) -> Result<JsonText, GatewayError> {
         let outcome = match self {
             Replied::Value(body) => return outcomes::value(&body),
+            Replied::Threw(error) => {
+                return Err(GatewayError::HandlerFailed(error.message, error.value));
+            }
             Replied::Never(outcome) => outcome,
         };
         let error = outcome.error;
@@ -70,7 +90,7 @@ impl Gateway {
         let mut consistency = listener.initial_consistency();
         loop {
             match self.query_shard(shard, Reply(id), consistency).await? {
-                ReplyStatus::Reply(body) => return Ok(Some(Replied::Value(body))),
+                ReplyStatus::Reply(body) => return Replied::of(body).map(Some),
                 ReplyStatus::Completed(result) => {
                     return Ok(Some(Replied::Value(result.unwrap_or_default())));
                 }

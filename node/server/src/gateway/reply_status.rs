@@ -59,8 +59,7 @@ pub(super) fn reply_status(
     if view.run != run {
         return end_of(reader, &record.to, run, step);
     }
-    if cannot_reply(gateway, reader, &view, id)? {
-        let reason = "the worker processed the message and continued without calling `reply`";
+    if let Some(reason) = why_no_reply(gateway, reader, &view, id)? {
         return Ok(no_reply(view.status, reason));
     }
     Ok(of_run(view))
@@ -89,26 +88,34 @@ fn end_of(
     })
 }
 
-/// Returns whether a daemon can no longer reply to a message. False for other workers, whose result is their reply.
-fn cannot_reply(
+/// Returns the reason if a daemon can no longer reply to a message. For other workers, the result is the reply.
+fn why_no_reply(
     gateway: &Gateway,
     reader: &dyn StateRead,
     view: &InstanceView,
     message: MessageId,
-) -> Result<bool, QueryError> {
+) -> Result<Option<&'static str>, QueryError> {
     let Some(snapshot) = &view.snapshot else {
-        return Ok(false);
+        return Ok(None);
     };
     let decode = || query::decoded_program(reader, view.program);
     let Some(program) = gateway.programs.get(view.program, decode)? else {
-        return Ok(false);
+        return Ok(None);
     };
     let worker = program.worker(&view.worker);
-    if !worker.is_some_and(|worker| worker.options.daemon) {
-        return Ok(false);
-    }
+    let Some(worker) = worker.filter(|worker| worker.options.daemon) else {
+        return Ok(None);
+    };
+    let reason = match worker.class() {
+        Some(_) => {
+            "a class replies only if the message was sent with `wait=reply` or `Troupe-Expect-Reply: true`"
+        }
+        None => "the worker processed the message and continued without calling `reply`",
+    };
     let run = cluster::engine::script::run(&program, snapshot);
-    Ok(run.is_ok_and(|run| !run.holds(CallId::of_client(message.0))))
+    Ok(run
+        .is_ok_and(|run| !run.holds(CallId::of_client(message.0)))
+        .then_some(reason))
 }
 
 /// Returns the reply status implied by the status of the run that processed the message.

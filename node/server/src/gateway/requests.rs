@@ -44,6 +44,8 @@ pub struct SendCall {
     pub delivery: Delivery,
     /// Whether to reject the message if the instance is not running, instead of starting a run.
     pub existing: bool,
+    /// Whether the client will read the reply, now or in a later request. A class worker replies only in that case.
+    pub expects_reply: bool,
 }
 
 /// A request to start a run.

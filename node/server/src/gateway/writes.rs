@@ -26,14 +26,15 @@ impl Gateway {
         if call.existing && !self.supports(vm::semantics::has_conditional_commands) {
             return Err(self.upgrade_in_progress());
         }
-        self.require_receiver(&call.to).await?;
+        let program = self.require_receiver(&call.to).await?;
+        let asks = call.expects_reply && self.is_class(program, &call.to).await?;
         let order = self.order();
-        let mut sent = self.send_once(call, order).await;
+        let mut sent = self.send_once(call, asks, order).await;
         if self.arrived_since(&sent, &call.to).await {
-            sent = self.send_once(call, order).await;
+            sent = self.send_once(call, asks, order).await;
         }
         match is_reused(&sent) {
-            true => self.send_once(call, order.other()).await,
+            true => self.send_once(call, asks, order.other()).await,
             false => sent,
         }
     }
@@ -55,6 +56,7 @@ impl Gateway {
     async fn send_once(
         &self,
         call: &SendCall,
+        asks: bool,
         order: PropertyOrder,
     ) -> Result<Admitted, GatewayError> {
         let body = self.body(call.body.clone())?;
@@ -70,6 +72,8 @@ impl Gateway {
         };
         let command = match (call.from_subscription, call.existing) {
             (true, _) => Command::BusMessage(request),
+            (false, false) if asks => Command::Ask(request),
+            (false, true) if asks => Command::AskExisting(request),
             (false, false) => Command::Send(request),
             (false, true) => Command::SendExisting(request),
         };

@@ -1,18 +1,19 @@
 //! `GET /v1/workers/{name}/{key}/query/{query}?args=[…]`: calls a function of the worker's `query` option on an
-//! instance's state.
+//! instance's state, or a getter of its class.
 //!
 //! A query changes nothing and is not logged. For an ended instance it uses the final state.
 
 use api::{JsonText, QueryResultView};
 use axum::Json;
 use axum::extract::State;
+use cluster::engine::script;
 use serde::Deserialize;
 use vm::{Data, Program};
 
 use super::Context;
 use super::instances::{ConsistencyName, instance_address};
 use super::request::{Parameters, PathParameters, message};
-use crate::gateway::{GatewayError, outcomes};
+use crate::gateway::GatewayError;
 
 /// `?args=[…]&consistency=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -46,14 +47,17 @@ pub(super) async fn run(
     let Some(shown) = gateway.instance(&address, consistency).await? else {
         return Err(gateway.unknown_instance(&address).await);
     };
-    let state = shown.state.first().map(outcomes::data).transpose()?;
     let program = gateway.program(shown.view.program, &address).await?;
     let limits = gateway.limits().clone();
     let query = path.get("query").to_owned();
     let computed = tokio::task::spawn_blocking(move || {
         let arguments = arguments.as_array().unwrap_or_default();
         let target = (address.name(), query.as_str());
-        let result = program.query(target, state.unwrap_or_default(), arguments, &limits);
+        let snapshot = shown.view.snapshot.as_ref();
+        let result = match snapshot.and_then(|snapshot| script::run(&program, snapshot).ok()) {
+            Some(run) => run.query(&program, &query, arguments, &limits),
+            None => program.query(target, Data::Undefined, arguments, &limits),
+        };
         result.ok_or_else(|| unknown(&program, target))
     });
     let computed = computed.await.map_err(|error| GatewayError::Unavailable {
@@ -70,7 +74,7 @@ pub(super) async fn run(
 fn unknown(program: &Program, (worker, query): (&str, &str)) -> GatewayError {
     let known = program.queries(worker);
     let has = match known.is_empty() {
-        true => "define one with the `query` option of `act`".to_owned(),
+        true => "define one with the `query` option of `act`, or as a getter of a class".to_owned(),
         false => format!("available queries: {}", known.join(", ")),
     };
     GatewayError::NotFound(format!("`{worker}` has no query `{query}`; {has}"))

@@ -81,6 +81,7 @@ async fn send(
         to,
         body: body.message(context)?,
         from_subscription: false,
+        expects_reply: parameters.wait == WaitName::Reply || expects_reply(headers)?,
         existing: parameters.start == StartName::Never,
         delivery: delivery(headers, parameters.wait)?,
     };
@@ -97,6 +98,18 @@ async fn send(
     }
     let response = respond(context, &delivery, admitted).await?;
     Ok(response.into_response())
+}
+
+/// Returns whether the client has announced that it will fetch the reply in a later request.
+fn expects_reply(headers: &HeaderMap) -> Result<bool, GatewayError> {
+    match headers.get(api::EXPECT_REPLY).map(|value| value.as_bytes()) {
+        None | Some(b"false") => Ok(false),
+        Some(b"true") => Ok(true),
+        Some(_) => Err(GatewayError::BadRequest(format!(
+            "invalid {} header; expected `true` or `false`",
+            api::EXPECT_REPLY
+        ))),
+    }
 }
 
 /// Waits for the event that the client requested, and builds the response.

@@ -254,8 +254,7 @@ fn program(deployed: &Deployed) -> ProgramView {
         file: deployed.file.clone(),
         modules: deployed
             .program
-            .sources()
-            .iter()
+            .own_sources()
             .skip(1)
             .map(|source| source.name.clone())
             .collect(),

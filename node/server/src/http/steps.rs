@@ -3,6 +3,7 @@
 use api::{CommandView, JsonText, SentView, StepSearchView, StepView, TurnView};
 use axum::Json;
 use axum::extract::State;
+use cluster::record::HistoryRecord;
 use sandbox::recording::StepTrace;
 use serde::Deserialize;
 use vm::Data;
@@ -17,10 +18,21 @@ use crate::inspection::{HistoryPoint, SearchMode, SearchResult};
 /// The maximum total size of the intermediate states in a turn trace.
 const TRACE_BYTES_MAX: usize = 1 << 20;
 
+/// `?show=&command=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(super) struct StepParameters {
+    /// A function `(s, w) => …` to evaluate after the step. The variables of an async or class worker are in its scope.
+    show: Option<String>,
+    /// For an async or class worker: evaluate `show` before this entry of `commands`, counted from 0.
+    command: Option<usize>,
+}
+
 /// `GET …/steps/{when}`
 pub(super) async fn show(
     State(context): State<Context>,
     path: PathParameters,
+    Parameters(parameters): Parameters<StepParameters>,
 ) -> Result<Json<StepView>, GatewayError> {
     let address = instance_address(&context, &path).await?;
     let when: HistoryPoint = path.get("when").parse().map_err(GatewayError::BadRequest)?;
@@ -29,13 +41,50 @@ pub(super) async fn show(
         .inspection()?
         .step_at(&address, HistoryPoint::Back(0))
         .await?;
-    let (record, trace) = context.inspection()?.trace_step(&address, step).await?;
+    let (record, trace) = context
+        .inspection()?
+        .trace_step(&address, step, parameters.command)
+        .await?;
+    let result = match (&parameters.show, &trace) {
+        (Some(show), Some(trace)) => {
+            Some(evaluate(show, trace, parameters.command, step, &record)?)
+        }
+        _ => None,
+    };
     Ok(Json(StepView {
         instance: address.to_string(),
         event: views::event(step, &record)?,
         last,
         turn: trace.as_ref().map(turn),
+        threw: result.clone().and_then(Result::err),
+        value: result
+            .and_then(Result::ok)
+            .map(|value| JsonText::of(value.to_json())),
     }))
+}
+
+/// Evaluates an expression after a step, or before one of its statements. The inner error is what the expression threw.
+fn evaluate(
+    show: &str,
+    trace: &StepTrace,
+    statement: Option<usize>,
+    step: u64,
+    record: &HistoryRecord,
+) -> Result<Result<Data, String>, GatewayError> {
+    let states = match statement {
+        None => &trace.after,
+        Some(at) if trace.stacks.is_none() || at >= trace.commands.len() => {
+            let detail = format!(
+                "step {step} has no statement {at}; `command` counts the `commands` of an async or class worker from 0"
+            );
+            return Err(GatewayError::BadRequest(detail));
+        }
+        Some(at) => trace.commands[..at]
+            .last()
+            .map_or(&trace.before, |(_, states)| states),
+    };
+    let expression = StateExpression::with_variables(show, &trace.variables)?;
+    Ok(expression.eval_with_variables(states, &trace.variables, step, record))
 }
 
 /// `?find=&show=&from=&to=`
@@ -97,10 +146,11 @@ fn turn(trace: &StepTrace) -> TurnView {
         commands,
         sent: sent.collect(),
         waits_at: trace.waits_at.as_ref().map(line),
+        stacks: trace.stacks.as_deref().map(views::stacks),
     }
 }
 
-/// Returns the executed commands, merged by line, with their resulting states up to the size limit.
+/// Returns the executed commands, merged by line unless they are statements, with their resulting states up to the size limit.
 fn commands(trace: &StepTrace) -> Vec<CommandView> {
     let (mut left, mut before) = (TRACE_BYTES_MAX, &trace.before);
     let mut commands: Vec<CommandView> = Vec::new();
@@ -111,7 +161,10 @@ fn commands(trace: &StepTrace) -> Vec<CommandView> {
         let state = state.filter(|_| bytes <= left);
         (left, before) = (left.saturating_sub(bytes), states);
         match commands.last_mut() {
-            Some(last) if (&last.at.file, last.at.line) == (&at.file, at.line) => {
+            Some(last)
+                if trace.stacks.is_none()
+                    && (&last.at.file, last.at.line) == (&at.file, at.line) =>
+            {
                 last.state = state.or(last.state.take());
             }
             _ => commands.push(CommandView {

@@ -47,6 +47,15 @@ async fn outcome(
         let to = known.record.to.clone();
         match gateway.reply_to(id, to, None).await? {
             Some(Replied::Value(body)) => reply = Some(outcomes::value(&body)?),
+            Some(Replied::Threw(error)) => {
+                let outcome = Outcome {
+                    status: "failed".to_owned(),
+                    result: None,
+                    error: Some(error),
+                    dead_letter: None,
+                };
+                return Ok(Json(without_reply(id, outcome)));
+            }
             // The outcome explains why there is no reply.
             Some(Replied::Never(outcome)) => return Ok(Json(without_reply(id, outcome))),
             None => {}

@@ -64,7 +64,28 @@ pub fn instance(
         calls: details.calls,
         computed,
         remarks: remarks(shown)?,
+        stacks: stacks(&details.stacks),
+        size: details.size,
     })
+}
+
+pub(super) fn stacks(stacks: &[vm::WaitingStack]) -> Vec<api::StackView> {
+    let frame = |frame: &vm::WaitingCall| api::FrameView {
+        function: frame.function.clone(),
+        at: LineView {
+            file: frame.file.clone(),
+            line: frame.position.line,
+            column: frame.position.column,
+            text: frame.text.clone(),
+        },
+    };
+    let stack = |stack: &vm::WaitingStack| api::StackView {
+        waits_for: stack.waits_for.clone(),
+        until_ms: stack.until_ms,
+        caller: stack.caller.clone(),
+        frames: stack.calls.iter().map(frame).collect(),
+    };
+    stacks.iter().map(stack).collect()
 }
 
 pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {

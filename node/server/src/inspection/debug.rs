@@ -45,7 +45,7 @@ pub enum SearchResult {
 }
 
 impl Inspection {
-    /// Returns a history step and the trace of its turn.
+    /// Returns a history step and the trace of its turn, with the variables at the given statement of the turn.
     ///
     /// # Errors
     /// If the step or the state before it is no longer retained.
@@ -53,6 +53,7 @@ impl Inspection {
         &self,
         address: &Address,
         step: u64,
+        statement: Option<usize>,
     ) -> Result<(HistoryRecord, Option<StepTrace>), GatewayError> {
         let shard = self.gateway.shard_of(address)?;
         let part = Part {
@@ -80,7 +81,7 @@ impl Inspection {
             .before
             .map(|(.., snapshot)| script::run(&program, &snapshot));
         let before = before.transpose().map_err(GatewayError::NotFound)?;
-        let trace_step = recording::trace_step(&Arc::new(program), before, &seen)?;
+        let trace_step = recording::trace_step(&Arc::new(program), before, &seen, statement)?;
         Ok((record, Some(trace_step)))
     }
 

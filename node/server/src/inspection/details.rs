@@ -33,6 +33,10 @@ pub struct InstanceDetails {
     pub waits_for: Vec<String>,
     /// The open service calls.
     pub calls: Vec<api::CallView>,
+    /// The suspended calls of an async or class worker.
+    pub stacks: Vec<vm::WaitingStack>,
+    /// The size of an async or class worker.
+    pub size: Option<api::SizeView>,
 }
 
 impl Inspection {
@@ -63,7 +67,6 @@ impl Inspection {
         let started = waiting.filter(|_| !awaits_slot);
         let line = started.and_then(|run| run.waits_at(&program));
         let waits_at = line.map(|(source, position)| SourceLine::of(source, position));
-        let callees = waiting.map(Worker::requests).unwrap_or_default();
         // Most instances have no timer. Skip the query for them, since the shard may be remote.
         let has_timer = waiting.is_some_and(|run| run.timers().next().is_some());
         Ok(InstanceDetails {
@@ -86,19 +89,19 @@ impl Inspection {
                 None => Vec::new(),
             },
             waits_at,
+            stacks: started
+                .and_then(|run| run.stacks(&program))
+                .unwrap_or_default(),
+            size: waiting.and_then(|run| size(run, &program, view)),
             waits_until_ms: match view.backoff_until_ms {
                 None if has_timer => self.next_timer(view).await?,
                 rests_until_ms => rests_until_ms,
             },
             waits_for: match awaits_slot {
                 true => vec!["limit".to_owned()],
-                // List each service once, even if several parallel branches wait for it.
-                false => {
-                    let workers = waiting.map(|run| run.called_workers(&program));
-                    let callees = callees.into_iter().map(|(_, callee)| callee.to_string());
-                    let callees = callees.chain(workers.unwrap_or_default());
-                    callees.collect::<BTreeSet<String>>().into_iter().collect()
-                }
+                false => waiting
+                    .map(|run| callees(run, &program))
+                    .unwrap_or_default(),
             },
         })
     }
@@ -131,4 +134,23 @@ fn unresolved(run: &Worker, program: &Program, status: InstanceStatus) -> Vec<Un
         entries.extend(run.abandoned(program));
     }
     entries
+}
+
+/// Lists those from whom a run awaits a reply. Each appears once, even if several parallel branches wait for it.
+fn callees(run: &Worker, program: &Program) -> Vec<String> {
+    let callees = run
+        .requests()
+        .into_iter()
+        .map(|(_, callee)| callee.to_string());
+    let callees: BTreeSet<String> = callees.chain(run.called_workers(program)).collect();
+    callees.into_iter().collect()
+}
+
+fn size(run: &Worker, program: &Program, view: &InstanceView) -> Option<api::SizeView> {
+    let heap = run.heap_size(program)?;
+    Some(api::SizeView {
+        stored_bytes: view.snapshot.as_ref()?.len() as u64,
+        state_bytes: heap.bytes,
+        modules: heap.modules,
+    })
 }

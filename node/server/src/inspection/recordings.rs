@@ -1,7 +1,8 @@
 //! Exports the history of instances as a recording, which `troupe test` can replay.
 //!
 //! Every step is replayed and checked against history. A recording begins at the start of a run, or mid-run if the
-//! script is waiting at the same line as a newly started run, so that a restart can reproduce its state.
+//! script is waiting at the same line as a newly started run, so that a restart can reproduce its state. For an async or
+//! class worker it can begin anywhere, and then holds the run itself.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,9 +12,11 @@ use cluster::engine::script;
 use cluster::message::ProgramId;
 use cluster::record::{HistoryRecord, MessageFate, TurnInput};
 use cluster::replay::Subscriptions;
-use sandbox::recording::{self, Recording, RecordingError, Replay, Step};
+use sandbox::recording::{
+    self, Recording, RecordingError, Replay, RunInProgress, Step, Subscription,
+};
 use transport::{Address, HybridTime, MessageId, ShardId};
-use vm::Program;
+use vm::{Program, Worker, WorkerDefinition};
 
 use super::{HistoryPoint, Inspection, Story};
 use crate::gateway::replaying::program_of;
@@ -199,12 +202,11 @@ impl Inspection {
         }
         let shard = self.gateway.shard_of(&part.of)?;
         let mut replayed = self.replay_part(shard, part).await?;
-        let is_moved = |record: &HistoryRecord| matches!(record.input, TurnInput::Migrated { .. });
         let moved = replayed
             .steps
             .iter()
             .rev()
-            .find(|(_, record)| is_moved(record));
+            .find(|(_, record)| is_migration(record));
         if let Some((moved, _)) = moved {
             // Steps before a migration ran a different program, so the current one cannot replay them.
             replayed.part.first = moved + 1;
@@ -218,6 +220,16 @@ impl Inspection {
             _ => Ok(None),
         };
         let initial = match initial {
+            // Inputs alone can be anonymized and suit any script, so the run's heap is the last resort.
+            Ok(Some(step)) if step.1.input.in_progress().is_some() && replayed.part.may_grow => {
+                match self.replay_whole_run(shard, &replayed.part).await {
+                    Some(whole) => {
+                        replayed = whole;
+                        None
+                    }
+                    None => Some(step),
+                }
+            }
             Err(GatewayError::Recording(RecordingError::LateStart(_)))
                 if replayed.part.may_grow =>
             {
@@ -259,8 +271,55 @@ impl Inspection {
         let program = self.load_recorded_program(gathered, shard, id).await?;
         let worker = script::run(&program, snapshot).map_err(|_| gone())?;
         let last = recording::step_without_input(of, *step, record);
-        let initial_step = recording::late_start(&worker, &program, &last)?;
+        let initial_step = match program
+            .worker(worker.name())
+            .is_some_and(WorkerDefinition::is_async)
+        {
+            true => {
+                let run = self
+                    .run_in_progress(shard, &replayed.part, &worker, &program)
+                    .await?;
+                recording::resumed_start(&worker, &program, &last, run)
+            }
+            false => recording::late_start(&worker, &program, &last)?,
+        };
         Ok(Some((record.stamp.time, initial_step, Some(id))))
+    }
+
+    /// Stores the run as it is before a range, with the timers and subscriptions that its snapshot does not describe.
+    async fn run_in_progress(
+        &self,
+        shard: ShardId,
+        part: &Part,
+        worker: &Worker,
+        program: &Program,
+    ) -> Result<RunInProgress, GatewayError> {
+        if worker.timers().next().is_none() && worker.watches().next().is_none() {
+            return Ok(RunInProgress::of(worker, program, &BTreeMap::new(), &[]));
+        }
+        let first = Part {
+            last: part.first,
+            ..part.clone()
+        };
+        let replayed = self.replay_with_timers(shard, first).await?;
+        let sources = replayed.subscriptions.into_iter().map(Subscription::from);
+        Ok(RunInProgress::of(
+            worker,
+            program,
+            &replayed.timers,
+            &sources.collect::<Vec<_>>(),
+        ))
+    }
+
+    /// Extends a range back to the start of its run, if that start is retained, near enough and in the same program.
+    async fn replay_whole_run(&self, shard: ShardId, part: &Part) -> Option<ReplayedPart> {
+        let whole = self.replay_from_start(shard, part.clone()).await.ok()?;
+        let is_whole = whole
+            .steps
+            .first()
+            .is_some_and(|(number, _)| *number <= part.first);
+        let mut records = whole.steps.iter().map(|(_, record)| record);
+        (is_whole && !records.any(is_migration)).then_some(whole)
     }
 
     /// Replays the range from the start of its run or, if that start was pruned, from the next start of a run.
@@ -402,6 +461,10 @@ impl Inspection {
             ))),
         }
     }
+}
+
+fn is_migration(record: &HistoryRecord) -> bool {
+    matches!(record.input, TurnInput::Migrated { .. })
 }
 
 fn starts_run(record: &HistoryRecord) -> bool {

@@ -67,6 +67,7 @@ pub(super) async fn deliver(
         wait: Wait::Commit,
     };
     let call = SendCall {
+        expects_reply: false,
         to: name.clone(),
         body: body(gateway, &message.payload)?,
         existing: false,

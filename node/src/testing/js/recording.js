@@ -3,6 +3,7 @@
 
 import { show } from "troupe:format";
 import { strict } from "troupe:names";
+import { handlerOf } from "troupe:services";
 import { addressText } from "troupe:sources";
 import { scriptOf } from "troupe:worker";
 
@@ -79,7 +80,8 @@ export async function play(story, { answer = {} } = {}) {
     const asked = native.goOn(id);
     if (asked === undefined) return new Played(native.played(id));
     const { from, to, message } = JSON.parse(asked);
-    const given = (answer[to] ?? answer[to.split("/")[0]])?.(message, { from, to });
+    const mock = answer[to] ?? answer[to.split("/")[0]];
+    const given = mock === undefined ? undefined : handlerOf(mock)(message, { from, to });
     if (given === undefined) throw new Error(unanswered(native.played(id), { from, to, message }));
     native.answerQuestion(id, JSON.stringify(given));
   }

@@ -23,3 +23,19 @@ export const refuse = (status, message, body) => new Refusal(status, message, bo
 
 /** Reports that the request is in progress, so that it is not retried for `time`: `working("30s", { percent: 10 })`. */
 export const working = (time, progress) => new Work(time, progress);
+
+/** Returns the handler for a mock: a function from request to reply, or an object with the methods of a `remote` stub. */
+export function handlerOf(mock) {
+  if (typeof mock === "function") return mock;
+  if (mock === null || typeof mock !== "object") {
+    throw new TypeError(`\`answer\` needs a function from request to reply, or an object of methods, got ${show(mock)}`);
+  }
+  return (request, { to }) => {
+    const name = request?.type;
+    if (typeof mock[name] !== "function" || mock[name] === Object.prototype[name]) {
+      throw new TypeError(`the mock of ${to} has no method for ${show(request)}; add one that is named after the request's \`type\``);
+    }
+    // As in a class worker, a method that returns nothing replies with `null`.
+    return (Array.isArray(request.args) ? mock[name](...request.args) : mock[name](request)) ?? null;
+  };
+}

@@ -2,7 +2,7 @@
 
 import { show } from "troupe:format";
 import { strict } from "troupe:names";
-import { Refusal, Work } from "troupe:services";
+import { handlerOf, Refusal, Work } from "troupe:services";
 import { addressText, reactiveFunction, sourceText } from "troupe:sources";
 
 const native = globalThis.__troupe;
@@ -38,12 +38,12 @@ class WorkerUnderTest {
     return Promise.resolve();
   }
 
-  /** Calls the worker, and returns its reply if it has already replied. */
+  /** Calls the worker, and returns its reply if it has already replied. Rejects with the error of a handler. */
   call(message) {
     const call = native.ask(this.#id, json(message, "a message"));
     this.#serve();
-    const answer = native.answerTo(this.#id, call);
-    return Promise.resolve(answer === undefined ? undefined : JSON.parse(answer));
+    const { value, error } = JSON.parse(native.answerTo(this.#id, call) ?? "{}");
+    return error === undefined ? Promise.resolve(value) : Promise.reject(errorOf(error));
   }
 
   /** Advances the virtual clock. Timers fire in order, and mock services reply without delay. */
@@ -74,10 +74,9 @@ class WorkerUnderTest {
     return this.#served();
   }
 
-  /** Mocks a service with a handler. If the handler returns `undefined`, the call stays pending. */
-  answer(service, handler) {
-    if (typeof handler !== "function") throw new TypeError("`answer` needs a function from request to reply");
-    this.#services.set(addressText(service), handler);
+  /** Mocks a service with a handler or an object of methods. If a handler returns `undefined`, the call stays pending. */
+  answer(service, mock) {
+    this.#services.set(addressText(service), handlerOf(mock));
     this.#offered.clear();
     return this.#served();
   }
@@ -283,6 +282,15 @@ export function defineGlobals(names) {
       },
     });
   }
+}
+
+const ERRORS = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError };
+
+// Rebuilds the error that a handler threw from its name, message and own properties.
+function errorOf({ name, message, ...properties }) {
+  const error = new (Object.hasOwn(ERRORS, name) ? ERRORS[name] : Error)(message);
+  if (error.name !== name) error.name = name;
+  return Object.assign(error, properties);
 }
 
 // Converts the optional sender of a message to an address.

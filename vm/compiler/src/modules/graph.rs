@@ -10,15 +10,12 @@ use vm::bytecode::standard::FileOrigin;
 use vm::codes;
 use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
-use vm::source::{PACKAGE_PREFIX, Source, Sources, Span};
+use vm::source::{PACKAGE_PREFIX, RUNTIME_PREFIX, Source, Sources, Span};
 
 use super::files::{FileError, Files};
 use super::resolve::{Location, Resolver, Unresolved};
 use super::{Rejected, errors, path};
 use crate::syntax::{ModuleRequest, RequestKind, requests};
-
-/// The start of the names of the runtime's files.
-const RUNTIME_PREFIX: &str = "troupe:";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Graph {

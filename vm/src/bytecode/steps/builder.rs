@@ -69,6 +69,17 @@ impl Builder {
         self.covered = self.at + 1;
     }
 
+    /// Emits a `Step::Statement` before the current instruction. It adds nothing to the instruction count.
+    pub(super) fn emit_statement(&mut self) {
+        self.steps.push(Step::Statement);
+        self.origins.push(Origin {
+            start: self.covered,
+            end: self.at,
+            site: self.at,
+        });
+        self.covered = self.at;
+    }
+
     /// Emits a step that was copied from a jump's target. It counts as the stack instructions up to offset `end`, and
     /// its errors are reported at instruction `site`.
     pub(super) fn emit_inlined(&mut self, step: Step, end: u32, site: u32) {

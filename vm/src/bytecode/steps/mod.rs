@@ -327,6 +327,8 @@ pub(crate) enum Step {
         instruction: Instruction,
         height: u16,
     },
+    /// Reports the start of a statement to the host. It occurs only in code that was prepared for tracing.
+    Statement,
 }
 
 /// An operator whose right operand is often an integer constant.
@@ -556,6 +558,7 @@ impl Step {
                 | Step::ReturnProperty { .. }
                 | Step::PushHandler { .. }
                 | Step::Stack { .. }
+                | Step::Statement
         )
     }
 

@@ -9,8 +9,14 @@ use crate::bytecode::verify::{self, Heights};
 use crate::bytecode::{Code, Function, Instruction};
 use crate::data::{Data, FunctionIndex};
 
-/// Translates a function, given the stack height before each instruction (`None` if it is unreachable).
-pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<Heights>]) -> Steps {
+/// Translates a function, given the stack height before each instruction (`None` if it is unreachable). A
+/// `Step::Statement` precedes each instruction in `marked`, which is sorted.
+pub(crate) fn translate(
+    code: &Code,
+    index: FunctionIndex,
+    heights: &[Option<Heights>],
+    marked: &[u32],
+) -> Steps {
     let function = code.function(index);
     let instructions = &function.instructions;
     let mut builder = Builder::new(function.slots);
@@ -35,6 +41,9 @@ pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<Hei
             builder.mark_target(height.operands as usize);
         }
         step_of[at] = builder.steps.len() as u32;
+        if marked.binary_search(&(at as u32)).is_ok() {
+            builder.emit_statement();
+        }
         match instruction {
             Instruction::Jump(to) => jump(&mut builder, function, &step_of, *to),
             instruction => translate_one(&mut builder, code, *instruction),

@@ -80,7 +80,22 @@ impl<'p> Host<'p> for TaskHost<'_> {
             );
             return Err(Trap::fatal(codes::STAGE, message));
         };
-        Scheduler::new(machine, &self.setting, &mut changes).call_api(text, arguments)
+        let result = Scheduler::new(machine, &self.setting, &mut changes).call_api(text, arguments);
+        if let Some(tracer) = self.setting.tracer
+            && let Some(offset) = machine.script_offset()
+        {
+            tracer.borrow_mut().attribute(&changes, offset);
+        }
+        result
+    }
+
+    /// Skips the statements of predicates, whose changes are discarded.
+    fn statement(&self, machine: &Machine<'p>) {
+        if let (Some(tracer), Ok(changes)) = (self.setting.tracer, self.changes.try_borrow()) {
+            tracer
+                .borrow_mut()
+                .statement(machine, &self.setting, &changes);
+        }
     }
 
     fn ambient(&self, machine: &mut Machine<'p>, name: &Text) -> Completion<'p> {

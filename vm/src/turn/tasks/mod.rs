@@ -18,8 +18,10 @@ mod sagas;
 mod scheduler;
 mod states;
 mod timers;
+mod tracer;
 mod waits;
 
+use std::cell::RefCell;
 use std::mem;
 use std::sync::Arc;
 
@@ -41,6 +43,7 @@ use crate::worker::{Phase, Wait, Worker};
 
 use host::TaskHost;
 use scheduler::{Changes, Scheduler};
+pub(super) use tracer::Tracer;
 
 /// The parts of a turn that do not change.
 #[derive(Clone, Copy)]
@@ -50,6 +53,7 @@ struct Setting<'a> {
     class: Option<&'a ClassOptions>,
     worker: &'a Worker,
     context: &'a TurnContext<'a>,
+    tracer: Option<&'a RefCell<Tracer>>,
 }
 
 /// The reason why a turn is undone.
@@ -100,10 +104,11 @@ pub(super) fn turn(
     worker: &mut Worker,
     input: Input,
     context: &TurnContext<'_>,
+    tracer: Option<&RefCell<Tracer>>,
     run_commands: impl FnOnce(&mut Worker, Input) -> Turn,
 ) -> Turn {
     if worker.tasks.is_some() {
-        return run((program, definition), worker, input, context);
+        return run((program, definition), worker, input, context, tracer);
     }
     let first = match &input {
         Input::Start { .. } | Input::Restart { .. } => input.clone(),
@@ -116,7 +121,7 @@ pub(super) fn turn(
         return commands;
     }
     started.step = worker.step;
-    let mut turn = run((program, definition), &mut started, first, context);
+    let mut turn = run((program, definition), &mut started, first, context, tracer);
     turn.used.instructions += commands.used.instructions;
     if !matches!(turn.outcome, Outcome::Trapped { .. }) {
         turn.effects.splice(..0, commands.effects);
@@ -137,6 +142,7 @@ fn run(
     worker: &mut Worker,
     input: Input,
     context: &TurnContext<'_>,
+    tracer: Option<&RefCell<Tracer>>,
 ) -> Turn {
     static NO_IMAGE: Image = Image::new();
     let setting = Setting {
@@ -145,6 +151,7 @@ fn run(
         class: definition.class(),
         worker,
         context,
+        tracer,
     };
     let host = TaskHost::new(setting);
     let memory = program.pool.take();
@@ -161,6 +168,12 @@ fn run(
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
             end => end,
         };
+        if let Some(mut tracer) = tracer.map(RefCell::borrow_mut) {
+            tracer.end_statement(&machine, &setting, &host.changes.borrow());
+            if end.is_err() {
+                tracer.undo();
+            }
+        }
         let result = end.and_then(|end| commit(&mut machine, &host, end));
         let result = result.map_err(|abort| match abort {
             Abort::Trap(trap) => Abort::from(machine.script_error(trap)),

@@ -2,11 +2,12 @@
 //!
 //! An expression runs in the VM with an instruction limit and can have no side effects.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use cluster::query::InstanceView;
 use cluster::record::{HistoryRecord, KeptState, TurnInput, TurnOutcome, shown_status};
+use vm::data::PropertyTable;
 use vm::{BuildLimits, Data, Identity, Limits, Outcome, Program, Source, TurnContext, Worker};
 
 use crate::gateway::GatewayError;
@@ -26,8 +27,40 @@ impl StateExpression {
     /// # Errors
     /// If the expression does not compile.
     pub fn new(expression: &str) -> Result<StateExpression, GatewayError> {
+        StateExpression::compile(expression, &format!("(\n{expression}\n)"))
+    }
+
+    /// Like [`StateExpression::new`], with these variables in scope. They are also the properties of `w.variables`.
+    ///
+    /// # Errors
+    /// If the expression does not compile.
+    pub fn with_variables(
+        expression: &str,
+        variables: &[(String, Data)],
+    ) -> Result<StateExpression, GatewayError> {
+        if variables.is_empty() {
+            return StateExpression::new(expression);
+        }
+        let is_part = |letter: char| letter.is_alphanumeric() || letter == '_' || letter == '$';
+        let words: BTreeSet<&str> = expression.split(|letter| !is_part(letter)).collect();
+        let names = variables.iter().map(|(name, _)| name.as_str());
+        let names: Vec<&str> = names
+            .filter(|name| *name != "this" && words.contains(name))
+            .collect();
+        let names = names.join(", ");
+        let function = match words.contains("this") {
+            true => format!(
+                "(function ({{ {names} }}) {{ return (\n{expression}\n); }}).call(c.w.variables.this, c.w.variables)"
+            ),
+            false => format!("(({{ {names} }}) => (\n{expression}\n))(c.w.variables)"),
+        };
+        StateExpression::compile(expression, &function)
+    }
+
+    /// Compiles `function`, the code that yields the function of `expression`.
+    fn compile(expression: &str, function: &str) -> Result<StateExpression, GatewayError> {
         let script = format!(
-            "export const {WORKER} = act((self, {{ config, complete }}) => complete(readState(config, c => (\n{expression}\n)(c.s, c.w))));"
+            "export const {WORKER} = act((self, {{ config, complete }}) => complete(readState(config, c => {function}(c.s, c.w))));"
         );
         let source = Source::new("expression", script);
         match compiler::compile(&source, &BuildLimits::default()) {
@@ -52,8 +85,27 @@ impl StateExpression {
         step: u64,
         record: &HistoryRecord,
     ) -> Result<Data, String> {
-        let config = step_arguments(states, step, record);
-        self.value(config, record.time_ms)
+        let states = states
+            .iter()
+            .map(|state| state.value.data().unwrap_or_default());
+        self.eval_with_variables(&states.collect::<Vec<_>>(), &[], step, record)
+    }
+
+    /// Evaluates the expression on the states and variables at some point of a history step.
+    ///
+    /// # Errors
+    /// The message of the error that the expression threw.
+    pub fn eval_with_variables(
+        &self,
+        states: &[Data],
+        variables: &[(String, Data)],
+        step: u64,
+        record: &HistoryRecord,
+    ) -> Result<Data, String> {
+        self.value(
+            step_arguments(states, variables, step, record),
+            record.time_ms,
+        )
     }
 
     /// Evaluates the expression on an instance.
@@ -139,12 +191,11 @@ fn instance_arguments(view: &InstanceView, states: &[Data]) -> Result<Data, vm::
 
 /// Builds the expression's arguments for a history step.
 fn step_arguments(
-    states: &[KeptState],
+    states: &[Data],
+    variables: &[(String, Data)],
     step: u64,
     record: &HistoryRecord,
 ) -> Result<Data, vm::data::TooDeep> {
-    let value = |state: &KeptState| state.value.data().unwrap_or_default();
-    let all = Data::array(states.iter().map(value).collect())?;
     let (input, from) = match &record.input {
         TurnInput::Message { body, from, .. }
         | TurnInput::Reply { body, from, .. }
@@ -159,15 +210,28 @@ fn step_arguments(
         record.outcome,
         TurnOutcome::Failed(_) | TurnOutcome::Trapped(_)
     );
-    let context = Data::object_from([
-        ("states", all),
+    let fields = [
+        ("states", Data::array(states.to_vec())?),
         ("step", Data::Number(step as f64)),
         ("time", Data::Number(record.time_ms as f64)),
         ("input", input),
         ("from", from.unwrap_or_default()),
         ("failed", Data::Boolean(failed)),
-    ])?;
-    let outermost = states.first().map(value).unwrap_or_default();
+    ];
+    let mut context: PropertyTable<Data> = fields
+        .into_iter()
+        .map(|(name, value)| (name.into(), value))
+        .collect();
+    if !variables.is_empty() {
+        let variables = variables
+            .iter()
+            .map(|(name, value)| (name.as_str().into(), value.clone()));
+        context.insert("variables".into(), Data::object(variables.collect())?);
+    }
+    let (outermost, context) = (
+        states.first().cloned().unwrap_or_default(),
+        Data::object(context)?,
+    );
     Data::object_from([("s", outermost), ("w", context)])
 }
 

@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 /// The name (without `_total`), help text and value of a per-worker counter.
 type Counter = (&'static str, &'static str, fn(&WorkerActivity) -> u64);
 
-const COUNTERS: [Counter; 6] = [
+const COUNTERS: [Counter; 7] = [
     ("troupe_worker_turns", "Turns executed", |all| all.turns),
     (
         "troupe_worker_failures",
@@ -38,6 +38,11 @@ const COUNTERS: [Counter; 6] = [
         "troupe_worker_dead_letters",
         "Messages that became dead letters",
         |all| all.dead_letters,
+    ),
+    (
+        "troupe_worker_unhandled_rejections",
+        "Promises that were rejected while they had no listener",
+        |all| all.unhandled_rejections,
     ),
 ];
 

@@ -190,6 +190,10 @@ pub(in crate::http) fn idempotent(description: &mut Description<'_>) {
 /// Documents a route that sends a message. With `wait=reply`, a 200 response is the worker's reply, not a receipt.
 pub(in crate::http) fn message(description: &mut Description<'_>) {
     body::<JsonText>(description);
+    description.header(
+        api::EXPECT_REPLY,
+        "`true` makes a class worker store its reply for `GET /messages/{id}?wait=reply`. Implied by `wait=reply`.",
+    );
     idempotent(description);
     returns::<Accepted>(description);
     also::<202>(description);

@@ -33,14 +33,15 @@ pub(super) enum DebugCommand {
 }
 
 pub(super) const HELP: &str = "\
-next, back         move by one step, or by one script command inside a turn
+next, back         move by one step, or by one script command or statement inside a turn
 at WHEN            go to a step (41), steps before the last (-3), timestamp, duration ago (10m) or message id
 first EXPR         go to the first step after which EXPR is true: first s.balance < 0
 last EXPR          go to the last step after which EXPR is true: last w.failed
 changed PATH       go to the step that last changed a property: changed owner.name
 why                go to the step, in any instance, that sent this input
 then N             go to the step that received the Nth message sent here
-print EXPR         evaluate EXPR; s is the state, and w has states, step, time, input, from and failed
+print EXPR         evaluate EXPR; s is the state, and w has states, step, time, input, from and failed;
+                   in an async or class worker, also its variables (inside a turn: before the statement runs)
 in, out            enter or leave the current turn
 here, help, quit   show the current position, show this help, exit";
 

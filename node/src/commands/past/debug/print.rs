@@ -2,6 +2,7 @@
 
 use api::{LineView, StepView};
 
+use crate::commands::get::stack_lines;
 use crate::commands::past::changes;
 use crate::{output, timestamps};
 
@@ -57,6 +58,14 @@ pub(super) fn stop(stop: &StepView) {
         row("note", note);
     }
     match &turn.waits_at {
+        _ if turn
+            .stacks
+            .as_ref()
+            .is_some_and(|stacks| !stacks.is_empty()) =>
+        {
+            let lines = turn.stacks.iter().flatten().flat_map(stack_lines);
+            lines.for_each(|(name, text)| row(name, &text));
+        }
         Some(at) => row("waits at", &line(at)),
         None => row("waits at", "nothing: the run has ended"),
     }

@@ -228,7 +228,33 @@ impl Session {
         self.client.get(&format!("/messages/{}", segment(id)))
     }
 
+    /// Evaluates an expression with the variables of an async or class worker: before the current statement, or else
+    /// after the step.
+    fn print_variables(&self, expression: &str) -> anyhow::Result<View> {
+        let command = self.command_index.map(|at| format!("&command={at}"));
+        let path = format!(
+            "{}/steps/{}?show={}{}",
+            instance_path(&self.stop.instance),
+            self.stop.event.step,
+            segment(&function(expression)),
+            command.unwrap_or_default()
+        );
+        let step: StepView = self.client.get(&path)?;
+        match (step.value, step.threw) {
+            (Some(value), _) => Ok(View::Value(value.to_string())),
+            (None, why) => bail!("the expression threw: {}", why.unwrap_or_default()),
+        }
+    }
+
     fn print(&self, expression: &str) -> anyhow::Result<View> {
+        if self
+            .stop
+            .turn
+            .as_ref()
+            .is_some_and(|turn| turn.stacks.is_some())
+        {
+            return self.print_variables(expression);
+        }
         let path = format!(
             "{}/states?at={}&show={}",
             instance_path(&self.stop.instance),
