@@ -138,6 +138,9 @@ runtime.forEach = async function forEach<T, R>(
   return results;
 };
 
+// Packages recognize the global object by `self.self === self`, or the same with `global`.
+runtime.defineGlobals({ self: globalThis, global: globalThis });
+
 runtime.process = { env: { NODE_ENV: "production" } };
 
 runtime.performance = { now: Date.now, timeOrigin: 0 };

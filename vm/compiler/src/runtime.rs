@@ -63,7 +63,7 @@ pub(crate) fn defines(name: &str) -> bool {
 }
 
 /// Returns whether a name occurs as a whole word. That also finds `globalThis.crypto` and `globalThis["crypto"]`.
-fn mentions(text: &str, name: &str) -> bool {
+pub(crate) fn mentions(text: &str, name: &str) -> bool {
     let is_part = |character: char| character.is_alphanumeric() || matches!(character, '_' | '$');
     text.match_indices(name).any(|(at, _)| {
         !text[..at].ends_with(is_part) && !text[at + name.len()..].starts_with(is_part)

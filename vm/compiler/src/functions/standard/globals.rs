@@ -176,6 +176,14 @@ impl<'a> Compiler<'a> {
         {
             return;
         }
+        // A package that mentions the name may be a polyfill for it.
+        let sources = &self.linker.code.sources;
+        if sources
+            .iter()
+            .any(|source| source.is_package() && crate::runtime::mentions(&source.text, name))
+        {
+            return;
+        }
         let known: Vec<String> = node
             .properties
             .iter()

@@ -135,7 +135,7 @@ fn the_idioms_of_umd_and_old_packages_work() {
             "1",
         ),
         (
-            "module.exports = [this === exports, typeof window, typeof Buffer, self === global, process.env.NODE_ENV, performance.now()]",
+            "module.exports = [this === exports, typeof window, typeof Buffer, self.self === global.global && self.self === globalThis, process.env.NODE_ENV, performance.now()]",
             "true,undefined,undefined,true,production,0",
         ),
         (
@@ -166,6 +166,12 @@ fn the_idioms_of_umd_and_old_packages_work() {
     ] {
         assert_eq!(exported(text), expected, "{text}");
     }
+}
+
+#[test]
+fn a_script_can_call_what_a_polyfill_adds_to_a_built_in() {
+    let files = [("index.js", "Math.double = n => 2 * n")];
+    assert_eq!(evaluate(&files, "import 'p'", "Math.double(2)"), "4");
 }
 
 #[test]
