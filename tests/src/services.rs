@@ -9,7 +9,7 @@ mod nats;
 mod process;
 mod traces;
 
-pub use binary::{jaeger_server, nats_server, typescript};
+pub use binary::{jaeger_server, nats_server, packages, typescript};
 pub use http_server::{HttpServer, RecordedRequest};
 pub use jaeger::Jaeger;
 pub use nats::NatsServer;

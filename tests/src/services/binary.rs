@@ -25,6 +25,12 @@ pub fn typescript() -> Option<PathBuf> {
     find("TROUPE_TEST_TSC", "tsc")
 }
 
+/// Returns the path of the list of installed npm packages, which is next to their `node_modules`.
+#[must_use]
+pub fn packages() -> Option<PathBuf> {
+    find("TROUPE_TEST_PACKAGES", "packages")
+}
+
 fn find(variable: &str, name: &str) -> Option<PathBuf> {
     let cache = match std::env::var_os("TROUPE_TEST_CACHE") {
         Some(directory) => PathBuf::from(directory),

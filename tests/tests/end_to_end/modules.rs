@@ -105,6 +105,61 @@ fn imported_files_are_deployed_too() {
     assert_import_is_outside_the_root(&elsewhere.stderr);
 }
 
+/// Writes a script in `app`, and above it an ES package that imports a CommonJS one.
+fn project_with_packages() -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let manifest = r#"{ "exports": { "node": "./node.js", "import": "./index.js" } }"#;
+    let script = "import { cents } from 'money';
+        export const FEE = cents(1);
+        export const Price = act((self, { complete }) => complete(computeState([], () => FEE + cents(2))));";
+    let test = "import { FEE, Price } from './price.js';
+        import * as rates from 'rates';
+        test('packages', () => expect([FEE, rates.factor, new Price().result]).toEqual([100, 100, 300]));";
+    for (name, text) in [
+        ("node_modules/money/package.json", manifest),
+        (
+            "node_modules/money/index.js",
+            "import { factor } from 'rates'; export const cents = n => n * factor",
+        ),
+        (
+            "node_modules/rates/index.js",
+            "try { require('fs') } catch { module.exports = require('./table') }",
+        ),
+        ("node_modules/rates/table.json", r#"{ "factor": 100 }"#),
+        ("app/price.js", script),
+        ("app/price.test.js", test),
+    ] {
+        write(directory.path(), name, text);
+    }
+    directory
+}
+
+#[test]
+fn packages_work_in_every_command() {
+    let _guard = share_machine();
+    let project = project_with_packages();
+    let app = project.path().join("app");
+    troupe_in(&app, &["check", "price.js"]).expect_code(0);
+    troupe_in(&app, &["test"]).expect_code(0);
+    let ran = troupe_in(&app, &["run", "price.js"]).expect_code(0);
+    assert!(ran.stdout.contains("300"), "{}", ran.stdout);
+
+    let cluster = Cluster::single(&Options::default());
+    let url = cluster.any().url();
+    let deploy = |directory: &Path, file: &str| {
+        let arguments = ["deploy", file, "--url", &url, "--output", "json"];
+        let deployed = troupe_in(directory, &arguments).expect_code(0).json();
+        deployed["programs"][0]["hash"].clone()
+    };
+    assert_eq!(
+        deploy(&app, "price.js"),
+        deploy(project.path(), "app/price.js")
+    );
+    let node = cluster.any().http();
+    let ended = node.post("/v1/workers/Price/instances?wait=outcome", &json!({}));
+    assert_eq!(ended.body["outcome"]["result"], 300, "{}", ended.body);
+}
+
 /// If the working directory does not contain the script, imports cannot leave the script's own directory.
 fn assert_import_is_outside_the_root(text: &str) {
     assert!(

@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Installs the npm packages that tests/tests/packages runs in workers.
+#
+#   tests/services/packages.sh [--print-path]
+#
+# Installs the pinned packages into tests/.cache/packages/node_modules. Prints the path of the file that lists them,
+# which is next to node_modules. Requires Node.js.
+
+. "$(dirname "$0")/lib.sh"
+read_options "$@"
+
+packages=(zod@4.6.7 valibot@1.6.0 date-fns@4.4.0 lodash-es@4.18.1 decimal.js@10.6.0 ms@2.1.3 uuid@14.0.3 immer@11.2.26)
+list="$cache_dir/packages/installed.txt"
+
+have node || unavailable "Node.js is not installed"
+take_lock
+npm_install "$cache_dir/packages" "${packages[@]}" || unavailable "npm could not install ${packages[*]}"
+printf '%s\n' "${packages[@]}" >"$list"
+ln -sf ../packages/installed.txt "$cache_dir/bin/packages"
+usable "$list"
