@@ -224,6 +224,9 @@ fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Re
         Some(_) => host.schedule(machine, |scheduler| scheduler.deliver(input))?,
     };
     loop {
+        // The steps of a corrupt worker may repeat without running script code, which would check the limits.
+        machine.spend(1)?;
+        machine.charge(0)?;
         let ran = match step {
             Step::End(end) => return Ok(end),
             Step::Continue => Ok(()),
