@@ -45,14 +45,26 @@ fn used_arguments(steps: &Steps, arguments: usize) -> usize {
 
 impl<'p> Machine<'p> {
     /// Calls a closure, frozen function, built-in or host value, and returns its result.
+    #[inline]
     pub fn call(
         &mut self,
         function: &Value<'p>,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
+        match self.is_standard() {
+            true => self.call_standard(function, arguments),
+            false => self.call_with_receiver(function, &Value::Undefined, arguments),
+        }
+    }
+
+    #[inline(never)]
+    fn call_standard(
+        &mut self,
+        function: &Value<'p>,
+        arguments: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
         let is_frozen = |value: &Value<'p>| matches!(value, Value::Frozen(_));
-        if self.is_standard()
-            && (is_frozen(function) || arguments.iter().any(is_frozen))
+        if (is_frozen(function) || arguments.iter().any(is_frozen))
             && !matches!(function, Value::Host(_) | Value::Frozen(Data::Address(_)))
         {
             return self.call_adopted(*function, arguments);
@@ -93,8 +105,8 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    #[inline]
-    pub(super) fn call_script(
+    #[inline(always)]
+    fn call_script(
         &mut self,
         function: Value<'p>,
         arguments: &[Value<'p>],
@@ -112,6 +124,16 @@ impl<'p> Machine<'p> {
         }
         let counted = self.frame.counted();
         self.run_call(called, (at, wanted), counted)
+    }
+
+    /// `call_script`, for callers that need no copy of its code.
+    #[inline(never)]
+    pub(super) fn call_closure(
+        &mut self,
+        function: Value<'p>,
+        arguments: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
+        self.call_script(function, arguments)
     }
 
     /// Resolves a function for repeated calls with `call_back`.

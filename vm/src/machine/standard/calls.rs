@@ -13,16 +13,19 @@ use crate::machine::calls::Flow;
 use crate::machine::frames::Captured;
 
 impl<'p> Machine<'p> {
-    #[inline(never)]
+    #[inline(always)]
     pub(in crate::machine) fn closure_of(&self, id: NodeId) -> Option<(&'p Steps, Captured<'p>)> {
-        let node = self.node(id);
-        let code = self.code;
-        let steps = code
-            .links
+        Some((self.steps_of(id)?, Captured::Node(id)))
+    }
+
+    /// Its result fits in a register, so the interpreter loop does not have to keep its frame in memory.
+    #[inline(never)]
+    fn steps_of(&self, id: NodeId) -> Option<&'p Steps> {
+        let (node, code) = (self.node(id), self.code);
+        code.links
             .steps
             .get(node.word as usize)
-            .filter(|_| node.class == Class::Closure)?;
-        Some((steps, Captured::Node(id)))
+            .filter(|_| node.class == Class::Closure)
     }
 
     /// Passes `this` and `new.target` to the function that is entered next, if it uses them.
@@ -47,7 +50,7 @@ impl<'p> Machine<'p> {
     ) -> Completion<'p> {
         if let Some((steps, _)) = self.closure_of(id) {
             self.pass_receiver(steps, receiver, Value::Undefined);
-            return self.call_script(Value::Node(id), arguments);
+            return self.call_closure(Value::Node(id), arguments);
         }
         self.nested(|machine| machine.call_built_in(id, receiver, arguments))
     }
@@ -188,7 +191,7 @@ impl<'p> Machine<'p> {
         if let Some((steps, _)) = self.closure_of(id) {
             let this = self.initial_this(id, &new_target)?;
             self.pass_receiver(steps, this, new_target);
-            let result = self.call_script(*constructor, arguments)?;
+            let result = self.call_closure(*constructor, arguments)?;
             return self.constructed(this, result);
         }
         let result = self.nested(|machine| match machine.node(id).class {
