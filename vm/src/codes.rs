@@ -121,6 +121,10 @@ codes! {
     NO_STATE = "W0020" "`query` or `labels` without state";
     STARTS_AGAIN = "W0021" "late message restarts the worker";
     DEADLOCK = "W0022" "possible deadlock";
+    UNAWAITED = "W0023" "promise is not awaited";
+    LOSER_CONTINUES = "W0024" "loser of `Promise.race` continues";
+    CHANGING_RETRY = "W0025" "time or randomness in a retried request";
+    DAEMON_WITHOUT_STATE = "W0026" "daemon function without `state`";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -26,6 +26,7 @@ use control::End;
 use functions::RunHost;
 
 pub use functions::{Labels, RUN_STAGE_NAMES};
+pub use tasks::tree_command_message;
 pub use trace::{Command, TracedTurn, turn_stepped, turn_traced};
 
 /// The input of a turn.

@@ -17,6 +17,7 @@ mod literals;
 mod message_kinds;
 mod numbers;
 mod queries;
+pub(crate) mod tasks;
 mod unhandled_messages;
 mod unknown_states;
 mod unreachable;

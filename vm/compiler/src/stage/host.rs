@@ -74,9 +74,8 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
                 current_span(machine),
                 format!("`{name}` cannot be used at deployment or in a command tree"),
             );
-            return Err(Trap::rejected(diagnostic.with_hint(
-                "call it inside an async worker: `act(async self => …)`",
-            )));
+            let hint = misuse::async_only_hint(&name.to_string());
+            return Err(Trap::rejected(diagnostic.with_hint(hint)));
         }
         let function = self.ambient(machine, name)?;
         machine.call(&function, arguments)

@@ -3,6 +3,7 @@
 //! Misuse of commands, refs and handles is reported here, with a source location and a suggested fix.
 
 mod arguments;
+mod async_checks;
 mod build_errors;
 mod commands;
 mod errors;
@@ -64,6 +65,8 @@ struct Stage<'s, 'p> {
     /// Set once the module has been evaluated. No workers can be added after that.
     sealed: Cell<bool>,
     is_standard: bool,
+    /// The workers of a standard program, once they have their names.
+    outlines: RefCell<Vec<lints::tasks::Worker>>,
 }
 
 impl<'s, 'p> Stage<'s, 'p> {
@@ -75,6 +78,7 @@ impl<'s, 'p> Stage<'s, 'p> {
             lints: RefCell::new(Vec::new()),
             errors: RefCell::new(BuildErrors::default()),
             sealed: Cell::new(false),
+            outlines: RefCell::default(),
         }
     }
 
@@ -172,8 +176,9 @@ fn build(
     }
     let memory = Memory::default();
     let stage = Stage::new(&module.code);
-    let (mut workers, cells, deployed) =
-        evaluate(&module, &stage, limits, &memory).map_err(BuildErrors::sorted)?;
+    let evaluated = evaluate(&module, &stage, limits, &memory);
+    let ((mut workers, cells, deployed), names_used) =
+        async_checks::check(graph, &module, &stage, evaluated)?;
     let mut lints = stage.lints.take();
     lints.extend(unused_commands(&stage.tables.borrow()));
     lints.extend(module.lints);
@@ -182,8 +187,8 @@ fn build(
     lints.dedup();
     fixes::attach(&mut lints, &module.code.sources);
     let own: Vec<&str> = workers.iter().map(|worker| worker.name.as_str()).collect();
-    let names_used = module.names_used.iter().map(|(name, _)| name.clone());
     let names_used = names_used
+        .into_iter()
         .filter(|name| !own.contains(&name.as_str()))
         .collect();
     let mut code = module.code;
@@ -318,6 +323,7 @@ fn expand_all<'p>(
     workers::name_workers(stage, module, &exports)?;
     stage.sealed.set(true);
     let specs = stage.tables.borrow().workers.clone();
+    async_checks::outline_workers(machine, stage, &specs);
     let mut expander = Expander::new(stage, machine, limits);
     let mut trees = Vec::with_capacity(specs.len());
     for spec in &specs {

@@ -14,7 +14,8 @@ use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 use vm::turn::RUN_STAGE_NAMES;
 
-use super::misuse::captured_ref_hint;
+use super::misuse::{async_only_hint, captured_ref_hint};
+use super::names::AMBIENT;
 
 /// Built-ins that reactive functions cannot use, with alternatives.
 const IMPURE: &[(&str, &str)] = &[
@@ -81,6 +82,9 @@ fn command<'p>(machine: &Machine<'p>, name: u32) -> Option<Diagnostic> {
     }
     let message = format!("`{name}` cannot be used in a run-time function");
     let diagnostic = Diagnostic::error(codes::STAGE, Span::default(), message);
+    if !AMBIENT.contains(&name.as_str()) {
+        return Some(diagnostic.with_hint(async_only_hint(&name)));
+    }
     Some(
         diagnostic
             .with_note("commands and refs are created at deploy time, not by a running worker")

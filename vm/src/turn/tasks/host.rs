@@ -186,7 +186,9 @@ impl<'p> Scheduler<'_, 'p> {
     }
 }
 
-fn tree_command_message(name: &str) -> String {
+/// Returns the error for a function of the script API that async code cannot call: the problem and, after a
+/// semicolon, the replacement if there is one.
+pub fn tree_command_message(name: &str) -> String {
     let replacement = match name {
         "delay" => "`await sleep(time)`",
         "waitFor" | "when" => "`await receive(predicate)`",

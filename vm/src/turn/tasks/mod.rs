@@ -21,6 +21,8 @@ mod timers;
 mod tracer;
 mod waits;
 
+pub use host::tree_command_message;
+
 use std::cell::RefCell;
 use std::mem;
 use std::sync::Arc;

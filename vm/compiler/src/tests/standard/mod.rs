@@ -1,6 +1,7 @@
 //! Tests of standard programs: the language, its built-ins, and async and class workers.
 
 mod arrays;
+mod lints;
 mod objects;
 mod packages;
 mod syntax;
