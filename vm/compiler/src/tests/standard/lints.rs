@@ -84,7 +84,7 @@ fn dropped_promises() {
         "BODY",
         &[
             "import { sleep as nap } from 'troupe'; export const A = act(async () => { «W0023 nap(1)» })",
-            "class Unused {} export const A = act(() => { «W0003 call(Bank, 1, noop())»; return noop() })",
+            "class Unused {} export const A = act(() => { «W0003 call(Bank, 1)»; return noop() })",
         ],
     );
 }
