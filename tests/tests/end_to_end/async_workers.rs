@@ -191,6 +191,10 @@ fn a_suspended_function_is_inspected_debugged_forked_and_recorded() {
         .expect_code(0)
         .prints(&["o1 by air"]);
 
+    troupe(r#"fork Counter/sold --at 2 --message {"type":"add","args":[2]}"#)
+        .expect_code(0)
+        .prints(&["client", "42"]);
+
     troupe("record Order/o1 --to whole --hide carrier").expect_code(0);
     troupe("record Order/o1 --from 3 --to midway").expect_code(0);
     let hidden = troupe("record Order/o1 --from 3 --to hidden --hide carrier");

@@ -461,6 +461,13 @@ impl ForkSetup {
     }
 
     fn message(&self, to: &str, message: &Data) -> Step {
+        // The result of the fork should show the reply of a class, which replies only to a client that waits.
+        let name = to.split('/').next().unwrap_or_default();
+        let loaded = self.loaded.iter().find(|loaded| loaded.instance == to);
+        let program = loaded
+            .map(|loaded| &loaded.program)
+            .or(self.names.get(name));
+        let class = program.and_then(|program| program.worker(name)?.class());
         Step {
             of: to.to_owned(),
             step: 0,
@@ -468,7 +475,7 @@ impl ForkSetup {
             input: Input::Message {
                 from: None,
                 message: RecordedValue::of(message),
-                call: None,
+                call: class.map(|_| Call(CallId::WAITING_CLIENT)),
             },
             outcome: Outcome::Waiting,
             sent: Vec::new(),

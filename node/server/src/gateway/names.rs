@@ -43,17 +43,15 @@ impl Gateway {
         }
     }
 
-    /// Returns whether a program defines the worker of an address as a class.
-    ///
-    /// # Errors
-    /// If the program cannot be read.
-    pub(super) async fn is_class(&self, id: ProgramId, to: &Address) -> Result<bool, GatewayError> {
-        if !self.supports(vm::semantics::runs_standard_programs) {
-            return Ok(false);
-        }
-        let program = self.program(id, to).await?;
-        let worker = program.worker(to.name());
-        Ok(worker.is_some_and(|worker| worker.class().is_some()))
+    /// Returns whether a program may define the worker of an address as a class. It consults only the cache, so that a
+    /// message does not depend on the name's home shard. A shard ignores a waiting client for other workers.
+    pub(super) fn may_be_class(&self, id: ProgramId, to: &Address) -> bool {
+        let is_class = |program: Arc<Program>| {
+            let worker = program.worker(to.name());
+            worker.is_some_and(|worker| worker.class().is_some())
+        };
+        self.supports(vm::semantics::runs_standard_programs)
+            && self.programs.known(id).is_none_or(is_class)
     }
 
     /// Returns the active program of a worker name, if any.

@@ -27,7 +27,7 @@ impl Gateway {
             return Err(self.upgrade_in_progress());
         }
         let program = self.require_receiver(&call.to).await?;
-        let asks = call.expects_reply && self.is_class(program, &call.to).await?;
+        let asks = call.expects_reply && self.may_be_class(program, &call.to);
         let order = self.order();
         let mut sent = self.send_once(call, asks, order).await;
         if self.arrived_since(&sent, &call.to).await {
