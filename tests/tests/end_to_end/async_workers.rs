@@ -87,17 +87,11 @@ fn a_class_replies_to_the_clients_that_wait() {
         (&error["name"], &error["amount"]),
         (&json!("RangeError"), &json!(-2))
     );
-    let letters = || {
-        http.get("/v1/dead-letters")
-            .expect(200)
-            .text
-            .matches("negative")
-            .count()
-    };
-    assert_eq!(letters(), 0);
+    let letters = || http.get("/v1/dead-letters").expect(200).text;
+    assert!(!letters().contains("negative"));
     http.post(&format!("{path}?wait=turn"), &add(-3))
         .expect(200);
-    assert_eq!(letters(), 1);
+    assert!(letters().contains("negative"));
 
     assert_eq!(
         troupe("get Counter/apples --query double")
@@ -200,6 +194,10 @@ fn a_suspended_function_is_inspected_debugged_forked_and_recorded() {
     let hidden = troupe("record Order/o1 --from 3 --to hidden --hide carrier");
     assert!(hidden.expect_code(1).stderr.contains("holds its heap"));
     troupe("test").expect_code(0).prints(&["2 passed"]);
+    let changed = SHOP.replace(" by ", " via ");
+    std::fs::write(directory.path().join("shop.js"), changed).unwrap();
+    let failed = troupe("test whole.test.js").expect_code(1);
+    failed.prints(&["at step 3 ends its turn with a different outcome", "o1 via"]);
 }
 
 const TESTS: &str = "import { Counter, Quote } from './shop.js';

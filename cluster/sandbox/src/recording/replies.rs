@@ -106,8 +106,10 @@ impl RecordedReplies {
     /// Removes the first recorded call with the same target and body, if any, and returns its responses.
     pub(super) fn take(&mut self, external_call: &ExternalCall) -> Option<Vec<Response>> {
         let to = external_call.to.to_string();
+        // A call to an instance of a worker that was not recorded reaches the simulation's services without its key.
         let is_equal = |recorded: &RecordedCall| {
-            recorded.to == to && recorded.message == external_call.message
+            (recorded.to == to || name_of(&recorded.to) == to)
+                && recorded.message == external_call.message
         };
         let at = self.0.iter().position(is_equal)?;
         Some(self.0.remove(at).responses)
