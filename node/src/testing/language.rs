@@ -4,7 +4,7 @@
 pub(super) const LANGUAGE: [&str; 2] = ["troupe", "troupe/testing"];
 
 /// The script API functions that a script may refer to at its top level, outside the function that it passes to `act`.
-pub(super) const COMMANDS: [&str; 35] = [
+pub(super) const COMMANDS: [&str; 40] = [
     "act",
     "attempt",
     "call",
@@ -24,13 +24,18 @@ pub(super) const COMMANDS: [&str; 35] = [
     "race",
     "reactive",
     "readState",
+    "receive",
+    "remote",
     "reply",
     "saga",
     "send",
     "sender",
     "sequence",
+    "sleep",
     "spawn",
+    "state",
     "stateOf",
+    "until",
     "uuid",
     "waitFor",
     "waitForValue",

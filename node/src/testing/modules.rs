@@ -204,7 +204,9 @@ const define = (key, name) => {
             text.push_str(&format!("define({});\n", quoted(name)));
         }
     }
-    for service in programs().flat_map(|program| program.names_used()) {
+    // A script that uses `fetch` calls `Http` without naming it.
+    let named = programs().flat_map(|program| program.names_used());
+    for service in named.chain(["Http"]) {
         let name = quoted(service);
         text.push_str(&format!("define({name}, {name});\n"));
     }
