@@ -15,16 +15,16 @@ fn is_in_doubt(call: &Call, reply: &Data) -> bool {
     if let Data::Error(error) = reply {
         return !is_definite(error);
     }
-    let status = match reply.property("status") {
-        Some(Data::Number(status)) => Some(*status as u16),
-        _ => None,
-    };
     let is_repeat = call
         .request
         .as_ref()
         .is_some_and(|request| request.options.may_repeat);
     call.address().is_some_and(|to| to.name == "Http")
-        && status.is_none_or(|status| is_retryable(status, is_repeat))
+        && match reply.property("status") {
+            Some(Data::Number(status)) => is_retryable(*status as u16, is_repeat),
+            // The result of a webhook and the response of a mock have no status either, but are definite.
+            _ => reply.property("type") == Some(&Data::text("error")),
+        }
 }
 
 impl<'p> Scheduler<'_, 'p> {
