@@ -120,3 +120,11 @@ export const Web = act(async () => {
   await new Promise<void>(resolve => setTimeout(resolve, 5));
   return btoa(new TextDecoder().decode(digest));
 });
+
+export const Events = act(async () => {
+  const target = new EventTarget();
+  target.addEventListener("chunk", event => event.preventDefault(), { once: true });
+  for await (const chunk of (await fetch("https://a.example")).body ?? []) {
+    if (chunk.length > 0) target.dispatchEvent(new Event("chunk", { cancelable: true }));
+  }
+});

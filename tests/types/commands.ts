@@ -104,3 +104,13 @@ export const Lists: Troupe.Worker<string, string[], { count: number }> = act((se
     complete({ count: computeState(config, items => items.filter(item => item !== "").length) }),
   ]);
 });
+
+// A command is not a promise, and a variable that holds one command can hold another.
+export const Reassigned = act(() => {
+  let first = spawn(act(() => noop()));
+  first = noop() && delay(1);
+  first = call(Log, "started");
+  let second = call(Http, { url: "https://a.example" });
+  second = sequence([first]);
+  return second;
+});

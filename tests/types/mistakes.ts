@@ -68,3 +68,6 @@ act(() => 5);
 export const Declared: Troupe.Worker<string, unknown, { ok: boolean }> = act((self, { complete }) => complete({ ok: 1 }));
 // @ts-expect-error: an item is a ref, which has no properties when the script is deployed
 act(() => withState(() => [{ n: 1 }], items => forEach(items, item => delay(item.n))));
+
+// @ts-expect-error: a command is not an address
+send(noop(), {});
