@@ -69,7 +69,7 @@ fn the_tests_of_the_test_api_pass() {
         "matchers.test.js",
         "shop.test.ts",
         "trips.test.js",
-        "42 passed in 5 files",
+        "43 passed in 5 files",
     ]);
 }
 

@@ -1,8 +1,15 @@
 // Tests mock services that return errors, report progress or do not respond.
 
 import { Payment } from "./payment.js";
+import { ITEM, Quote } from "./quotes.js";
 
 describe("services", () => {
+  test("the service of a stub is a global", async () => {
+    const quote = new Quote();
+    await quote.answer(Prices, { quote: item => ({ item }) });
+    expect(quote.result).toEqual({ item: ITEM });
+  });
+
   test("a retryable error is retried with the same key", async () => {
     const payment = new Payment();
     const seen = [];
