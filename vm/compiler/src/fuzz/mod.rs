@@ -1,9 +1,10 @@
-//! Fuzz tests for programs, source text, regular expressions and encoded values. Each input must be rejected or run
-//! within its limits, without a panic.
+//! Fuzz tests for programs, heaps, source text, regular expressions and encoded values. Each input must be rejected or
+//! run within its limits, without a panic.
 //!
 //! `TROUPE_TEST_SEED` sets the random seed (default 0), which is printed. `TROUPE_FUZZ_ROUNDS` multiplies the number of
 //! iterations.
 
+mod heaps;
 mod patterns;
 mod programs;
 mod sources;

@@ -27,7 +27,10 @@ fn damaged<T: Serialize + DeserializeOwned>(random: &mut Random, item: &T) -> Op
 }
 
 /// Mutates one entry of a table.
-fn change<T: Serialize + DeserializeOwned + Clone>(random: &mut Random, items: &mut Vec<T>) {
+pub(super) fn change<T: Serialize + DeserializeOwned + Clone>(
+    random: &mut Random,
+    items: &mut Vec<T>,
+) {
     if items.is_empty() {
         return;
     }
@@ -161,7 +164,7 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
 }
 
 /// Returns a mutable copy of a program's content.
-fn content_of(program: &Program) -> Content {
+pub(super) fn content_of(program: &Program) -> Content {
     Content {
         code: program.code().clone(),
         workers: program.workers().cloned().collect(),

@@ -10,7 +10,7 @@ use super::rounds;
 use crate::test_support::{Random, manual};
 
 /// Truncates, extends or mutates the bytes.
-fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
+pub(super) fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
     for _ in 0..=random.below(3) {
         let at = random.below(bytes.len());
         match random.below(5) {

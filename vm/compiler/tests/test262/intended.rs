@@ -42,6 +42,7 @@ const REASONS: &[Reason] = &[
             "built-ins/Array/from/source-array-boundary.js",
             "built-ins/Object/defineProperty/15.2.3.6-4-625gs.js",
             "built-ins/String/S15.5.1.1_A1_T9.js",
+            "built-ins/global/global-object.js",
             "language/statements/return/S12.9_A1_",
             "namespace-unambiguous-if-export-star-as-from-and-import",
         ],
