@@ -124,7 +124,12 @@ impl Command {
 
 /// Returns the commands of a worker in source order.
 pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Command> {
-    let texts = Renderer { program, worker };
+    let cache = &Default::default();
+    let texts = Renderer {
+        program,
+        worker,
+        cache,
+    };
     let instructions = worker.code.instructions.iter().enumerate();
     let mut commands: Vec<Command> = instructions
         .filter_map(|(at, instruction)| command(texts, at as u32, instruction))
@@ -290,7 +295,12 @@ pub(super) fn state_named(
         let before = block.start.checked_sub(1)?;
         worker.code.instructions.get(before as usize)
     });
-    let texts = Renderer { program, worker };
+    let cache = &Default::default();
+    let texts = Renderer {
+        program,
+        worker,
+        cache,
+    };
     let name = opener.and_then(|opener| name(texts, opener, &[(Role::Main, block)]));
     name.map_or_else(
         || "its state".to_owned(),

@@ -114,9 +114,13 @@ impl Plan {
     }
 }
 
-/// Formats a line for `--place`, omitting the file name if the program has only one file.
+/// Formats a line for `--place`, omitting the file name if the program has only one file besides the runtime's.
 fn short<'a>(program: &Program, at: &'a str) -> &'a str {
-    match program.sources().len() {
+    let files = program.sources().iter();
+    match files
+        .filter(|file| !file.name.starts_with("troupe:"))
+        .count()
+    {
         1 => at.rsplit(':').next().unwrap_or(at),
         _ => at,
     }

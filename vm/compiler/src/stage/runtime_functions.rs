@@ -10,8 +10,8 @@ use vm::codes;
 use vm::data::FunctionIndex;
 use vm::data::value::Value;
 use vm::machine::Machine;
-use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
+use vm::source::{Lookup, Span};
 use vm::turn::RUN_STAGE_NAMES;
 
 use super::misuse::{async_only_hint, captured_ref_hint};
@@ -60,7 +60,13 @@ pub(super) fn check<'p>(
                 Instruction::Shorthand(key) => Some(shorthand(machine, *key)),
                 Instruction::SetModule(variable) => Some(assignment(machine, *variable)),
                 Instruction::CallNative { arguments, native } if reactive => {
-                    impure(machine, *native, *arguments)
+                    let native = machine.code.natives.get(*native as usize);
+                    // A date constructed from arguments is deterministic.
+                    let native = native.filter(|name| *name != "new Date" || *arguments == 0);
+                    native.and_then(|name| impure(name))
+                }
+                Instruction::GetGlobal(_) if reactive => {
+                    called_global(machine, function.span_of(at as u32)).and_then(impure)
                 }
                 _ => None,
             };
@@ -102,13 +108,23 @@ fn shorthand<'p>(machine: &Machine<'p>, key: u32) -> Diagnostic {
         .with_hint(captured_ref_hint(&name, short))
 }
 
-fn impure<'p>(machine: &Machine<'p>, native: u32, arguments: u16) -> Option<Diagnostic> {
-    let native = machine.code.natives.get(native as usize)?;
-    let (name, hint) = IMPURE.iter().find(|(impure, _)| impure == native)?;
-    // A date constructed from arguments is deterministic.
-    if *name == "new Date" && arguments > 0 {
-        return None;
-    }
+/// Returns the entry of [`IMPURE`] that a standard program calls without arguments where it reads a global.
+fn called_global(machine: &Machine<'_>, global: Span) -> Option<&'static str> {
+    let (source, base) = machine.code.sources.file_at(global.start)?;
+    let (before, text) = source
+        .text
+        .split_at_checked((global.start - base) as usize)?;
+    IMPURE.iter().map(|(name, _)| *name).find(|name| {
+        let callee = name
+            .strip_prefix("new ")
+            .filter(|_| before.ends_with("new "));
+        let rest = text.strip_prefix(callee.unwrap_or(name));
+        rest.is_some_and(|rest| rest.starts_with("()"))
+    })
+}
+
+fn impure(built_in: &str) -> Option<Diagnostic> {
+    let (name, hint) = IMPURE.iter().find(|(impure, _)| *impure == built_in)?;
     let resource = if matches!(*name, "Math.random" | "uuid") {
         "randomness"
     } else {

@@ -1,6 +1,7 @@
 //! Tests migration with typical script edits: where a waiting worker resumes in the new script, and what it does next.
 
 mod mappings;
+mod object_models;
 
 use vm::data::{Address, Data};
 use vm::limits::{BuildLimits, Limits};
@@ -22,10 +23,12 @@ pub(super) struct TestRun {
     pub(super) now_ms: u64,
 }
 
+/// Compiles the tree of a worker. Top-level code may follow it after a line `---`.
 pub(super) fn program(script: &str) -> Program {
+    let (script, top) = script.split_once("\n---").unwrap_or((script, ""));
     let source = Source::new(
         "test.js",
-        format!("export const W = act((self, {{ outbox, complete, fail }}) => {script});"),
+        format!("export const W = act((self, {{ outbox, complete, fail }}) => {script});{top}"),
     );
     let compiled = crate::compile(&source, &BuildLimits::default());
     match compiled {

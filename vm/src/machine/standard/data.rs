@@ -86,9 +86,11 @@ impl<'p> Machine<'p> {
             Data::Array(array) => {
                 let items = array.items().iter().map(|item| self.node_from(item, false));
                 let items = items.collect::<Result<Vec<_>, _>>()?;
-                of(Class::Array, Intrinsic::ArrayPrototype)
-                    .with_word(items.len() as u32)
-                    .with_slots(items)
+                let mut node = of(Class::Array, Intrinsic::ArrayPrototype);
+                if let Some(named) = array.named() {
+                    node.properties = self.table_from(named, false)?;
+                }
+                node.with_word(items.len() as u32).with_slots(items)
             }
             Data::Object(object) => {
                 let mut node = of(Class::Object, Intrinsic::ObjectPrototype);
@@ -309,12 +311,35 @@ impl<'p> Machine<'p> {
             _ if self.is_array(&Value::Node(id))? => {
                 let items = self.list_of(&Value::Node(id))?;
                 let items = items.iter().map(|item| self.freeze_part(item, freezing));
-                Data::array(items.collect::<Result<_, _>>()?).ok()
+                let items = items.collect::<Result<_, _>>()?;
+                Data::array_with(items, self.freeze_array_properties(id, freezing)?).ok()
             }
             _ => self.freeze_fields(id, freezing)?,
         };
         freezing.leave_compound();
         data.ok_or_else(|| self.too_deep())
+    }
+
+    /// Converts the properties of an array other than its elements, such as the `groups` of a match. Messages omit them.
+    fn freeze_array_properties(
+        &mut self,
+        id: NodeId,
+        freezing: &mut Freezing,
+    ) -> Result<PropertyTable<Data>, Trap> {
+        let mut named = PropertyTable::default();
+        if freezing.purpose == Purpose::Message {
+            return Ok(named);
+        }
+        let entries = self.node(id).properties.iter();
+        let entries = entries.filter(|entry| entry.attributes().has(Attributes::ENUMERABLE));
+        let names: Vec<Text> = entries
+            .filter_map(|entry| entry.key.as_text().cloned())
+            .collect();
+        for name in names {
+            let value = self.get(id, name.clone())?;
+            named.insert(name, self.freeze_part(&value, freezing)?);
+        }
+        Ok(named)
     }
 
     fn freeze_collection(

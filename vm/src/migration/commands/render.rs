@@ -1,11 +1,17 @@
 //! Renders the operands of commands in a canonical form that can be compared across programs.
 
+mod captures;
+mod nodes;
+
+use std::cell::RefCell;
 use std::fmt::Write;
 
 use crate::commands::instruction::{BlockKind, Handle, Operand, OperandIndex};
 use crate::data::{Capture, Data, FunctionData};
 use crate::program::{Program, WorkerDefinition};
 use crate::source::Span;
+use captures::{Outer, outer_variables};
+use nodes::NodeCache;
 
 /// The depth to which captured functions are followed. A function may capture itself.
 const CAPTURE_DEPTH_MAX: usize = 4;
@@ -14,6 +20,7 @@ const CAPTURE_DEPTH_MAX: usize = 4;
 pub(super) struct Renderer<'a> {
     pub(super) program: &'a Program,
     pub(super) worker: &'a WorkerDefinition,
+    pub(super) cache: &'a RefCell<NodeCache>,
 }
 
 impl Renderer<'_> {
@@ -147,6 +154,10 @@ impl Renderer<'_> {
 
     fn write_function(self, function: &FunctionData, depth: usize, text: &mut String) {
         let code = self.program.code();
+        if let (Some(base), [Capture::Cell(root)]) = (code.base(), &function.captures[..]) {
+            let root = base.roots.get(*root as usize);
+            return root.map_or((), |root| self.write_slot(root, depth, text));
+        }
         let Some(definition) = code.functions.get(function.function.0 as usize) else {
             return;
         };
@@ -154,10 +165,12 @@ impl Renderer<'_> {
         if depth == CAPTURE_DEPTH_MAX {
             return;
         }
-        for capture in &function.captures {
-            let value = match capture {
-                Capture::Value(value) => Some(value),
-                Capture::Cell(cell) => code.cells.get(*cell as usize),
+        for outer in outer_variables(code, function.function.0) {
+            let Outer::Capture(at) = outer else { continue };
+            let value = match function.captures.get(usize::from(at)) {
+                Some(Capture::Value(value)) => Some(value),
+                Some(Capture::Cell(cell)) => code.cells.get(*cell as usize),
+                None => None,
             };
             text.push('|');
             if let Some(value) = value {

@@ -6,7 +6,6 @@ use super::{Flow, Run};
 use crate::codes;
 use crate::commands::instruction::{BlockIndex, OperandIndex};
 use crate::data::Data;
-use crate::data::value::Value;
 use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::machine::freeze::Purpose;
@@ -30,7 +29,7 @@ impl Run<'_> {
     /// Evaluates and freezes the array of a loop.
     pub(super) fn items_of(&mut self, items: OperandIndex) -> Result<Data, ScriptError> {
         let value = self.evaluate(items)?;
-        if !matches!(value, Value::Array(_) | Value::Frozen(Data::Array(_))) {
+        if !self.functions.is_array(&value)? {
             let message = format!("`forEach` needs an array, got {}", self.describe(&value));
             return Err(self.at_command(ScriptError::new(codes::NOT_AN_ARRAY, message)));
         }

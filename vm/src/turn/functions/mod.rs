@@ -120,6 +120,15 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
+    pub(crate) fn is_array(&mut self, value: &Value<'a>) -> Result<bool, ScriptError> {
+        if matches!(value, Value::Array(_) | Value::Frozen(Data::Array(_))) {
+            return Ok(true);
+        }
+        self.machine
+            .is_array(value)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
     pub(crate) fn describe(&self, value: &Value<'a>) -> String {
         self.machine.describe(value)
     }

@@ -70,13 +70,10 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
         1,
         "a command, or a function that takes the item and returns one",
     )?;
-    let length = match &body {
-        Value::Closure(id) => {
-            let function = arguments.machine.heap.closure(*id).function();
-            arguments.machine.code.function(function).length
-        }
-        _ => 0,
-    };
+    let function = arguments.machine.function_index(&body);
+    let length = function.map_or(0, |function| {
+        arguments.machine.code.function(function).length
+    });
     if length > 2 {
         return Err(arguments.error_with_hint(
             "the `forEach` callback receives only two arguments: the item and `{ done }`",

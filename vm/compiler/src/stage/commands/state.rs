@@ -126,13 +126,10 @@ fn state_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) ->
 
 /// Returns whether the updater has the form `message => state => next` and is written inline in this call.
 fn is_two_step_literal<'p>(arguments: &Arguments<'_, '_, '_, 'p>, updater: &Value<'p>) -> bool {
-    let Value::Closure(id) = updater else {
+    let Some(index) = arguments.machine.function_index(updater) else {
         return false;
     };
-    let function = arguments
-        .machine
-        .code
-        .function(arguments.machine.heap.closure(*id).function());
+    let function = arguments.machine.code.function(index);
     function.returns_function && contains(arguments.span, function.span)
 }
 

@@ -150,10 +150,8 @@ impl<'p> Expander<'_, '_, 'p> {
 
     /// Returns whether a factory declares parameters.
     fn takes_arguments(&self, factory: &Value<'p>) -> bool {
-        let function = match factory {
-            Value::Closure(id) => self.machine.heap.closure(*id).function(),
-            Value::Frozen(Data::Function(function)) => function.function,
-            other => return self.is_value_continuation(other),
+        let Some(function) = self.machine.function_index(factory) else {
+            return self.is_value_continuation(factory);
         };
         let function = self.machine.code.function(function);
         function.parameters > 0 || function.has_rest
