@@ -137,6 +137,8 @@ pub struct WorkerFacts {
     pub labelled: bool,
     /// Whether it is a class, whose handlers reply only to a client that waits.
     pub class: bool,
+    /// Whether the worker is an async function or a class.
+    pub is_async: bool,
 }
 
 impl WorkerFacts {
@@ -200,6 +202,11 @@ pub trait Run: Send {
     /// Returns the values of the open `withState` blocks, which the next run inherits after a failure.
     fn kept_states(&self) -> Vec<KeptState>;
 
+    /// Like `kept_states`, for a next run that is an async function or a class; see [`vm::Worker::carried_states`].
+    fn carried_states(&self) -> Vec<KeptState> {
+        self.kept_states()
+    }
+
     /// Returns the value to send to subscribers of `part` (a state or the result), or `None` if there is none.
     fn read_part(
         &self,
@@ -236,7 +243,7 @@ pub enum Input<'a> {
         config: &'a Body,
         /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
         outbox: Option<&'a Address>,
-        /// The result of [`Run::kept_states`].
+        /// The result of [`Run::kept_states`] or [`Run::carried_states`].
         states: &'a [KeptState],
     },
     /// A message.

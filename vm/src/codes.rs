@@ -86,6 +86,7 @@ codes! {
 
     STUCK = "E0350" "worker can never continue";
     NO_HANDLER = "E0351" "unknown handler";
+    NOT_RESTORED = "E0352" "state of the previous run cannot be restored";
     LIMIT_INSTRUCTIONS = "E0401" "instruction limit exceeded";
     LIMIT_MEMORY = "E0402" "memory limit exceeded";
     LIMIT_CALL_DEPTH = "E0403" "call depth limit exceeded";

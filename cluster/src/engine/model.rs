@@ -120,6 +120,7 @@ impl Program for ModelProgram {
             reactive: false,
             class: false,
             labelled: false,
+            is_async: false,
         })
     }
 

@@ -98,6 +98,7 @@ impl Program for Script {
             reactive: options.reactive,
             labelled: worker.has_labels(),
             class: worker.class().is_some(),
+            is_async: worker.is_async(),
         })
     }
 
@@ -280,12 +281,12 @@ impl Run for ScriptRun {
 
     fn kept_states(&self) -> Vec<KeptState> {
         let states = self.worker.kept_states(&self.program).into_iter();
-        states
-            .map(|state| KeptState {
-                name: state.name,
-                value: Body::from_data(state.value),
-            })
-            .collect()
+        states.map(stored_state).collect()
+    }
+
+    fn carried_states(&self) -> Vec<KeptState> {
+        let states = self.worker.carried_states(&self.program).into_iter();
+        states.map(stored_state).collect()
     }
 
     fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
@@ -327,6 +328,13 @@ fn script_address(address: &Address) -> ScriptAddress {
     ScriptAddress {
         name: address.name().to_owned(),
         key: address.key().map(str::to_owned),
+    }
+}
+
+fn stored_state(state: vm::KeptState) -> KeptState {
+    KeptState {
+        name: state.name,
+        value: Body::from_data(state.value),
     }
 }
 

@@ -46,7 +46,7 @@ pub enum Input {
         config: Data,
         /// The recipient of the run's output, as in `Start`.
         outbox: Option<Address>,
-        /// The states of the previous run, from [`Worker::kept_states`].
+        /// The states of the previous run, from [`Worker::kept_states`] or [`Worker::carried_states`].
         states: Vec<KeptState>,
     },
     /// A message from the instance's mailbox.

@@ -5,6 +5,7 @@
 
 mod calls;
 pub(crate) mod inspect;
+mod kept_states;
 mod key;
 mod open_calls;
 mod renewals;
@@ -16,7 +17,7 @@ mod unresolved;
 use std::collections::BTreeSet;
 
 use crate::codes;
-use crate::commands::instruction::{BlockIndex, BlockKind, Instruction, Operand, WorkerIndex};
+use crate::commands::instruction::{BlockIndex, Instruction, Operand, WorkerIndex};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
 use crate::limits::{Limit, Limits};
@@ -32,6 +33,7 @@ pub use calls::{
 };
 pub(crate) use calls::{is_outbox_of, limiter_of};
 pub use inspect::{HeapSize, WaitingCall, WaitingStack};
+pub use kept_states::KeptState;
 pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
@@ -49,15 +51,6 @@ pub struct Identity {
     pub address: Address,
     /// The id of this run, which is new for each run of the instance.
     pub run: [u8; 16],
-}
-
-/// The value of a `withState` block that the next run inherits.
-#[derive(Clone, Debug, PartialEq)]
-pub struct KeptState {
-    /// The block's `as` name, if any.
-    pub name: Option<String>,
-    /// Its value.
-    pub value: Data,
 }
 
 /// The reason why a run cannot be created.
@@ -623,32 +616,6 @@ impl Worker {
         states
             .filter_map(|state| state.name.map(|name| (name, state.value)))
             .collect()
-    }
-
-    /// Returns the open `withState` blocks, outermost first. A daemon's next run inherits them after a failure.
-    pub fn kept_states(&self, program: &Program) -> Vec<KeptState> {
-        if let Some(tasks) = &self.tasks {
-            return tasks.kept_states();
-        }
-        let Some(definition) = program.definition(self.definition) else {
-            return Vec::new();
-        };
-        let mut kept = Vec::new();
-        for branch in &self.branches {
-            let mut values = branch.stack.iter();
-            for frame in &branch.frames {
-                let block = definition.code.blocks.get(frame.0 as usize);
-                let Some(kind) = block.map(|block| &block.kind) else {
-                    continue;
-                };
-                let value = kind.handle().and_then(|_| values.next());
-                if let (BlockKind::State { name, .. }, Some(Slot::State(value))) = (kind, value) {
-                    let (name, value) = (name.clone(), value.clone());
-                    kept.push(KeptState { name, value });
-                }
-            }
-        }
-        kept
     }
 
     /// Returns the encoded update for subscribers to a result or named state. A state that is not open is `undefined`.

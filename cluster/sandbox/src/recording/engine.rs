@@ -335,6 +335,11 @@ impl Run for RecordedRun {
         inner.map_or_else(Vec::new, |run| run.kept_states())
     }
 
+    fn carried_states(&self) -> Vec<KeptState> {
+        let inner = self.inner.as_ref();
+        inner.map_or_else(Vec::new, |run| run.carried_states())
+    }
+
     fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
         self.inner.as_ref()?.read_part(part, limits, semantics)
     }

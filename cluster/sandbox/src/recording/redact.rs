@@ -35,6 +35,16 @@ pub fn redact(
             step.of
         )));
     }
+    if let Some(step) = recording
+        .steps
+        .iter()
+        .find(|step| inherits_objects(&step.input))
+    {
+        return Err(RecordingError::NotRedacted(format!(
+            "cannot hide data in the encoded objects that {} inherits at step {}; record a run that did not restart",
+            step.of, step.step
+        )));
+    }
     let mut replacements = Replacements::default();
     for pattern in patterns {
         let path = parts(pattern);
@@ -77,6 +87,14 @@ pub fn redact(
             difference.description
         ))),
     }
+}
+
+fn inherits_objects(input: &Input) -> bool {
+    let Input::Restart { states, .. } = input else {
+        return false;
+    };
+    let mut names = states.iter().map(|state| state.name.as_deref());
+    names.any(|name| name == Some(vm::KeptState::DETAILS))
 }
 
 /// The values to redact and their replacements.

@@ -265,6 +265,13 @@ impl Run for TestedRun {
         }
     }
 
+    fn carried_states(&self) -> Vec<KeptState> {
+        match &self.kind {
+            Kind::Script(run) => run.carried_states(),
+            Kind::StandIn(_) => Vec::new(),
+        }
+    }
+
     fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
         match &self.kind {
             Kind::Script(run) => run.read_part(part, limits, semantics),

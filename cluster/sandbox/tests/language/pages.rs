@@ -77,6 +77,46 @@ fn every_language_case_passes() {
     );
 }
 
+/// Pages whose trees use the lints and the build-stage checks that inspect functions.
+const INSPECTING_PAGES: [&str; 4] = ["08-", "19-", "32-", "36-"];
+
+/// Adding a class makes a script a standard program, which must not change the diagnostics of its trees.
+#[test]
+fn trees_have_the_same_diagnostics_in_standard_programs() {
+    let mut failures = Vec::new();
+    for path in pages() {
+        if !INSPECTING_PAGES
+            .iter()
+            .any(|prefix| name_of(&path).starts_with(prefix))
+        {
+            continue;
+        }
+        for mut case in Document::parse(&std::fs::read_to_string(&path).unwrap()).cases {
+            case.expectations
+                .retain(|(_, block)| matches!(block.language.as_str(), "lints" | "error"));
+            if case.expectations.is_empty() {
+                continue;
+            }
+            case.script
+                .as_mut()
+                .unwrap()
+                .body
+                .push_str(";class Unused {}\n");
+            for ((_, expected), (_, actual)) in case.expectations.iter().zip(run_case(&case)) {
+                if expected.body != actual {
+                    failures.push(format!(
+                        "{}: {}\n{}--- actual\n{actual}",
+                        name_of(&path),
+                        case.title,
+                        expected.body
+                    ));
+                }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
 /// Compiles the examples in `docs/scripts.md`: the `export` blocks, with all other blocks inserted at the `…`.
 #[test]
 fn the_examples_of_the_commands_compile() {
@@ -143,6 +183,10 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("E0315", "only a stored worker can be damaged"),
     ("E0319", "cases do not print labels"),
     ("E0330", "cases have no services"),
+    (
+        "E0352",
+        "needs a second script; covered by the restart tests",
+    ),
     (
         "E0407",
         "needs megabytes of source; covered by the limit tests",

@@ -26,6 +26,7 @@ mod properties;
 mod random;
 mod random_scripts;
 mod reactive;
+mod restored_states;
 mod retried_calls;
 mod scripts;
 mod starts;

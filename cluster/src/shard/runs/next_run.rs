@@ -52,7 +52,11 @@ impl Outbox {
         }
         spawn.outbox = spawn.outbox.take().or_else(|| record.outbox.clone());
         Ok(Some(Carryover {
-            states: run.kept_states(),
+            states: if facts.is_async {
+                run.carried_states()
+            } else {
+                run.kept_states()
+            },
             snapshot,
             program: record.program,
         }))

@@ -209,7 +209,10 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayE
     let (input, from, message) = match &record.input {
         TurnInput::Start { config, .. } => ("start", None, Some(value(config)?)),
         TurnInput::Restart { states, .. } => {
-            let states = states.iter().flatten().map(|state| value(&state.value));
+            let states = states.iter().flatten();
+            let states =
+                states.filter(|state| state.name.as_deref() != Some(vm::KeptState::DETAILS));
+            let states = states.map(|state| value(&state.value));
             let states = states.collect::<Result<Vec<JsonText>, _>>()?;
             ("restart", None, Some(JsonText::list(&states)))
         }

@@ -2,6 +2,7 @@
 
 use std::mem;
 
+use super::states::Inheritance;
 use super::{Abort, Setting, Step};
 use crate::codes::{self, CANCELLED};
 use crate::commands::options::RestartPolicy;
@@ -15,7 +16,7 @@ use crate::machine::standard::Event;
 use crate::turn::control::{End, INCOMPLETE};
 use crate::turn::{Effect, Input, Note, Notes};
 use crate::worker::tasks::{Table, describe_reason};
-use crate::worker::{KeptState, PendingExit, Phase, Unresolved, UnresolvedKind, Worker};
+use crate::worker::{PendingExit, Phase, Unresolved, UnresolvedKind, Worker};
 
 /// The number of unhandled rejections that a run remembers, and that one turn notes.
 const REJECTIONS_MAX: usize = 16;
@@ -33,7 +34,7 @@ pub(super) struct Changes {
     /// The run's unresolved side effects, if the turn has changed them.
     pub(super) unresolved: Option<Vec<Unresolved>>,
     /// The states of the previous run that this one has not taken yet.
-    pub(super) inherited_states: Vec<KeptState>,
+    pub(super) inheritance: Option<Box<Inheritance>>,
     /// The promises of waits whose listeners have changed since `update_waits`.
     pub(super) changed_waits: Vec<NodeId>,
     /// The promises that this turn has rejected before they had a listener.
@@ -61,7 +62,7 @@ impl Changes {
             effects: Vec::new(),
             notes: Notes::new(),
             unresolved: None,
-            inherited_states: Vec::new(),
+            inheritance: None,
             changed_waits: Vec::new(),
             rejected: Vec::new(),
             new_handler: None,
@@ -97,7 +98,8 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         self.changes.root = root;
         self.changes.is_input_final = matches!(input, Input::Start { .. } | Input::Restart { .. });
         if let Input::Restart { states, .. } = input {
-            self.changes.inherited_states = states;
+            let is_class = self.setting.class.is_some();
+            self.changes.inheritance = Some(Box::new(Inheritance::new(states, is_class)));
         }
     }
 

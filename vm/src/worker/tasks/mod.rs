@@ -1,14 +1,18 @@
 //! The state of an async or class worker between turns: its heap, and the scheduler's table.
 
+pub(crate) mod carried;
+pub(crate) mod names;
 mod status;
 pub(crate) mod table;
 
 use std::sync::Arc;
 
 use super::KeptState;
-use crate::data::Data;
+use crate::commands::instruction::Instruction;
 use crate::data::value::NodeId;
+use crate::data::{Capture, Data};
 use crate::image::{Base, Image, Node, Slot, view};
+use crate::program::WorkerDefinition;
 
 pub(crate) use status::describe_reason;
 pub(crate) use table::Table;
@@ -80,5 +84,25 @@ impl Tasks {
         instance
             .into_iter()
             .chain(states.map(|state| (state.name.as_ref(), state.object)))
+    }
+}
+
+impl WorkerDefinition {
+    /// Returns the class or the async function of the worker.
+    pub(crate) fn body_in(&self, base: &Base) -> Option<NodeId> {
+        let body = self
+            .code
+            .instructions
+            .iter()
+            .find_map(|instruction| match instruction {
+                Instruction::RunTasks { body, .. } => self.constant(*body),
+                _ => None,
+            });
+        match body? {
+            Data::Function(function) if let [Capture::Cell(root)] = function.captures[..] => {
+                base.roots.get(root as usize)?.as_node()
+            }
+            _ => None,
+        }
     }
 }

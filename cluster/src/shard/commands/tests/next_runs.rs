@@ -43,7 +43,7 @@ pub(super) fn use_version_2(bench: &mut Bench) {
     assert_eq!(bench.one(Command::SetSemantics(2)), Outcome::Done);
 }
 
-fn restart(bench: &mut Bench, target: &str) -> Outcome {
+pub(super) fn restart(bench: &mut Bench, target: &str) -> Outcome {
     let (gateway, target) = (bench.gateway(), address(target));
     bench.one(Command::Restart(RestartRequest { gateway, target }))
 }
