@@ -197,7 +197,7 @@ fn run_worker(program: &Program, at: usize) -> Outcome {
         }
         match (done.outcome, timers.pop_first()) {
             (turn::Outcome::Waiting, Some((at_ms, timer))) => {
-                (input, now_ms) = (Input::Timer { timer }, at_ms)
+                (input, now_ms) = (Input::Timer { timer }, at_ms);
             }
             (
                 turn::Outcome::Completed {

@@ -45,7 +45,7 @@ fn options() -> Option<Options> {
     for argument in std::env::args().skip(1) {
         match argument.split_once('=') {
             Some(("--threads", count)) => {
-                options.threads = count.parse().ok().filter(|count| *count > 0)?
+                options.threads = count.parse().ok().filter(|count| *count > 0)?;
             }
             Some(("--skip", prefix)) => options.skipped.push(prefix.to_owned()),
             None if argument == "--all" => options.prints_all = true,
@@ -125,7 +125,7 @@ fn summarize(verdicts: &[(&str, Verdict)]) -> ExitCode {
             Verdict::Excluded(reason) => {
                 *counts
                     .entry(format!("are excluded: they {reason}"))
-                    .or_default() += 1
+                    .or_default() += 1;
             }
             Verdict::Failed(why) => match intended::reason(name, why) {
                 Some(reason) => *counts.entry(format!("fail because {reason}")).or_default() += 1,

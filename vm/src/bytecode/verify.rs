@@ -196,7 +196,7 @@ fn verify_function(code: &Code, index: u32) -> Result<(u16, Vec<Option<Heights>>
         match instruction {
             Instruction::Return | Instruction::Throw | Instruction::Jump(_) => continue,
             Instruction::PushHandler(_) => {
-                (next.handlers, next.handler) = (next.handlers + 1, Some(at as u32))
+                (next.handlers, next.handler) = (next.handlers + 1, Some(at as u32));
             }
             Instruction::PopHandler => {
                 let outer = height

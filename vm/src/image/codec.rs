@@ -209,11 +209,11 @@ impl Writer<'_> {
             }
             Payload::Bytes(bytes) => {
                 self.list(bytes, original.and_then(Node::bytes), |writer, byte| {
-                    writer.out.push(*byte)
+                    writer.out.push(*byte);
                 });
             }
             Payload::RegExp(expression) => {
-                self.bytes(&Data::RegExp(Arc::clone(expression)).encode())
+                self.bytes(&Data::RegExp(Arc::clone(expression)).encode());
             }
             Payload::Data(data) => self.bytes(&data.encode()),
         }

@@ -304,7 +304,7 @@ impl Node {
     /// Visits every node that this node refers to.
     pub fn for_each_reference(&self, mut visit: impl FnMut(NodeId)) {
         self.visit_slots(true, &mut |slot| {
-            slot.reference().into_iter().for_each(&mut visit)
+            slot.reference().into_iter().for_each(&mut visit);
         });
     }
 

@@ -57,7 +57,7 @@ impl<'p> Machine<'p> {
         match value {
             Value::Frozen(Data::Date(time)) => Ok(date_primitive(*time, preferred)),
             Value::Node(_) | Value::Symbol(_) | Value::BigInt(_) => {
-                self.to_primitive_data(value, preferred)
+                self.primitive_data(value, preferred)
             }
             Value::Object(id) => match self.heap.object(*id).kind {
                 ObjectKind::Date(time) => Ok(date_primitive(time, preferred)),

@@ -59,7 +59,7 @@ impl<'a> Compiler<'a> {
                 self.imports.insert(symbol, name);
             }
             Binding::Variable(_) | Binding::Required(..) => {
-                drop(self.bindings.insert(symbol, binding))
+                drop(self.bindings.insert(symbol, binding));
             }
             Binding::Type => {}
             Binding::Invalid | Binding::Ambiguous => {

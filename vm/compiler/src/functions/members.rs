@@ -172,7 +172,7 @@ impl<'a> Compiler<'a> {
                 self.emit_failure(
                     vm::data::ErrorKind::ReferenceError,
                     "cannot delete a property of `super`",
-                )
+                );
             }
             Expression::ChainExpression(chain) => match &chain.expression {
                 ChainElement::StaticMemberExpression(member) => {

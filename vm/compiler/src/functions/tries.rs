@@ -23,7 +23,7 @@ impl<'a> Compiler<'a> {
                     None => compiler.block(&try_statement.block),
                 };
                 self.try_finally(span, body, |compiler, thrown| {
-                    compiler.cleanup(thrown, span, |compiler| compiler.block(finalizer))
+                    compiler.cleanup(thrown, span, |compiler| compiler.block(finalizer));
                 });
             }
             (None, None) => self.block(&try_statement.block),

@@ -240,14 +240,14 @@ fn corrupt(random: &mut Random, nodes: &mut [Node], end: usize) {
                 other.word,
                 node.word.wrapping_add(1),
                 u32::MAX,
-            ])
+            ]);
         }
         2 => node.set_flag(*random.pick(&flags), random.below(4) > 0),
         3 => {
             node.prototype = slot
                 .as_node()
                 .filter(|_| random.below(2) == 0)
-                .or(Some(itself))
+                .or(Some(itself));
         }
         4 => (node.payload, node.properties) = (other.payload, other.properties),
         5 => node.slots.truncate(random.below(node.slots.len())),

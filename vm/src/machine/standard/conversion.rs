@@ -68,7 +68,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `ToPrimitive` for the callers that cannot use a symbol, and need a BigInt only as a string.
-    pub(in crate::machine) fn to_primitive_data(
+    pub(in crate::machine) fn primitive_data(
         &mut self,
         value: &Value<'p>,
         preferred: Preferred,

@@ -55,7 +55,7 @@ impl<'p> Machine<'p> {
         match (self.node(name).word, self.field(name, symbol::SETTER)) {
             (symbol::IS_FIELD, _) => self.insert(
                 id,
-                &crate::image::Key::symbol(name),
+                crate::image::Key::symbol(name),
                 value,
                 Attributes::WRITABLE,
             ),
@@ -77,7 +77,7 @@ impl<'p> Machine<'p> {
         }
         self.insert(
             object,
-            &crate::image::Key::symbol(name),
+            crate::image::Key::symbol(name),
             value,
             Attributes::WRITABLE,
         )

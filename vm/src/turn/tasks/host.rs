@@ -165,7 +165,10 @@ impl<'p> Scheduler<'_, 'p> {
             "kill" => self.kill(first).map(nothing),
             "cancel" => self.cancel(first, second).map(nothing),
             "setTimeout" | "setInterval" => self.set_callback(name, arguments),
-            "clearTimeout" | "clearInterval" => Ok(self.clear_callback(first)).map(nothing),
+            "clearTimeout" | "clearInterval" => {
+                self.clear_callback(first);
+                Ok(Value::Undefined)
+            }
             "abortCall" => self.abort_call(first, second).map(nothing),
             "linkCall" => Ok(self.link_call(first, second)),
             "newScope" => self
@@ -180,7 +183,10 @@ impl<'p> Scheduler<'_, 'p> {
             "endSaga" => self.end_saga(first).map(nothing),
             "beginAttempt" => self.begin_attempt(first),
             "retryDelay" => self.retry_delay(first, second),
-            "endAttempt" => Ok(self.end_attempt(first)).map(nothing),
+            "endAttempt" => {
+                self.end_attempt(first);
+                Ok(Value::Undefined)
+            }
             _ => Err(Trap::fatal(codes::STAGE, tree_command_message(name))),
         }
     }

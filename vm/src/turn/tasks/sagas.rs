@@ -62,12 +62,10 @@ impl<'p> Scheduler<'_, 'p> {
             ));
         };
         let attempts = self.attempts_around(self.machine.state.scope).into_iter();
-        let attempts = attempts.map(|at| &self.changes.table.attempts[at]);
-        let outermost = attempts
-            .filter(|attempt| {
-                attempt.policy.is_some() && self.is_within(Some(attempt.scope), scope.as_node())
-            })
-            .next_back();
+        let mut attempts = attempts.map(|at| &self.changes.table.attempts[at]);
+        let outermost = attempts.rfind(|attempt| {
+            attempt.policy.is_some() && self.is_within(Some(attempt.scope), scope.as_node())
+        });
         let undo = Undo {
             function,
             at: self.location(),

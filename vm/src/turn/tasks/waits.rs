@@ -67,9 +67,14 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn sleep(&mut self, time: Value<'p>) -> Completion<'p> {
         let now_ms = self.setting.context.now_ms as f64;
         let time = match self.machine.node_of(&time, Class::Date) {
-            Some(date) => {
-                Value::number(self.machine.field(date, 0).as_number().unwrap_or(f64::NAN) - now_ms)
-            }
+            Some(date) => match self.machine.field(date, 0).as_number() {
+                Some(at_ms) if !at_ms.is_nan() => Value::number(at_ms - now_ms),
+                _ => {
+                    return Err(self
+                        .machine
+                        .coded_error(codes::DELAY_TIME, "`sleep` got an invalid date"));
+                }
+            },
             None => time,
         };
         let deadline = now_ms + self.duration("sleep", &time)? as f64;

@@ -326,7 +326,7 @@ impl<'a> Compiler<'a> {
                 }
                 ClassElement::StaticBlock(block) if side.is_static => {
                     self.scoped(block.scope_id.get(), |compiler| {
-                        compiler.statements(&block.body)
+                        compiler.statements(&block.body);
                     });
                 }
                 _ => {}

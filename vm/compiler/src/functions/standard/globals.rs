@@ -56,13 +56,13 @@ impl<'a> Compiler<'a> {
         let is_common_js = self.file.kind.format == FileFormat::CommonJs;
         match (name, self.file.kind.origin) {
             ("arguments", _) if self.lexical.arguments.is_some() => {
-                self.read_hidden(self.lexical.arguments)
+                self.read_hidden(self.lexical.arguments);
             }
             ("module", _) if is_common_js => {
-                self.read_hidden(self.common_js.map(|(module, _)| module))
+                self.read_hidden(self.common_js.map(|(module, _)| module));
             }
             ("exports", _) if is_common_js => {
-                self.read_hidden(self.common_js.map(|(_, exports)| exports))
+                self.read_hidden(self.common_js.map(|(_, exports)| exports));
             }
             ("require", _) if is_common_js => self.read_runtime(name),
             ("process" | "performance", FileOrigin::Package) => self.read_runtime(name),
@@ -101,7 +101,7 @@ impl<'a> Compiler<'a> {
     pub(in super::super) fn write_global(&mut self, name: &str) {
         match (name, self.common_js) {
             ("module", Some((symbol, _))) | ("exports", Some((_, symbol))) => {
-                self.write_hidden(Some(symbol))
+                self.write_hidden(Some(symbol));
             }
             _ => {
                 let scope = self.current().scope;

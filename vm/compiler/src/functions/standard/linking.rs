@@ -279,7 +279,7 @@ impl Interface {
                             target,
                             specifier.span.into(),
                         )
-                    }))
+                    }));
             }
             Statement::ExportFromDeclaration(export) => {
                 self.exports
@@ -297,7 +297,7 @@ impl Interface {
                             target,
                             specifier.span.into(),
                         )
-                    }))
+                    }));
             }
             Statement::ExportAllDeclaration(export) => {
                 match (&export.exported, export.source.value.to_string()) {

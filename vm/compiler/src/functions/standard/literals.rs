@@ -137,7 +137,7 @@ impl<'a> Compiler<'a> {
             for property in &object.properties {
                 match property {
                     ObjectPropertyKind::ObjectProperty(property) => {
-                        compiler.standard_property(property, home)
+                        compiler.standard_property(property, home);
                     }
                     ObjectPropertyKind::SpreadProperty(spread) => {
                         compiler.expression(&spread.argument);

@@ -276,10 +276,10 @@ impl<'a> Compiler<'a> {
             Statement::ExportDefaultDeclaration(export) => {
                 match &export.declaration {
                     ExportDefaultDeclarationKind::ClassDeclaration(class) => {
-                        self.class(class, "default")
+                        self.class(class, "default");
                     }
                     other if let Some(expression) = other.as_expression() => {
-                        self.named_expression(expression, "default")
+                        self.named_expression(expression, "default");
                     }
                     _ => return,
                 }

@@ -77,10 +77,10 @@ impl<'a> Compiler<'a> {
     fn key_of_member(&mut self, member: &MemberExpression<'a>) {
         match member {
             MemberExpression::ComputedMemberExpression(member) => {
-                self.expression(&member.expression)
+                self.expression(&member.expression);
             }
             MemberExpression::StaticMemberExpression(member) => {
-                self.emit_text(member.property.name.as_str().into())
+                self.emit_text(member.property.name.as_str().into());
             }
             MemberExpression::PrivateFieldExpression(member) => self.private_name(&member.field),
         }

@@ -118,7 +118,7 @@ pub(super) fn class_option<'p>(
                     .tables
                     .borrow_mut()
                     .function(*value, arguments.span),
-            )
+            );
         }
         ("migrate", _) => {
             return Err(arguments.bad_option(
