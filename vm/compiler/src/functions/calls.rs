@@ -2,7 +2,7 @@
 //!
 //! A direct call to a built-in is one instruction. In a standard program, built-ins are ordinary properties.
 
-use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression};
+use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression, StaticMemberExpression};
 use oxc_span::{GetSpan, Span};
 use vm::builtins;
 use vm::bytecode::Instruction;
@@ -167,30 +167,7 @@ impl<'a> Compiler<'a> {
                 Callee::ReceiverAndFunction
             }
             Expression::StaticMemberExpression(member) => {
-                let name = member.property.name.as_str();
-                if let Some(global) = self
-                    .global_of(&member.object)
-                    .filter(|_| !is_value_global(&member.object))
-                {
-                    let name = format!("{global}.{name}");
-                    return self.native_callee(&name, member.span);
-                }
-                if let Some(file) = self
-                    .namespace_of(&member.object)
-                    .filter(|file| self.linker.linking.is_module(*file) || name == "default")
-                {
-                    self.namespace_member(file, name, member.span.into());
-                    return Callee::Function;
-                }
-                self.object_link(&member.object, member.optional, skips);
-                let key = self.key(name);
-                // JavaScript reads the method first. Reading it later is safe only if no argument has side effects.
-                if !may_read_late {
-                    self.set_span(member.span);
-                    self.emit(Instruction::GetMethod(key));
-                    return Callee::ReceiverAndFunction;
-                }
-                Callee::Method(key)
+                self.method_callee(member, may_read_late, skips)
             }
             Expression::ComputedMemberExpression(member) => {
                 self.object_link(&member.object, member.optional, skips);
@@ -204,6 +181,38 @@ impl<'a> Compiler<'a> {
                 Callee::Function
             }
         }
+    }
+
+    fn method_callee(
+        &mut self,
+        member: &StaticMemberExpression<'a>,
+        may_read_late: bool,
+        skips: &mut ChainExits,
+    ) -> Callee {
+        let name = member.property.name.as_str();
+        if let Some(global) = self
+            .global_of(&member.object)
+            .filter(|_| !is_value_global(&member.object))
+        {
+            let name = format!("{global}.{name}");
+            return self.native_callee(&name, member.span);
+        }
+        if let Some(file) = self
+            .namespace_of(&member.object)
+            .filter(|file| self.linker.linking.is_module(*file) || name == "default")
+        {
+            self.namespace_member(file, name, member.span.into());
+            return Callee::Function;
+        }
+        self.object_link(&member.object, member.optional, skips);
+        let key = self.key(name);
+        // JavaScript reads the method first. Reading it later is safe only if no argument has side effects.
+        if !may_read_late {
+            self.set_span(member.span);
+            self.emit(Instruction::GetMethod(key));
+            return Callee::ReceiverAndFunction;
+        }
+        Callee::Method(key)
     }
 
     fn native_callee(&mut self, name: &str, span: Span) -> Callee {
