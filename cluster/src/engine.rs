@@ -190,6 +190,11 @@ pub trait Run: Send {
         false
     }
 
+    /// Returns whether the run is a class that is in the middle of handling a message.
+    fn has_running_handler(&self) -> bool {
+        false
+    }
+
     /// Encodes the run.
     fn snapshot(&self) -> Bytes;
 

@@ -73,6 +73,7 @@ pub(crate) const PAUSED_SCHEDULE: u8 = b'U';
 pub(crate) const LABELS: u8 = b'X';
 pub(crate) const LABELLED: u8 = b'Y';
 pub(crate) const WEBHOOK_SECRET: u8 = b'Q';
+pub(crate) const PENDING_MIGRATION: u8 = b'Z';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].
@@ -187,6 +188,14 @@ pub(crate) fn program(id: ProgramId) -> Vec<u8> {
 
 pub(crate) fn name(namespace: &Namespace, name: &str) -> Vec<u8> {
     Key::new(NAME).namespace(namespace).text(name).0
+}
+
+/// The key of the migration that a worker's instances follow once their handlers have finished.
+pub(crate) fn pending_migration(namespace: &Namespace, name: &str) -> Vec<u8> {
+    Key::new(PENDING_MIGRATION)
+        .namespace(namespace)
+        .text(name)
+        .0
 }
 
 /// The key of the turn limits in effect from a given time.

@@ -264,6 +264,10 @@ impl Run for ScriptRun {
         self.worker.has_work_to_undo(&self.program)
     }
 
+    fn has_running_handler(&self) -> bool {
+        self.worker.has_running_handler()
+    }
+
     fn snapshot(&self) -> Bytes {
         Bytes::from(self.worker.encode(&self.program))
     }

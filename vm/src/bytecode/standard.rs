@@ -84,6 +84,9 @@ pub struct Details {
     pub variables: Vec<Variable>,
     /// The first instruction of each statement, sorted. Empty outside the script's own files.
     pub statements: Vec<u32>,
+    /// For the initialiser of a class's instances, the names of their fields, as indices into `Code::keys`. Called with
+    /// one of these names, it initialises only that field. A computed key is named by its source, in brackets.
+    pub fields: Vec<u32>,
 }
 
 /// A parameter or local variable. The compiler's own variables have names that are not identifiers, such as `this`.

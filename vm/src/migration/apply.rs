@@ -3,40 +3,23 @@
 //! The migrated run is validated like a decoded snapshot. The original is never modified, so an error leaves it intact.
 
 use super::commands::state_named;
-use super::{Blocker, Destination, Origin, Plan, Rule, step_ids};
+use super::{Blocker, Destination, Migrated, Origin, Plan, Rule, step_ids};
 use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
 use crate::error::ScriptError;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::control::{End, PendingBlock, Run};
 use crate::turn::functions::RunHost;
 use crate::turn::{Effect, TurnContext, Used};
-use crate::worker::{Branch, Phase, Slot, Undo, Worker};
+use crate::worker::{Branch, Slot, Undo, Worker};
 
-/// The result of migrating a run.
-#[derive(Clone, Debug)]
-pub struct Migrated {
-    /// The run in the new program.
-    pub worker: Worker,
-    /// The changes to its timers and subscriptions.
-    pub effects: Vec<Effect>,
-    /// The resources used.
-    pub used: Used,
-    /// Whether a state was converted to another version.
-    pub is_converted: bool,
-}
-
-/// Migrates a waiting run to another program. If this rolls back a migration and the run has had no turn since,
-/// `unconverted` is the run before that migration, from which converted states are restored.
-pub fn migrate(
+/// Migrates a run that waits in its commands.
+pub(super) fn migrate(
     (old, new): (&Program, &Program),
     plan: &Plan,
     worker: &Worker,
     unconverted: Option<&Worker>,
     context: &TurnContext<'_>,
 ) -> Result<Migrated, Blocker> {
-    if plan.from != old.hash() || plan.to != new.hash() || worker.phase != Phase::Waiting {
-        return Err(incompatible("the plan belongs to another program"));
-    }
     let before = old.definition(worker.definition);
     let index = new.index_of(&plan.worker);
     let definition = index.and_then(|index| new.definition(index));
@@ -80,6 +63,7 @@ pub fn migrate(
         effects,
         used,
         is_converted,
+        reset: Vec::new(),
     })
 }
 

@@ -83,6 +83,31 @@ pub enum Blocker {
         "the pending request expires at the old `timeout`, so the new call without one would wait forever"
     )]
     Deadline,
+    /// The worker has changed between a command tree, an async function and a class.
+    #[error("the worker was {0}, and is now {1}")]
+    Form(String, String),
+    /// The new code reads a variable that the suspended call or stored closure does not have.
+    #[error(
+        "the new code needs the variable `{name}` of {function}, for which this run has no value"
+    )]
+    Variable {
+        /// The name of the variable.
+        name: String,
+        /// A description of the function in the new program.
+        function: String,
+    },
+    /// The run refers to a function or a module object that the new program does not have.
+    #[error("this run refers to {0}, which has no unambiguous match in the new script")]
+    Reference(String),
+    /// A construct or package that the run is inside has changed.
+    #[error("this run is inside {0}, which has changed")]
+    Changed(String),
+    /// A constructor assigns a new field, which existing objects would lack.
+    #[error("the constructor now assigns {0}, which existing objects do not have")]
+    Field(String),
+    /// Only a running handler prevents the migration of a class, so the shard tries again when it has finished.
+    #[error("a running handler must finish in the old code first: {0}")]
+    Handler(String),
 }
 
 impl Blocker {
@@ -97,7 +122,7 @@ impl Blocker {
             Blocker::Attempt | Blocker::NewKey { .. } => Some("keys"),
             Blocker::UndoNotRecorded(_) => Some("undo"),
             Blocker::Lost(_) | Blocker::AmbiguousState(_) => Some("lost"),
-            Blocker::Shape(_) | Blocker::LaterVersion(_) => Some("shape"),
+            Blocker::Shape(_) | Blocker::LaterVersion(_) | Blocker::Field(_) => Some("shape"),
             _ => None,
         }
     }

@@ -6,15 +6,17 @@ use std::str::FromStr;
 
 use super::PlanError;
 use super::commands::{Command, Kind, commands};
+use crate::bytecode::standard::FileOrigin;
 use crate::program::{Program, WorkerDefinition};
+use crate::worker::tasks::table::Location;
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 
 /// An old line or state name, and the new one that corresponds to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManualPair {
-    old: String,
-    new: String,
+    pub(super) old: String,
+    pub(super) new: String,
 }
 
 impl FromStr for ManualPair {
@@ -49,9 +51,38 @@ impl ManualPair {
     pub fn is_in(&self, program: &Program, worker: &str) -> bool {
         let found = program.worker(worker);
         found.is_some_and(|worker| {
+            if worker.is_async() {
+                return self.is_in_functions(program);
+            }
             let commands = commands(program, worker);
             !find((program, worker), &commands, &self.old).is_empty()
         })
+    }
+
+    /// Returns whether the old side is a name or a line of code in the script's own files.
+    fn is_in_functions(&self, program: &Program) -> bool {
+        let code = program.code();
+        let Some(standard) = &code.standard else {
+            return false;
+        };
+        let functions = code.functions.iter().zip(&standard.functions);
+        let own = functions.filter(|(_, details)| details.origin == FileOrigin::Script);
+        let mut spans = own.flat_map(|(function, _)| {
+            function
+                .spans
+                .iter()
+                .map(|(_, span)| span)
+                .chain([&function.span])
+        });
+        match self.pairs_lines() {
+            true => spans.any(|span| is_at(&Location::Offset(span.start).line(program), &self.old)),
+            false => code.keys.iter().any(|key| *key == *self.old),
+        }
+    }
+
+    /// Returns whether it pairs lines, as opposed to names.
+    pub(super) fn pairs_lines(&self) -> bool {
+        is_line(&self.old)
     }
 
     /// Pairs the two commands and returns their indices. Returns `None` if the old side does not occur, since the pair
@@ -109,9 +140,7 @@ fn one(found: &[usize], description: &str) -> Result<usize, PlanError> {
 
 /// Returns the commands on a line, or the states with a name.
 fn find((program, worker): Side<'_>, commands: &[Command], description: &str) -> Vec<usize> {
-    let number = description.rsplit(':').next().unwrap_or(description);
-    let is_line = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
-    let is_match = |command: &Command| match is_line {
+    let is_match = |command: &Command| match is_line(description) {
         true => {
             let has_position = matches!(command.kind, Kind::Parallel | Kind::Items | Kind::Attempt);
             let is_pairable = command.kind.is_step() || has_position;
@@ -128,8 +157,13 @@ fn find((program, worker): Side<'_>, commands: &[Command], description: &str) ->
     found
 }
 
+fn is_line(description: &str) -> bool {
+    let number = description.rsplit(':').next().unwrap_or(description);
+    !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Returns whether a position such as `shop/orders.js:14` matches `14`, `orders.js:14` or the full form.
-fn is_at(line: &str, description: &str) -> bool {
+pub(super) fn is_at(line: &str, description: &str) -> bool {
     let rest = line.strip_suffix(description);
     rest.is_some_and(|rest| rest.is_empty() || rest.ends_with([':', '/']))
 }

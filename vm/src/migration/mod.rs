@@ -3,6 +3,7 @@
 //! Between turns, a run consists only of instruction indices, block indices and values. `commands` describes both
 //! programs, `alignment` pairs their commands, `planner` proposes where each wait continues, `proof` accepts or rejects
 //! the proposal, and `apply` applies the resulting [`Plan`] to one run.
+//! Async and class workers have a heap instead, which `tasks` migrates.
 //!
 //! A run migrates completely or not at all. No completed step is repeated and no pending step is skipped, unless the
 //! user accepts that risk. Plans are stored in the log, so changes to the planner do not affect existing plans.
@@ -17,17 +18,63 @@ mod proof;
 mod remedies;
 mod similarity;
 mod step_ids;
+mod tasks;
 
 use serde::{Deserialize, Serialize};
 
 use crate::commands::instruction::BlockIndex;
 use crate::program::{Program, ProgramHash};
-use crate::worker::{Wait, Worker};
+use crate::turn::{Effect, TurnContext, Used};
+use crate::worker::{Phase, Wait, Worker};
 use commands::state_named;
 
-pub use apply::{Migrated, migrate};
 pub use blockers::Blocker;
 pub use manual_pairs::ManualPair;
+
+/// The position that reports give for a class that migrates once its handler has finished.
+pub const AFTER_HANDLER: &str =
+    "the next message, after the running handler has finished in the old code";
+
+/// The result of migrating a run.
+#[derive(Clone, Debug)]
+pub struct Migrated {
+    /// The run in the new program.
+    pub worker: Worker,
+    /// The changes to its timers and subscriptions.
+    pub effects: Vec<Effect>,
+    /// The resources used.
+    pub used: Used,
+    /// Whether a state was converted to another version.
+    pub is_converted: bool,
+    /// The module values that the run had modified and that are initialised again.
+    pub reset: Vec<String>,
+}
+
+/// Migrates a waiting run to another program. If this rolls back a migration and the run has had no turn since,
+/// `unconverted` is the run before that migration, from which converted states are restored.
+pub fn migrate(
+    (old, new): (&Program, &Program),
+    plan: &Plan,
+    worker: &Worker,
+    unconverted: Option<&Worker>,
+    context: &TurnContext<'_>,
+) -> Result<Migrated, Blocker> {
+    if plan.from != old.hash() || plan.to != new.hash() || worker.phase != Phase::Waiting {
+        return Err(Blocker::Incompatible(
+            "the plan belongs to another program".to_owned(),
+        ));
+    }
+    match &plan.tasks {
+        Some(tasks) if !worker.waits_for_slot(old) => tasks::migrate(
+            (old, new),
+            (tasks, &plan.worker),
+            worker,
+            unconverted,
+            context,
+        ),
+        _ => apply::migrate((old, new), plan, worker, unconverted, context),
+    }
+}
 
 /// The risks that the user has accepted with `--accept`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +109,9 @@ pub struct Plan {
     /// The conditions to check for each run. Encoded after `steps`.
     #[serde(skip)]
     guards: Vec<Guard>,
+    /// Present if the worker is an async function or a class in either program. Encoded after `guards`.
+    #[serde(skip)]
+    tasks: Option<Box<tasks::TaskPlan>>,
 }
 
 /// A condition for migrating from one wait. It depends on a run's history, so it is checked for each run.
@@ -164,7 +214,13 @@ impl Plan {
         if before.options.reactive || after.options.reactive {
             return Err(PlanError::Reactive(worker.to_owned()));
         }
-        let found = planner::find((old, before), (new, after), accepted, with_pairs)?;
+        let sides = ((old, before), (new, after));
+        let tasks = (before.is_async() || after.is_async())
+            .then(|| tasks::plan(sides.0, sides.1, accepted, with_pairs).map(Box::new))
+            .transpose()?;
+        // An async worker also has commands, which wait for a `limit` slot before its code starts.
+        let with_pairs = if tasks.is_some() { &[] } else { with_pairs };
+        let found = planner::find(sides.0, sides.1, accepted, with_pairs)?;
         Ok(Plan {
             from: old.hash(),
             to: new.hash(),
@@ -173,6 +229,7 @@ impl Plan {
             undos: found.undos,
             steps: found.steps,
             guards: found.guards,
+            tasks,
         })
     }
 
@@ -200,12 +257,16 @@ impl Plan {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let bytes = postcard::to_allocvec(self);
-        let bytes = bytes.and_then(
-            |bytes| match self.steps.is_empty() && self.guards.is_empty() {
+        let bytes = bytes.and_then(|bytes| {
+            match self.steps.is_empty() && self.guards.is_empty() && self.tasks.is_none() {
                 true => Ok(bytes),
                 false => postcard::to_extend(&(&self.steps, &self.guards), bytes),
-            },
-        );
+            }
+        });
+        let bytes = match &self.tasks {
+            Some(tasks) => bytes.and_then(|bytes| postcard::to_extend(tasks, bytes)),
+            None => bytes,
+        };
         bytes.expect("a plan is always encodable")
     }
 
@@ -217,7 +278,10 @@ impl Plan {
             (plan.steps, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         if !rest.is_empty() {
-            plan.guards = postcard::from_bytes(rest).map_err(malformed)?;
+            (plan.guards, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+        }
+        if !rest.is_empty() {
+            plan.tasks = Some(postcard::from_bytes(rest).map_err(malformed)?);
         }
         Ok(plan)
     }
@@ -236,6 +300,9 @@ impl Plan {
         else {
             return Vec::new();
         };
+        if let Some(tasks) = &self.tasks {
+            return tasks::waits(tasks, (old, before), (new, after));
+        }
         let mut waits: Vec<(u32, String, Result<String, Blocker>)> = Vec::new();
         for (at, destination) in &self.destinations {
             let to = match destination {
@@ -284,6 +351,12 @@ fn unconverted(blocks: &[(BlockIndex, Origin)]) -> Option<BlockIndex> {
 /// Returns the `FILE:LINE` at which a run waits. With several branches, it is the first in source order.
 #[must_use]
 pub fn waits_at(program: &Program, worker: &Worker) -> String {
+    if worker.tasks.is_some() {
+        let at = worker.waits_at(program);
+        return at.map_or_else(String::new, |(source, at)| {
+            format!("{}:{}", source.name, at.line)
+        });
+    }
     let mut branches = worker.branches.iter();
     let waits = branches.find(|branch| branch.wait != Wait::Branches);
     let definition = program.definition(worker.definition);

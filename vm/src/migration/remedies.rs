@@ -18,6 +18,12 @@ impl Plan {
         reason: &Blocker,
     ) -> Option<String> {
         let remedy = match reason {
+            Blocker::NoMatch if self.tasks.is_some() => {
+                return Some(format!(
+                    "give the new line of this wait with --place {}=LINE, or deploy again after the run has passed it",
+                    short(old, at)
+                ));
+            }
             Blocker::NoMatch => return self.other_waits(old, new, at),
             Blocker::Repeated(_) | Blocker::Skipped(_) | Blocker::MovedAcrossBlock(_) => {
                 "if this is intended, use --accept order"
@@ -48,10 +54,22 @@ impl Plan {
                 "if these runs do not need to undo that step, use --accept undo"
             }
             Blocker::Deadline => "migrate again after the call has ended",
-            Blocker::Inside(_) | Blocker::Branches | Blocker::Undo => {
+            Blocker::Form(..) => "use --restart, which passes the states to a new run",
+            Blocker::Variable { .. } => {
+                "if it was renamed, use --place OLD=NEW; otherwise declare it after the wait, or initialise it with \
+                 a literal"
+            }
+            Blocker::Reference(_) => {
+                "keep it under its old name; for a function, give its old and new line with --place OLD=NEW"
+            }
+            Blocker::Field(_) => {
+                "give the field an initialiser, or increase `version` and set it in `migrate`; to leave it \
+                 undefined, use --accept shape"
+            }
+            Blocker::Inside(_) | Blocker::Branches | Blocker::Undo | Blocker::Changed(_) => {
                 "deploy again after the run has passed this wait, or restart it with --restart"
             }
-            Blocker::Incompatible(_) | Blocker::Failed(_) => return None,
+            Blocker::Incompatible(_) | Blocker::Failed(_) | Blocker::Handler(_) => return None,
         };
         Some(remedy.to_owned())
     }

@@ -128,7 +128,7 @@ impl Worker {
 }
 
 /// Returns `npm:NAME` for a file of a package, and the file itself otherwise.
-fn module_of(file: &str) -> &str {
+pub(crate) fn module_of(file: &str) -> &str {
     let Some(path) = file.strip_prefix(PACKAGE_PREFIX) else {
         return file;
     };

@@ -232,6 +232,8 @@ impl MigrationCheck<'_> {
         };
         let reason = match migrate((old, self.new), plan, worker, None, &context) {
             Ok(moved) => return Some(moved),
+            // The instance migrates at a later wait.
+            Err(Blocker::Handler(_)) => return None,
             Err(reason) => reason,
         };
         let at = waits_at(old, worker);

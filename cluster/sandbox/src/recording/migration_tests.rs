@@ -328,3 +328,34 @@ fn a_recording_without_scripts_explains_how_to_record_again() {
     let error = refused("Stock").to_string();
     assert!(error.contains("it has Order/17"), "{error}");
 }
+
+#[test]
+fn an_async_worker_is_checked_at_every_wait() {
+    const ASYNC: &str = "
+export const Order = act(async () => {
+  const { sum } = await receive(m => m.type === 'ORDER');
+  send(worker('Stock'), 'reserve');
+  await receive(m => m.type === 'PAID');
+  await receive(m => m.type === 'RECEIVED');
+  return sum;
+});
+";
+    let recording = recorded(ASYNC, &MESSAGES);
+    let report = check(
+        &recording,
+        &ASYNC.replace("const {", "let unused = 0; const {"),
+    );
+    assert!(report.blocked_waits.is_empty() && report.failures.is_empty());
+    assert_eq!(report.differences, []);
+
+    let reserve = "send(worker('Stock'), 'reserve');";
+    let late = ASYNC
+        .replace(reserve, "")
+        .replace("return", &format!("{reserve} return"));
+    let blocked = check(&recording, &late).blocked_waits;
+    assert_eq!(blocked[0].at, "orders.js:5");
+    assert_eq!(blocked[0].reason.accept_value(), Some("order"));
+
+    let report = check(&recording, &ASYNC.replace("return sum", "return sum.a.b"));
+    assert_eq!(report.failures.len(), 1);
+}

@@ -43,6 +43,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
             continue;
         }
         workers.outbox.records.note_serving(&address, program);
+        workers.outbox.records.forget_migration(&address, program)?;
         workers.unschedule(tick);
         if let Some(program) = program {
             workers.schedule(&address)?;

@@ -24,19 +24,3 @@ pub(crate) fn apply(workers: &mut Workers, migrate: &Migrate) -> Result<Outcome,
         ))),
     }
 }
-
-impl Workers {
-    /// Returns whether a later deploy has replaced the target program. Always false before semantics version 3.
-    fn is_superseded(&mut self, migrate: &Migrate) -> Result<bool, ShardError> {
-        let serves = self.outbox.programs.active(&migrate.name);
-        if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)
-            || serves.is_none_or(|serves| serves == migrate.to)
-        {
-            return Ok(false);
-        }
-        // An unexported child may share its name with another script's worker, whose deploy does not supersede it.
-        let program = self.outbox.installed(migrate.to)?.ok();
-        let worker = program.and_then(|program| program.worker(migrate.name.name()));
-        Ok(worker.is_some_and(|worker| worker.exported))
-    }
-}

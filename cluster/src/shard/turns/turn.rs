@@ -161,6 +161,8 @@ impl Workers {
         };
         let held_calls = self.outbox.records.held_calls(&instance);
         let calls = self.outbox.records.service_calls(instance.run.as_deref());
+        let run = instance.run.as_deref();
+        let was_in_handler = run.is_some_and(|run| run.has_running_handler());
         let mut ran = self.outbox.records.execute(&mut instance, trigger, seed);
         self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
         if matches!(ran.end, End::Deferred) {
@@ -197,14 +199,27 @@ impl Workers {
             // A late reply is dropped unprocessed, so it must not reset the failure count.
             instance.record.failures = failures;
         }
-        self.outbox.records.store_frame(&instance);
+        self.publish_state(&mut instance, trigger)?;
+        if was_in_handler && ran.offers_again {
+            return self.put_after_handler(handle, instance);
+        }
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+
+    /// Makes the state after a turn available to replays, label queries and subscribers.
+    fn publish_state(
+        &mut self,
+        instance: &mut Instance,
+        trigger: &TurnTrigger,
+    ) -> Result<(), ShardError> {
+        self.outbox.records.store_frame(instance);
         if let Some(run) = &mut *instance.run {
             self.outbox.records.label(&instance.record, &mut **run)?;
         }
         if let Some(run) = &*instance.run {
-            self.notify_readers(&instance, &**run, &trigger.stamp, trigger.hops)?;
+            self.notify_readers(instance, &**run, &trigger.stamp, trigger.hops)?;
         }
-        self.cache.put(handle, instance);
         Ok(())
     }
 

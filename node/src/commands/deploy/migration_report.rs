@@ -72,6 +72,13 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
             ));
         }
         for wait in &worker.waits {
+            if wait.to.as_deref() == Some(vm::migration::AFTER_HANDLER) {
+                output::line(&format!(
+                    "  {} will migrate when the handler at {} has finished",
+                    wait.instances, wait.at
+                ));
+                continue;
+            }
             output::line(&format!(
                 "  {} not migrated at {}: {}",
                 wait.instances,

@@ -1,7 +1,7 @@
 //! Stores the base of a standard program, and removes the code and sources that no worker can reach.
 
 use vm::bytecode::standard::{Details, FileOrigin};
-use vm::bytecode::{Code, Function, Instruction};
+use vm::bytecode::{Code, Instruction};
 use vm::data::Data;
 use vm::image::Base;
 use vm::program::WorkerDefinition;
@@ -35,10 +35,12 @@ impl Deployed {
             .zip(&mut standard.functions)
             .zip(&self.is_used);
         for ((function, details), _) in functions.filter(|(_, is_used)| !**is_used) {
-            *function = Function {
-                instructions: vec![Instruction::Undefined, Instruction::Return],
-                ..Function::default()
-            };
+            let unused = std::mem::take(function);
+            function.instructions = vec![Instruction::Undefined, Instruction::Return];
+            // A migration identifies a function by the names of those around it.
+            if details.origin != FileOrigin::Package {
+                (function.name, function.span) = (unused.name, unused.span);
+            }
             *details = Details {
                 origin: details.origin,
                 ..Details::default()

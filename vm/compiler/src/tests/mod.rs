@@ -10,4 +10,5 @@ mod migration_steps;
 mod random_migration;
 mod resume;
 mod standard;
+mod task_migration;
 mod verify;

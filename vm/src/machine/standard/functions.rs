@@ -19,11 +19,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Creates a closure from its captured values and variables.
-    pub(in crate::machine) fn new_closure(
-        &mut self,
-        index: u32,
-        captures: Vec<Slot>,
-    ) -> Completion<'p> {
+    pub(crate) fn new_closure(&mut self, index: u32, captures: Vec<Slot>) -> Completion<'p> {
         let node = Node::new(Class::Closure, None).with_word(index);
         let prototype = match self.function_kind(&node) {
             Some(FunctionKind::Async) => Intrinsic::AsyncFunctionPrototype,

@@ -169,6 +169,12 @@ impl Call {
 }
 
 impl Worker {
+    /// Returns whether the worker is a class that has begun a handler which has not finished.
+    pub fn has_running_handler(&self) -> bool {
+        let tasks = self.tasks.as_deref();
+        tasks.is_some_and(|tasks| !tasks.table().handlers.is_empty())
+    }
+
     /// Describes the latest rejected promises that have never had a listener.
     pub fn unhandled_rejections(&self, _: &Program) -> Vec<String> {
         let Some(tasks) = &self.tasks else {

@@ -324,6 +324,18 @@ impl Table {
         roots
     }
 
+    /// Returns every position in the script that the table names.
+    pub(crate) fn locations(&mut self) -> Vec<&mut Location> {
+        let calls = self.calls.iter_mut().chain(&mut self.cancelled_children);
+        let mut locations: Vec<_> = calls.map(|call| &mut call.at).collect();
+        for saga in &mut self.sagas {
+            locations.extend(saga.undos.iter_mut().map(|undo| &mut undo.at));
+            locations.extend(saga.in_doubt.iter_mut().map(|step| &mut step.at));
+            locations.extend(&mut saga.last_undo);
+        }
+        locations
+    }
+
     /// Iterates over the numbers of all pending timers.
     pub(crate) fn timer_numbers(&self) -> impl Iterator<Item = u64> {
         let waits = self.waits.iter().filter_map(|wait| wait.timer);

@@ -243,3 +243,55 @@ export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page =
     assert_eq!(migrate(&mut bench, "Page", &of("{ n: old.n * 2 }")), 2);
     assert_eq!(states(&bench, "Page/a"), [r#"{"n":4}"#]);
 }
+
+const SLOW: &str = "
+export const Slow = act(class {
+  total = 0;
+  async add(n) { await sleep(100); this.total += n; }
+}, { key: () => 'a' });
+";
+
+/// Returns a shard in which `Slow/a` is in its first handler with another message queued, and a script to which it
+/// cannot migrate from there.
+fn busy_class() -> (Bench, String) {
+    let mut bench = bench(COUNTER);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    deploy(&mut bench, "test.js", SLOW);
+    for _ in 0..2 {
+        send_json(&mut bench, "Slow", r#"{ "type": "add", "args": [3] }"#);
+    }
+    let script = SLOW.replace("await sleep(100); this.total += n", "this.total += 10 * n");
+    (bench, script.replace("total = 0;", "total = 0; limit = 9;"))
+}
+
+#[test]
+fn a_class_migrates_when_its_running_handler_has_finished() {
+    let (mut bench, script) = busy_class();
+    assert_eq!(migrate(&mut bench, "Slow", &script), 0);
+    bench.reopen(Arc::new(script::ScriptEngine));
+    bench.advance(100);
+    assert_eq!(states(&bench, "Slow/a"), [r#"{"total":33,"limit":9}"#]);
+}
+
+#[test]
+fn another_deploy_cancels_a_postponed_migration() {
+    let (mut bench, script) = busy_class();
+    assert_eq!(migrate(&mut bench, "Slow", &script), 0);
+    deploy(&mut bench, "test.js", SLOW);
+    deploy(&mut bench, "test.js", &script);
+    bench.advance(100);
+    assert_eq!(states(&bench, "Slow/a"), [r#"{"total":3}"#]);
+}
+
+#[test]
+fn a_rollback_before_the_next_turn_restores_the_fields_of_a_class() {
+    let (mut bench, _) = busy_class();
+    bench.advance(100);
+    bench.advance(100);
+    let options = "version: 2, migrate: old => ({ cents: 100 * old.total }), key:";
+    let cents = SLOW.replace("total", "cents").replace("key:", options);
+    assert_eq!(migrate(&mut bench, "Slow", &cents), 1);
+    assert_eq!(states(&bench, "Slow/a"), [r#"{"cents":600}"#]);
+    assert_eq!(migrate(&mut bench, "Slow", SLOW), 1);
+    assert_eq!(states(&bench, "Slow/a"), [r#"{"total":6}"#]);
+}

@@ -2,11 +2,13 @@
 //!
 //! An instance is migrated completely or not at all. Afterwards its mailbox is offered again from the first message,
 //! and any backoff ends, because the new program may fix the failure.
+//!
+//! If a class cannot migrate in the middle of a handler, the shard stores the command, and tries again whenever a handler
+//! of that worker finishes on an old program. This also reaches an instance that is never idle.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
-use transport::Address;
 
 use crate::engine::{Context, MigratedRun, Migration};
 use crate::entries::command::Migrate;
@@ -27,6 +29,15 @@ const MIGRATION_PAGE: usize = 256;
 const MIGRATION_INSTRUCTIONS: u64 = 5_000_000;
 
 type Migrations = Vec<(ProgramId, Box<dyn Migration>)>;
+
+/// The result of migrating one instance.
+enum Attempt {
+    /// It has migrated, using this many instructions.
+    Moved(u64),
+    /// It may be able to migrate once its handler has finished.
+    InHandler,
+    Blocked,
+}
 
 impl Workers {
     /// Migrates the next page of a worker's instances.
@@ -55,7 +66,7 @@ impl Workers {
         let instructions_max = records.slice.unwrap_or(MIGRATION_INSTRUCTIONS);
         let page = records.store.scan(&from, until.as_deref(), rows)?;
         let is_last = page.len() < rows;
-        let (mut moved, mut instructions) = (0, 0);
+        let (mut moved, mut instructions, mut is_postponed) = (0, 0, false);
         let mut last = None;
         for (key, bytes) in page {
             if instructions > instructions_max {
@@ -66,10 +77,18 @@ impl Workers {
             let migration = migrations.iter().find(|(from, _)| *from == stored.program);
             if let Some((_, migration)) = migration
                 && stored.status == InstanceStatus::Running
-                && let Some(used) = self.migrate_one(&stored.address, migrate.to, &**migration)?
+                && let Some((handle, instance)) = self.take(&stored.address)?
             {
-                moved += 1;
-                instructions += used;
+                match self.migrate_one(handle, instance, migrate.to, &**migration)? {
+                    Attempt::Moved(used) => {
+                        (moved, instructions) = (moved + 1, instructions + used)
+                    }
+                    Attempt::InHandler if !is_postponed => {
+                        is_postponed = true;
+                        self.outbox.records.postpone_migration(migrate);
+                    }
+                    Attempt::InHandler | Attempt::Blocked => {}
+                }
             }
             last = Some(stored.address);
         }
@@ -77,16 +96,75 @@ impl Workers {
         Ok(Ok(Migrated { moved, next }))
     }
 
-    /// Migrates one instance. Returns the instructions used, or `None` if it was not migrated.
-    fn migrate_one(
+    /// Returns whether a later deploy has replaced the target program. Always false before semantics version 3.
+    pub(in crate::shard) fn is_superseded(
         &mut self,
-        address: &Address,
-        to: ProgramId,
-        migration: &dyn Migration,
-    ) -> Result<Option<u64>, ShardError> {
-        let Some((handle, mut instance)) = self.take(address)? else {
+        migrate: &Migrate,
+    ) -> Result<bool, ShardError> {
+        let serves = self.outbox.programs.active(&migrate.name);
+        if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)
+            || serves.is_none_or(|serves| serves == migrate.to)
+        {
+            return Ok(false);
+        }
+        // An unexported child may share its name with another script's worker, whose deploy does not supersede it.
+        let program = self.outbox.installed(migrate.to)?.ok();
+        let worker = program.and_then(|program| program.worker(migrate.name.name()));
+        Ok(worker.is_some_and(|worker| worker.exported))
+    }
+
+    /// Returns an instance to the cache after one of its handlers has finished, and migrates it if that was postponed.
+    pub(in crate::shard) fn put_after_handler(
+        &mut self,
+        handle: CacheHandle,
+        instance: Box<Instance>,
+    ) -> Result<(), ShardError> {
+        match self.postponed_migration(&instance.record)? {
+            Some((to, migration)) => self
+                .migrate_one(handle, instance, to, &*migration)
+                .map(drop),
+            None => {
+                self.cache.put(handle, instance);
+                Ok(())
+            }
+        }
+    }
+
+    fn postponed_migration(
+        &mut self,
+        record: &InstanceRecord,
+    ) -> Result<Option<(ProgramId, Box<dyn Migration>)>, ShardError> {
+        let serves = self.outbox.programs.active(&record.address);
+        if record.status != InstanceStatus::Running || serves == Some(record.program) {
+            return Ok(None);
+        }
+        let key = keys::pending_migration(record.address.namespace(), record.address.name());
+        let Some(bytes) = self.outbox.records.store.get(&key)? else {
             return Ok(None);
         };
+        let migrate: Migrate = decode(&key, &bytes)?;
+        let plan = migrate
+            .plans
+            .iter()
+            .find(|(from, _)| *from == record.program);
+        let Some((_, plan)) = plan else {
+            return Ok(None);
+        };
+        if self.is_superseded(&migrate)? {
+            return Ok(None);
+        }
+        let program = self.outbox.installed(migrate.to)?.ok();
+        let migration = program.and_then(|program| program.migration(plan).ok());
+        Ok(migration.map(|migration| (migrate.to, migration)))
+    }
+
+    fn migrate_one(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        to: ProgramId,
+        migration: &dyn Migration,
+    ) -> Result<Attempt, ShardError> {
         self.outbox.load_run(&mut instance)?;
         let facts = self
             .outbox
@@ -100,12 +178,18 @@ impl Workers {
             false => self.outbox.records.migrate_run(&instance, to, migration)?,
         };
         let Some(moved) = moved else {
+            let run = instance.run.as_deref();
+            let is_in_handler = run.is_some_and(|run| run.has_running_handler());
             self.cache.put(handle, instance);
-            return Ok(None);
+            return Ok(if is_in_handler {
+                Attempt::InHandler
+            } else {
+                Attempt::Blocked
+            });
         };
         let used = moved.instructions;
         self.install_migrated(handle, instance, to, moved)?;
-        Ok(Some(used))
+        Ok(Attempt::Moved(used))
     }
 
     fn install_migrated(
@@ -176,6 +260,27 @@ impl Workers {
 }
 
 impl Records {
+    /// Deletes a worker's postponed migration, unless it leads to the program that has just been deployed.
+    pub(in crate::shard) fn forget_migration(
+        &mut self,
+        name: &transport::Address,
+        deployed: Option<ProgramId>,
+    ) -> Result<(), ShardError> {
+        let key = keys::pending_migration(name.namespace(), name.name());
+        if let Some(bytes) = self.store.get(&key)?
+            && Some(decode::<Migrate>(&key, &bytes)?.to) != deployed
+        {
+            self.store.delete(&key);
+        }
+        Ok(())
+    }
+
+    /// Stores a migration for `put_after_handler`. It replaces an earlier one of the same worker.
+    fn postpone_migration(&mut self, migrate: &Migrate) {
+        let key = keys::pending_migration(migrate.name.namespace(), migrate.name.name());
+        self.store.put(&key, keys::encode_record(migrate));
+    }
+
     /// Computes the migrated run. Returns `None` if the migration is impossible or panics.
     fn migrate_run(
         &self,

@@ -9,7 +9,7 @@ use cluster::record::InstanceStatus;
 use cluster::store::StateRead;
 use serde::{Deserialize, Serialize};
 use transport::Address;
-use vm::migration::{Blocker, Plan, migrate, waits_at};
+use vm::migration::{AFTER_HANDLER, Blocker, Plan, migrate, waits_at};
 
 use crate::gateway::Gateway;
 
@@ -173,7 +173,7 @@ impl Gateway {
         };
         let mut moved = migrate((&old, &new), &plan, &worker, None, &context);
         let to = ProgramId(plan.to().0);
-        if let Err(Blocker::LaterVersion(_)) = moved
+        if moved.is_err()
             && let Some(frame) = query::unconverted(reader, &view.address, to)?
         {
             let before = cluster::engine::script::run(&new, &frame.snapshot);
@@ -182,7 +182,12 @@ impl Gateway {
         }
         let states = moved.as_ref().ok().and_then(|moved| {
             let states = (worker.open_states(), moved.worker.open_states());
-            (states.0 != states.1).then(|| (format_states(&states.0), format_states(&states.1)))
+            let mut after = format_states(&states.1);
+            if !moved.reset.is_empty() {
+                after = format!("{after} (initialised again: {})", moved.reset.join("; "));
+            }
+            let has_changed = states.0 != states.1 || !moved.reset.is_empty();
+            has_changed.then(|| (format_states(&states.0), after))
         });
         Ok(Some(MigrationPreview {
             program: view.program,
@@ -190,6 +195,7 @@ impl Gateway {
             to: match moved {
                 // The run has not begun, because it waits under a concurrency limit that the new program no longer has.
                 Err(Blocker::NoMatch) if worker.waits_for_slot(&old) => Ok(BEGINNING.to_owned()),
+                Err(Blocker::Handler(_)) => Ok(AFTER_HANDLER.to_owned()),
                 moved => moved.map(|moved| waits_at(&new, &moved.worker)),
             },
             instances: 1,

@@ -300,6 +300,8 @@ impl<'a> Compiler<'a> {
             ..FunctionSpec::default()
         };
         self.start_function(&spec, class.body.span, class.scope_id.get());
+        let only = (!side.is_static).then(|| self.new_slot());
+        self.current().function.parameters = u16::from(only.is_some());
         self.bind_receiver(
             &spec,
             Uses {
@@ -308,11 +310,13 @@ impl<'a> Compiler<'a> {
             },
         );
         if side.brand.is_some() {
-            self.this();
-            self.read_hidden(side.brand);
-            self.emit(Instruction::Undefined);
-            self.emit(Instruction::DefineElement);
-            self.emit(Instruction::Pop);
+            self.selectable(only, "#instance brand", |compiler| {
+                compiler.this();
+                compiler.read_hidden(side.brand);
+                compiler.emit(Instruction::Undefined);
+                compiler.emit(Instruction::DefineElement);
+                compiler.emit(Instruction::Pop);
+            });
         }
         for element in &class.body.body {
             match element {
@@ -322,7 +326,10 @@ impl<'a> Compiler<'a> {
                     let key = computed_keys
                         .iter()
                         .find(|(start, _)| *start == field.span.start);
-                    self.field(field, key.map(|(_, symbol)| *symbol));
+                    let name = self.field_name(field);
+                    self.selectable(only, &name, |compiler| {
+                        compiler.field(field, key.map(|(_, symbol)| *symbol))
+                    });
                 }
                 ClassElement::StaticBlock(block) if side.is_static => {
                     self.scoped(block.scope_id.get(), |compiler| {
@@ -335,6 +342,32 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::Undefined);
         self.emit(Instruction::Return);
         self.end_function();
+    }
+
+    /// Compiles the initialiser of a field so that it is skipped if the slot `only` names another field. A migration
+    /// uses this to add one field to an existing object.
+    fn selectable(&mut self, only: Option<u16>, name: &str, initialise: impl FnOnce(&mut Self)) {
+        let Some(only) = only else {
+            return initialise(self);
+        };
+        let key = self.key(name);
+        self.current().details.fields.push(key);
+        self.emit(Instruction::GetSlot(only));
+        let all = self.jump(Instruction::JumpIfNullish);
+        self.emit_text(name.into());
+        self.emit(Instruction::StrictEqual);
+        let skip = self.jump(Instruction::JumpIfFalse);
+        self.patch_jump(all);
+        initialise(self);
+        self.patch_jump(skip);
+    }
+
+    fn field_name(&self, field: &PropertyDefinition<'a>) -> String {
+        match (&field.key, static_key(&field.key, field.computed)) {
+            (PropertyKey::PrivateIdentifier(name), _) => format!("#{}", name.name),
+            (_, Some(text)) => text.to_string(),
+            (key, None) => format!("[{}]", self.file.source.slice(key.span().into())),
+        }
     }
 
     fn field(&mut self, field: &PropertyDefinition<'a>, computed_key: Option<SymbolId>) {

@@ -1,0 +1,154 @@
+//! Compares the fields of the classes that modules declare.
+
+use super::bodies::{Renames, key};
+use super::plan::{ClassMove, Field, Link};
+use super::script::Script;
+use crate::data::value::NodeId;
+use crate::image::{Intrinsic, Key};
+
+/// The maximum number of parents of a class that are examined.
+const PARENTS_MAX: usize = 64;
+
+/// The properties that a class and its parents give to an instance.
+#[derive(Default)]
+struct Layout {
+    fields: Vec<Field>,
+    /// The properties that the constructors assign.
+    assigned: Vec<String>,
+}
+
+impl Layout {
+    fn of(script: &Script<'_>, class: NodeId) -> Layout {
+        let unit = script.unit;
+        let chain = std::iter::successors(Some(class), |class| unit.node(*class)?.prototype);
+        let chain: Vec<NodeId> = chain.take(PARENTS_MAX).collect();
+        let mut layout = Layout::default();
+        for class in chain.into_iter().rev() {
+            layout.add_fields(script, class);
+            let targets = unit
+                .function_of(class)
+                .into_iter()
+                .flat_map(|function| script.body(function).assigned());
+            let names = targets.filter_map(|target| target.strip_prefix("this."));
+            layout.assigned.extend(
+                names
+                    .filter(|name| !name.contains(['.', '[', '(']))
+                    .map(str::to_owned),
+            );
+        }
+        layout
+    }
+
+    fn add_fields(&mut self, script: &Script<'_>, class: NodeId) -> Option<()> {
+        let unit = script.unit;
+        let initialiser = unit
+            .node(class)?
+            .properties
+            .get(Key::from(Intrinsic::Fields).slot())?
+            .value
+            .as_node()?;
+        let (closure, (_, details)) = (
+            unit.node(initialiser)?,
+            unit.function(unit.function_of(initialiser)?)?,
+        );
+        for name in &details.fields {
+            let capture = details.captures.iter().position(|capture| capture == name);
+            let name = key(unit.code, *name);
+            let private_name = capture
+                .filter(|_| name.starts_with('#'))
+                .and_then(|at| closure.slot(at).reference());
+            // A subclass that declares a public field again replaces its value.
+            self.fields
+                .retain(|field| field.name != name || field.private_name.is_some());
+            self.fields.push(Field {
+                name,
+                private_name,
+                initialiser: Some(initialiser),
+                is_new: false,
+                renames: None,
+            });
+        }
+        Some(())
+    }
+
+    /// Adds the properties that only a constructor creates.
+    fn all_fields(&self) -> Vec<Field> {
+        let mut fields = self.fields.clone();
+        for name in &self.assigned {
+            if fields.iter().all(|field| field.name != *name) {
+                fields.push(Field {
+                    name: name.clone(),
+                    private_name: None,
+                    initialiser: None,
+                    is_new: false,
+                    renames: None,
+                });
+            }
+        }
+        fields
+    }
+}
+
+/// Plans the classes whose fields differ, and the class `converted` in any case. `old` must apply no renames.
+pub(super) fn plan(
+    old: &Script<'_>,
+    new: &Script<'_>,
+    links: &[Link],
+    renames: &Renames,
+    converted: Option<NodeId>,
+) -> Vec<ClassMove> {
+    let link = |id: NodeId| links.get(id.index() as usize)?.target();
+    let plan_class = |class: NodeId| {
+        let (function, _) = old
+            .unit
+            .function(old.unit.function_of(class)?)
+            .filter(|(_, details)| details.kind.is_class())?;
+        let prototype = old
+            .unit
+            .node(class)?
+            .properties
+            .get(&"prototype".into())?
+            .value
+            .as_node()?;
+        let (before, after) = (Layout::of(old, class), Layout::of(new, link(class)?));
+        let is_same = |old: &Field, new: &Field| {
+            old.name == new.name && old.private_name.map(link) == new.private_name.map(Some)
+        };
+        let (olds, mut fields) = (before.all_fields(), after.all_fields());
+        let removed = olds
+            .iter()
+            .filter(|old| !fields.iter().any(|new| is_same(old, new)));
+        let removed: Vec<_> = removed
+            .map(|old| (old.name.clone(), old.private_name))
+            .collect();
+        for field in &mut fields {
+            field.is_new = !olds.iter().any(|old| is_same(old, field));
+            // A private field has another private name once it has moved to a parent or a subclass.
+            let source = removed
+                .iter()
+                .find(|(name, _)| *renames.get(name).unwrap_or(name) == field.name);
+            field.renames = source
+                .filter(|_| field.is_new)
+                .map(|(name, _)| name.clone());
+        }
+        let assigned = fields.iter().filter(|field| {
+            field.is_new && field.renames.is_none() && after.assigned.contains(&field.name)
+        });
+        let assigned = assigned.map(|field| field.name.clone()).collect();
+        let has_changed = !removed.is_empty() || fields.iter().any(|field| field.is_new);
+        let name = match function.name.is_empty() {
+            true => old.worker.name.clone(),
+            false => function.name.to_string(),
+        };
+        (has_changed || converted == Some(class)).then_some(ClassMove {
+            prototype,
+            name,
+            fields,
+            removed,
+            assigned,
+        })
+    };
+    (0..links.len() as u32)
+        .filter_map(|index| plan_class(NodeId::new(index, true)))
+        .collect()
+}
