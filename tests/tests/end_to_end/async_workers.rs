@@ -117,6 +117,10 @@ fn a_class_replies_to_the_clients_that_wait() {
     });
     troupe("verify Counter").expect_code(0);
 
+    check_deadlock(&troupe);
+}
+
+fn check_deadlock(troupe: &dyn Fn(&str) -> CommandOutput) {
     troupe("send Counter/a ask b").expect_code(0);
     until("`troupe get` to report the deadlock", TIMEOUT, || {
         troupe("get Counter/b")

@@ -218,7 +218,7 @@ impl Tasks {
         chains
     }
 
-    /// Returns the calls that depend on a promise through its first listener, then through that one's result, and so on.
+    /// Returns the calls that depend on a promise through its first listener, then that one's result, and so on.
     fn awaiters(&self, first: NodeId) -> Vec<NodeId> {
         let listener_of = |id: NodeId| self.field(id, promise::LISTENERS);
         let listeners =

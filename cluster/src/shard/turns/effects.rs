@@ -184,13 +184,21 @@ impl Outbox {
                 self.subscribe_to(record, (stamp, hops), watch, source, request)
             }
             Effect::Unsubscribe { watch } => self.unsubscribe_watch(record, stamp, watch),
-            Effect::Respond { to, body } => {
-                self.index_reply(record, to)?;
-                self.emit_responded(record, &body)?;
-                self.records.reply_to_client(to, body)
-            }
+            Effect::Respond { to, body } => self.respond(record, to, body),
             Effect::SetTimer { .. } | Effect::CancelTimer { .. } => Ok(()),
         }
+    }
+
+    /// Stores the reply to the client that sent the message `to`.
+    fn respond(
+        &mut self,
+        record: &InstanceRecord,
+        to: MessageId,
+        body: Body,
+    ) -> Result<(), ShardError> {
+        self.index_reply(record, to)?;
+        self.emit_responded(record, &body)?;
+        self.records.reply_to_client(to, body)
     }
 
     /// Kills or cancels an instance, with the parcel that `parcel` builds.

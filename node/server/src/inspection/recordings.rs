@@ -1,8 +1,8 @@
 //! Exports the history of instances as a recording, which `troupe test` can replay.
 //!
 //! Every step is replayed and checked against history. A recording begins at the start of a run, or mid-run if the
-//! script is waiting at the same line as a newly started run, so that a restart can reproduce its state. For an async or
-//! class worker it can begin anywhere, and then holds the run itself.
+//! script is waiting at the same line as a newly started run, so that a restart can reproduce its state. For
+//! an async or class worker it can begin anywhere, and then holds the run itself.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
