@@ -78,9 +78,12 @@ runtime.attempt = async function attempt<T>(body: () => T | Promise<T>, options?
   const scope = runtime.beginAttempt(options);
   try {
     for (;;) {
+      const current = runtime.runIn(scope, (): Scope => runtime.newScope());
       try {
-        return await runtime.runIn(scope, body);
+        return await runtime.runIn(current, body);
       } catch (error) {
+        // Work that a failed try left running would take the keys of the next try, and repeat its steps.
+        await runtime.cancelScope(current);
         const delay = runtime.retryDelay(scope, error);
         if (delay === undefined) throw error;
         await runtime.api.sleep(delay);

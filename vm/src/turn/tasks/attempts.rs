@@ -17,7 +17,7 @@ impl<'p> Scheduler<'_, 'p> {
         let mut current = Try::default();
         if let Some(at) = self.saga_of(Some(scope)) {
             let saga = &mut self.changes.table.sagas[at];
-            saga.attempts += 1;
+            saga.attempts = saga.attempts.saturating_add(1);
             current.attempt = saga.attempts;
         }
         let table = &mut self.changes.table;
@@ -56,7 +56,7 @@ impl<'p> Scheduler<'_, 'p> {
         else {
             return Ok(Value::Undefined);
         };
-        attempt.failures += 1;
+        attempt.failures = attempt.failures.saturating_add(1);
         let Attempt {
             scope,
             policy,
@@ -72,7 +72,8 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let table = &mut self.changes.table;
         for at in around {
-            table.attempts[at].current.number += 1;
+            let current = &mut table.attempts[at].current;
+            current.number = current.number.wrapping_add(1);
         }
         for log in table.key_logs.iter_mut().filter(|log| log.scope == scope) {
             log.current.number = failures;

@@ -38,6 +38,7 @@ impl<'p> Scheduler<'_, 'p> {
         let message = self.normalise(&message)?;
         self.check_wait_count()?;
         let key = self.request_key(&to, &message, &options, self.changes.calls)?;
+        self.note_saga_step(&to, &message, key.as_ref())?;
         let sequence = self.next_call();
         let request = key.map(|key| {
             let now_ms = self.setting.context.now_ms;
@@ -49,6 +50,7 @@ impl<'p> Scheduler<'_, 'p> {
             Box::new(Request {
                 hash: key.hash,
                 options,
+                is_superseded: false,
             })
         });
         let terms = [options.otherwise(), progress.into(), unless.into()];
@@ -59,7 +61,6 @@ impl<'p> Scheduler<'_, 'p> {
         )?;
         call.request = request;
         call.retries = policy.zip(timeout_ms).map(|retry| retries(retry, &message));
-        self.note_saga_step(&call.to);
         self.emit(self.request_effect(&call, message))?;
         Ok(self.open_call(call, timeout_ms))
     }
@@ -240,7 +241,7 @@ impl<'p> Scheduler<'_, 'p> {
             self.changes.table.cancelled_children.push(call);
             return promise;
         }
-        if !call.is_child {
+        if !call.is_child && !call.is_superseded() {
             self.add_doubt(&call, None);
             self.report_in_doubt(&call, reason);
         }

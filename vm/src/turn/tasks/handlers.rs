@@ -184,10 +184,6 @@ impl<'p> Scheduler<'_, 'p> {
         caller: Option<Caller>,
         outcome: Outcome<'p>,
     ) -> Result<(), Abort> {
-        self.changes
-            .table
-            .doubts
-            .retain(|doubt| doubt.owner != Some(scope));
         let is_first_turn = self
             .changes
             .new_handler

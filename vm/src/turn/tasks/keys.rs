@@ -3,13 +3,15 @@
 //! A key never depends on a position in the code. A request takes the key that an earlier try of its `attempt` used for
 //! it; otherwise the key of an equal request that is in doubt; otherwise a new key, from the run and a counter.
 
+use std::collections::BTreeSet;
+
 use super::Scheduler;
 use super::options::Options;
 use crate::codes;
 use crate::data::Data;
 use crate::data::value::NodeId;
 use crate::error::Trap;
-use crate::image::layout::scope;
+use crate::image::layout::{coroutine, scope, wait};
 use crate::limits::WAITS_MAX;
 use crate::turn::Note;
 use crate::turn::control::request_of;
@@ -22,6 +24,8 @@ pub(super) struct RequestKey {
     pub(super) hash: Option<RequestHash>,
     /// Whether an earlier request may have used the key.
     pub(super) may_repeat: bool,
+    /// Whether it repeats a step of the current saga.
+    pub(super) repeats_step: bool,
 }
 
 impl<'p> Scheduler<'_, 'p> {
@@ -54,6 +58,7 @@ impl<'p> Scheduler<'_, 'p> {
                 key,
                 hash: None,
                 may_repeat: true,
+                repeats_step: self.is_saga_step(key),
             }));
         }
         // A race that this job has lost leaves a doubt.
@@ -73,15 +78,26 @@ impl<'p> Scheduler<'_, 'p> {
             ))
         };
         let key = used.unwrap_or_else(fresh);
+        let repeats_step = used.is_some() && self.is_saga_step(key);
         if used.is_some() {
-            self.changes.table.doubts.retain(|doubt| doubt.key != key);
+            self.take_key(key);
         }
         self.log_key(&logs, hash, key)?;
         Ok(Some(RequestKey {
             key,
             hash: Some(hash),
             may_repeat: used.is_some(),
+            repeats_step,
         }))
+    }
+
+    fn take_key(&mut self, key: StepKey) {
+        let table = &mut self.changes.table;
+        table.doubts.retain(|doubt| doubt.key != key);
+        let calls = table.calls.iter_mut();
+        for request in calls.filter_map(|call| call.request.as_mut()) {
+            request.is_superseded |= request.options.key == key;
+        }
     }
 
     /// Returns the positions of the logs of the current scope and its parents, innermost first.
@@ -114,15 +130,15 @@ impl<'p> Scheduler<'_, 'p> {
         };
         for at in logs {
             let log = &mut self.changes.table.key_logs[*at];
-            let logged = LoggedKey {
-                hash,
-                key,
-                last_use: log.current,
-                scope,
-            };
             match log.keys.iter_mut().find(|known| known.key == key) {
-                Some(known) => *known = logged,
-                None => log.keys.push(logged),
+                Some(known) => (known.last_use, known.scope) = (log.current, scope),
+                None => log.keys.push(LoggedKey {
+                    hash,
+                    key,
+                    last_use: log.current,
+                    scope,
+                    has_succeeded: false,
+                }),
             }
             self.machine.spend(1 + log.keys.len() as u64 / 16)?;
         }
@@ -152,22 +168,13 @@ impl<'p> Scheduler<'_, 'p> {
         let Some((hash, key)) = call
             .request
             .as_ref()
-            .and_then(|request| request.hash)
+            .and_then(|request| request.hash.filter(|_| !request.is_superseded))
             .zip(call.key())
         else {
             return;
         };
         let owner = self.handler_of(self.scope_of(call.promise));
         let table = &mut self.changes.table;
-        let is_running = |owner| {
-            self.changes.new_handler == Some(owner)
-                || table.handlers.iter().any(|handler| handler.scope == owner)
-        };
-        // If a retry has taken the key, the outcome of that retry decides.
-        let is_taken = |other: &Call| other.number > call.number && other.key() == Some(key);
-        if !owner.is_none_or(is_running) || table.calls.iter().any(is_taken) {
-            return;
-        }
         table.doubts.retain(|doubt| doubt.key != key);
         if table.doubts.len() >= WAITS_MAX {
             table.doubts.pop_front();
@@ -182,16 +189,63 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// A call that has lost its last listener is in doubt, until somebody listens again.
     pub(super) fn follow_call_listeners(&mut self, promise: NodeId) {
-        if self.machine.has_listener(promise) || self.machine.outcome(promise).is_some() {
-            return self
-                .changes
-                .table
-                .doubts
-                .retain(|doubt| doubt.promise != Some(promise));
+        let outcome = self.machine.outcome(promise);
+        if self.machine.has_listener(promise) || outcome.is_some() {
+            let doubts = &mut self.changes.table.doubts;
+            let found = doubts
+                .iter()
+                .position(|doubt| doubt.promise == Some(promise));
+            if let Some((doubt, outcome)) = found.and_then(|at| doubts.remove(at)).zip(outcome) {
+                self.resolve_step(doubt.key, outcome.is_ok());
+            }
+            return;
         }
         if let Some(at) = self.call_of(promise) {
             let call = self.changes.table.calls[at].clone();
             self.add_doubt(&call, Some(promise));
         }
+    }
+
+    /// Ends the doubts of a daemon function. Calls that have lost a race leave no new ones when they end.
+    pub(super) fn clear_doubts(&mut self) {
+        for doubt in std::mem::take(&mut self.changes.table.doubts) {
+            let found = doubt.promise.and_then(|promise| self.call_of(promise));
+            let request = found.and_then(|at| self.changes.table.calls[at].request.as_mut());
+            if let Some(request) = request {
+                request.hash = None;
+            }
+        }
+    }
+
+    /// Forgets the doubts of handlers that have ended and have left no work that could repeat a request.
+    pub(super) fn prune_doubts(&mut self) {
+        let table = &self.changes.table;
+        let slot = |id: NodeId, at: usize| self.machine.node(id).slot(at).as_node();
+        let waits = table.waits.iter().map(|open| open.promise);
+        let promises = waits.chain(table.calls.iter().map(|call| call.promise));
+        let scopes = promises
+            .map(|promise| self.scope_of(promise))
+            .chain(
+                table
+                    .suspended
+                    .iter()
+                    .map(|call| slot(*call, coroutine::SCOPE)),
+            )
+            .chain(
+                table
+                    .timers
+                    .iter()
+                    .map(|timer| slot(timer.terms, wait::SCOPE)),
+            )
+            .chain(table.handlers.iter().map(|handler| Some(handler.scope)));
+        let active: BTreeSet<_> = scopes
+            .filter_map(|scope| self.handler_of(scope).map(NodeId::index))
+            .collect();
+        let doubts = &mut self.changes.table.doubts;
+        doubts.retain(|doubt| {
+            doubt
+                .owner
+                .is_none_or(|owner| active.contains(&owner.index()))
+        });
     }
 }

@@ -147,7 +147,9 @@ impl<'p> Scheduler<'_, 'p> {
         let to = self.target("send", &target)?;
         let options = self.options("send", options, &["key", "as"])?;
         let message = self.normalise(&message)?;
-        let intent = match self.request_key(&to, &message, &options, self.changes.calls)? {
+        let key = self.request_key(&to, &message, &options, self.changes.calls)?;
+        self.note_saga_step(&to, &message, key.as_ref())?;
+        let intent = match key {
             Some(key) => {
                 self.next_call();
                 match key.may_repeat {
@@ -157,7 +159,6 @@ impl<'p> Scheduler<'_, 'p> {
             }
             None => Intent::Tell,
         };
-        self.note_saga_step(&to);
         self.emit(Effect::Send {
             to,
             message,

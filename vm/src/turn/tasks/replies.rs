@@ -39,7 +39,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let call = self.changes.table.calls.remove(at);
         self.cancel_timer(call.timer);
-        if !call.is_child {
+        if !call.is_child && !call.is_superseded() {
             self.record_outcome(&call, body);
         }
         match body {
@@ -73,7 +73,13 @@ impl<'p> Scheduler<'_, 'p> {
         if is_in_doubt || (was_repeated && matches!(reply, Data::Error(_))) {
             self.report_in_doubt(call, "got no definite reply");
         } else if let Some(key) = call.key() {
-            self.resolve_step(key);
+            let has_succeeded = !matches!(reply, Data::Error(_));
+            let mut doubts = self.changes.table.doubts.iter();
+            // The script cannot have registered an undo because of a reply that it has not seen.
+            match has_succeeded && doubts.any(|doubt| doubt.key == key) {
+                true => self.report_in_doubt(call, "lost a race, and its reply was not read"),
+                false => self.resolve_step(key, has_succeeded),
+            }
         }
     }
 
@@ -180,9 +186,9 @@ impl<'p> Scheduler<'_, 'p> {
             .filter(|retries| retries.is_backing_off)
         {
             retries.is_backing_off = false;
-            retries.attempts += 1;
+            retries.attempts = retries.attempts.saturating_add(1);
             if let Some(request) = &mut call.request {
-                request.options.attempt += 1;
+                request.options.attempt = request.options.attempt.saturating_add(1);
             }
             let (message, timeout_ms) = (retries.message.clone(), retries.timeout_ms);
             self.emit(self.request_effect(&self.changes.table.calls[at], message))?;

@@ -1,21 +1,72 @@
 //! The records behind `saga`, whose control flow is in the runtime's `tasks.ts`, and the reports of unresolved steps.
 //!
 //! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key. The
-//! script does not say which undo belongs to which step, so a step in doubt counts as undone if an undo was registered
-//! after it, if an undo sent a message to the same target, or if the saga registers its undos before its steps.
+//! script does not say which undo belongs to which step, so [`is_undone`] infers it from the targets of their messages.
+//! Without evidence, a step keeps its key and is reported, because a new key could charge twice unnoticed.
 
 use super::Scheduler;
+use super::keys::RequestKey;
 use crate::codes;
+use crate::data::Data;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::scope;
 use crate::machine::standard::Completion;
 use crate::turn::Note;
-use crate::worker::tasks::table::{Call, KeyLog, Saga, StepInDoubt, Try, Undo};
+use crate::worker::tasks::table::{
+    Call, KeyLog, LoggedKey, Saga, SagaTarget, StepInDoubt, Try, Undo,
+};
 use crate::worker::{CallId, StepKey, Target, Unresolved, UnresolvedKind};
 
 /// The number of steps in doubt that a saga remembers. Further ones are reported at once.
 const IN_DOUBT_MAX: usize = 1000;
+
+/// The number of targets whose messages a saga counts. A step in doubt to a further target never counts as undone.
+const TARGETS_MAX: usize = 1000;
+
+/// Returns whether the undos of a saga cover a step in doubt: its target has received an undo for every step, or the
+/// undos for its target precede their steps and one directly precedes this step.
+fn is_undone(saga: &Saga, step: &StepInDoubt) -> bool {
+    let mut targets = saga.targets.iter();
+    let target = targets.find(|target| target.name == step.target);
+    target.is_some_and(|target| {
+        target.undos >= target.steps || (target.has_leading_undo && step.follows_undo)
+    })
+}
+
+/// Returns whether a message is an HTTP request that has no effect to undo.
+fn is_read(target: &str, message: &Data) -> bool {
+    let method = message.property("method").and_then(Data::as_text);
+    target == "Http" && method.is_some_and(|method| *method == *"GET" || *method == *"HEAD")
+}
+
+fn count_step(saga: &mut Saga, name: &str, sequence: u64) {
+    if let Some(target) = saga.targets.iter_mut().find(|target| target.name == name) {
+        target.steps = target.steps.saturating_add(1);
+    } else if saga.targets.len() < TARGETS_MAX {
+        saga.targets.push(SagaTarget {
+            name: name.to_owned(),
+            first_step: sequence,
+            steps: 1,
+            undos: 0,
+            counts_running_undo: false,
+            has_leading_undo: false,
+        });
+    }
+}
+
+fn count_undo(saga: &mut Saga, name: &str, is_new: bool) {
+    let Some(target) = saga.targets.iter_mut().find(|target| target.name == name) else {
+        return;
+    };
+    if is_new && !std::mem::replace(&mut target.counts_running_undo, true) {
+        target.undos = target.undos.saturating_add(1);
+    }
+    target.has_leading_undo |= saga.last_undo_call <= target.first_step;
+    for step in &mut saga.in_doubt {
+        step.follows_undo |= step.sequence == saga.last_undo_call && step.target == name;
+    }
+}
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn begin_saga(&mut self) -> Completion<'p> {
@@ -24,10 +75,11 @@ impl<'p> Scheduler<'_, 'p> {
             scope,
             undos: Vec::new(),
             attempts: 0,
-            covered_calls: None,
+            targets: Vec::new(),
             in_doubt: Vec::new(),
             undo_scope: None,
             last_undo: None,
+            last_undo_call: 0,
         });
         Ok(Value::Node(scope))
     }
@@ -70,34 +122,68 @@ impl<'p> Scheduler<'_, 'p> {
             function,
             at: self.location(),
             registered_in: outermost.map_or(Try::default(), |attempt| attempt.current),
+            next_call: self.changes.calls,
         };
-        let saga = &mut self.changes.table.sagas[at];
-        saga.undos.push(undo);
-        saga.covered_calls = Some(
-            saga.covered_calls
-                .map_or(u64::MAX, |covered| covered.max(self.changes.calls)),
-        );
+        self.changes.table.sagas[at].undos.push(undo);
         Ok(())
     }
 
-    /// Records a message for the saga whose step or undo sends it.
-    pub(super) fn note_saga_step(&mut self, to: &Target) {
+    /// Records a message for the saga whose step or undo sends it, before the message takes its sequence number.
+    pub(super) fn note_saga_step(
+        &mut self,
+        to: &Target,
+        message: &Data,
+        key: Option<&RequestKey>,
+    ) -> Result<(), Trap> {
         let (Target::Address(to), false) = (to, self.changes.table.sagas.is_empty()) else {
-            return;
+            return Ok(());
         };
-        let scope = self.machine.state.scope;
-        if let Some(at) = self.saga_of(scope) {
-            self.changes.table.sagas[at].covered_calls.get_or_insert(0);
+        let (scope, target) = (self.machine.state.scope, to.to_string());
+        if is_read(&target, message) {
+            return Ok(());
         }
-        let (scopes, target): (Vec<NodeId>, _) =
-            (self.scopes_from(scope).collect(), to.to_string());
-        let sagas = self.changes.table.sagas.iter_mut();
-        let undoing =
-            sagas.filter(|saga| saga.undo_scope.is_some_and(|undos| scopes.contains(&undos)));
-        for step in undoing.flat_map(|saga| &mut saga.in_doubt) {
-            // All HTTP servers share one target, so it says nothing about the step.
-            step.is_undone |= step.target == target && target != "Http";
+        let mut searched = 0;
+        if let Some(at) = self.saga_of(scope)
+            && !key.is_some_and(|key| key.repeats_step)
+        {
+            let saga = &mut self.changes.table.sagas[at];
+            count_step(saga, &target, self.changes.calls);
+            searched += saga.targets.len();
         }
+        let scopes: Vec<NodeId> = self.scopes_from(scope).collect();
+        let is_new = key.is_none_or(|key| key.hash.is_none() || !key.may_repeat);
+        for saga in &mut self.changes.table.sagas {
+            if saga.undo_scope.is_some_and(|undos| scopes.contains(&undos)) {
+                count_undo(saga, &target, is_new);
+                searched += saga.targets.len() + saga.in_doubt.len();
+            }
+        }
+        self.machine.spend(searched as u64 / 8)
+    }
+
+    /// Returns the entry of a key in the log of an attempt within a saga.
+    fn logged_in_saga(&self, saga: usize, key: StepKey) -> impl Iterator<Item = &LoggedKey> {
+        let table = &self.changes.table;
+        let logs = table.key_logs.iter();
+        logs.filter(move |log| self.saga_of(Some(log.scope)) == Some(saga))
+            .filter_map(move |log| log.keys.iter().find(|logged| logged.key == key))
+    }
+
+    /// Returns whether the current saga has already sent a step with this key.
+    pub(super) fn is_saga_step(&self, key: StepKey) -> bool {
+        let Some(at) = self.saga_of(self.machine.state.scope) else {
+            return false;
+        };
+        let table = &self.changes.table;
+        let is_own = |call: &Call| {
+            call.key() == Some(key) && self.saga_of(self.scope_of(call.promise)) == Some(at)
+        };
+        table.sagas[at]
+            .in_doubt
+            .iter()
+            .any(|step| step.key == Some(key))
+            || table.calls.iter().any(is_own)
+            || self.logged_in_saga(at, key).next().is_some()
     }
 
     pub(super) fn begin_undos(&mut self, saga: Value<'p>) -> Completion<'p> {
@@ -125,7 +211,10 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(undo) = saga.undos.pop() else {
             return Value::Undefined;
         };
-        saga.last_undo = Some(undo.at);
+        (saga.last_undo, saga.last_undo_call) = (Some(undo.at), undo.next_call);
+        for target in &mut saga.targets {
+            target.counts_running_undo = false;
+        }
         for log in table
             .key_logs
             .iter_mut()
@@ -176,21 +265,11 @@ impl<'p> Scheduler<'_, 'p> {
             .retain(|log| Some(log.scope) != saga.undo_scope);
         self.report_pending_undos(&saga);
         let has_undone = saga.last_undo.is_some();
-        let is_undone = |step: &&StepInDoubt| {
-            has_undone && (step.is_undone || Some(step.sequence) < saga.covered_calls)
-        };
-        let (undone, open): (Vec<_>, Vec<_>) = saga.in_doubt.iter().partition(is_undone);
+        let steps = saga.in_doubt.iter();
+        let (undone, open): (Vec<_>, Vec<_>) =
+            steps.partition(|step| step.has_succeeded || is_undone(&saga, step));
         for step in &open {
-            let detail = format!("the call to {} {}", step.target, step.reason);
-            let entry = Unresolved::new(
-                UnresolvedKind::OpenCall,
-                step.at.line(self.setting.program),
-                detail,
-            );
-            self.report(Unresolved {
-                key: step.key,
-                ..entry
-            });
+            self.report(step.unresolved(self.setting.program));
         }
         if has_undone {
             let has_key =
@@ -229,16 +308,22 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn report_in_doubt(&mut self, call: &Call, reason: &str) {
         let saga = self.saga_of(self.scope_of(call.promise));
         let is_ending = self.changes.table.ending.is_some();
+        let has_succeeded = saga.zip(call.key()).is_some_and(|(at, key)| {
+            self.logged_in_saga(at, key)
+                .any(|logged| logged.has_succeeded)
+        });
+        let is_known = |step: &StepInDoubt| step.key.is_some() && step.key == call.key();
         match saga.map(|at| &mut self.changes.table.sagas[at].in_doubt) {
+            Some(steps) if steps.iter().any(is_known) => {}
             Some(steps) if steps.len() < IN_DOUBT_MAX => {
-                steps.retain(|step| step.key.is_none() || step.key != call.key());
                 steps.push(StepInDoubt {
                     sequence: CallId::sequence(call.number),
                     target: call.target_name(),
                     key: call.key(),
                     at: call.at.clone(),
                     reason: reason.to_owned(),
-                    is_undone: false,
+                    follows_undo: false,
+                    has_succeeded,
                 });
             }
             None if !is_ending => {}
@@ -247,7 +332,11 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Forgets the reports about a request that now has a definite reply.
-    pub(super) fn resolve_step(&mut self, key: StepKey) {
+    pub(super) fn resolve_step(&mut self, key: StepKey, has_succeeded: bool) {
+        let logs = self.changes.table.key_logs.iter_mut();
+        for logged in logs.flat_map(|log| &mut log.keys) {
+            logged.has_succeeded |= has_succeeded && logged.key == key;
+        }
         for saga in &mut self.changes.table.sagas {
             saga.in_doubt.retain(|step| step.key != Some(key));
         }

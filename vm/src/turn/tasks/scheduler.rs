@@ -298,6 +298,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         });
         suspended.sort_unstable_by_key(|call| call.index());
         self.changes.table.suspended = suspended;
+        if self.setting.class.is_some() && !self.changes.table.doubts.is_empty() {
+            self.prune_doubts();
+        }
         if *end != End::Waiting {
             self.finish_run(end);
         }
@@ -308,6 +311,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         let table = mem::take(&mut self.changes.table);
         for saga in &table.sagas {
             self.report_pending_undos(saga);
+            for step in &saga.in_doubt {
+                self.report(step.unresolved(self.setting.program));
+            }
         }
         self.changes.table = Table {
             calls: table.calls,

@@ -316,7 +316,7 @@ impl<'p> Scheduler<'_, 'p> {
             };
         };
         if self.setting.definition.options.daemon {
-            self.changes.table.doubts.clear();
+            self.clear_doubts();
         }
         if let (Some(call), Some(sender)) = (call, sender) {
             self.add_question(call, sender);

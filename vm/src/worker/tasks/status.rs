@@ -1,6 +1,6 @@
 //! Answers the host's questions about an async or class worker, without running its code.
 
-use super::table::{Call, Caller};
+use super::table::{Call, Caller, StepInDoubt};
 use super::{Kind, Tasks};
 use crate::activity::Activity;
 use crate::bytecode::standard::FileOrigin;
@@ -118,6 +118,7 @@ impl Tasks {
             .map(|call| call.unresolved(program, "was in flight"))
             .collect();
         for saga in &table.sagas {
+            entries.extend(saga.in_doubt.iter().map(|step| step.unresolved(program)));
             let running = saga.last_undo.iter();
             let running = running.map(|at| (at, "the undo had not finished"));
             let pending = saga.undos.iter().rev();
@@ -163,6 +164,16 @@ impl Call {
         let detail = format!("the call to {} {reason}", self.target_name());
         Unresolved {
             key: self.key(),
+            ..Unresolved::new(UnresolvedKind::OpenCall, self.at.line(program), detail)
+        }
+    }
+}
+
+impl StepInDoubt {
+    pub(crate) fn unresolved(&self, program: &Program) -> Unresolved {
+        let detail = format!("the call to {} {}", self.target, self.reason);
+        Unresolved {
+            key: self.key,
             ..Unresolved::new(UnresolvedKind::OpenCall, self.at.line(program), detail)
         }
     }

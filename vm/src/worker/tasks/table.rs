@@ -105,6 +105,10 @@ impl Call {
             .map_or_else(|| "the outbox".to_owned(), Address::to_string)
     }
 
+    pub(crate) fn is_superseded(&self) -> bool {
+        matches!(&self.request, Some(request) if request.is_superseded)
+    }
+
     pub(crate) fn key(&self) -> Option<StepKey> {
         self.request.as_ref().map(|request| request.options.key)
     }
@@ -126,6 +130,8 @@ pub(crate) struct Request {
     /// `None` if the script chose the key.
     pub(crate) hash: Option<RequestHash>,
     pub(crate) options: RequestOptions,
+    /// Whether a later request has taken its key. The outcome of that request then decides the fate of the key.
+    pub(crate) is_superseded: bool,
 }
 
 /// A timer of `setTimeout` or `setInterval`.
@@ -198,6 +204,8 @@ pub(crate) struct LoggedKey {
     pub(crate) last_use: Try,
     /// The scope that sent the request.
     pub(crate) scope: NodeId,
+    /// Whether the script has seen the request succeed.
+    pub(crate) has_succeeded: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -217,14 +225,31 @@ pub(crate) struct Saga {
     pub(crate) undos: Vec<Undo>,
     /// The number of attempts that have begun within it.
     pub(crate) attempts: u64,
-    /// The calls numbered below this have an undo, judging by the order of calls and undos. `None` before the first
-    /// call or undo.
-    pub(crate) covered_calls: Option<u64>,
+    /// The targets of its steps.
+    pub(crate) targets: Vec<SagaTarget>,
     pub(crate) in_doubt: Vec<StepInDoubt>,
     /// The scope in which its undos run, once it has failed.
     pub(crate) undo_scope: Option<NodeId>,
     /// The position of the undo that started last.
     pub(crate) last_undo: Option<Location>,
+    /// The [`Undo::next_call`] of that undo.
+    pub(crate) last_undo_call: u64,
+}
+
+/// The messages that a saga has sent to one target.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SagaTarget {
+    pub(crate) name: String,
+    /// The sequence number of the first step.
+    pub(crate) first_step: u64,
+    /// The number of steps, without repetitions.
+    pub(crate) steps: u32,
+    /// The number of undos that have sent it a new message.
+    pub(crate) undos: u32,
+    /// Whether `undos` includes the running undo.
+    pub(crate) counts_running_undo: bool,
+    /// Whether one of those undos was registered before the first step.
+    pub(crate) has_leading_undo: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -232,6 +257,8 @@ pub(crate) struct Undo {
     pub(crate) function: NodeId,
     pub(crate) at: Location,
     pub(crate) registered_in: Try,
+    /// The sequence number of the first call after its registration.
+    pub(crate) next_call: u64,
 }
 
 /// A call within a saga that ended without a definite reply.
@@ -242,8 +269,10 @@ pub(crate) struct StepInDoubt {
     pub(crate) key: Option<StepKey>,
     pub(crate) at: Location,
     pub(crate) reason: String,
-    /// Whether an undo has sent a message to the same target.
-    pub(crate) is_undone: bool,
+    /// Whether the undo that was registered directly before it has sent a message to its target.
+    pub(crate) follows_undo: bool,
+    /// Whether it only repeats a request that has succeeded in the same saga.
+    pub(crate) has_succeeded: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
