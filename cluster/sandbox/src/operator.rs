@@ -71,6 +71,11 @@ impl<O: ExternalServices> Sandbox<O> {
         }
     }
 
+    /// Makes the shard decode a worker from its stored bytes for every entry, until the next failover.
+    pub fn disable_cache(&mut self) {
+        self.shard.set_cache_budget(1);
+    }
+
     /// Replaces the leader with a replica that has only the stored state. Open requests are sent again.
     pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
         self.shard = Shard::open(SHARD, self.shard.into_store())?;

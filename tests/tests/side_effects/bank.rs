@@ -1,6 +1,6 @@
 //! The mock service. Like a payment provider, it performs a request once for each idempotency key.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use cluster::message::Body;
@@ -18,6 +18,8 @@ pub(crate) struct Bank {
     /// Requests that the shard has dispatched for the first time, until the harness takes them.
     pub first_dispatches: Vec<Dispatch>,
     dispatched: BTreeSet<MessageId>,
+    /// The latest attempt of each request.
+    attempts: BTreeMap<MessageId, u32>,
 }
 
 impl Bank {
@@ -28,7 +30,16 @@ impl Bank {
             answers: Vec::new(),
             first_dispatches: Vec::new(),
             dispatched: BTreeSet::new(),
+            attempts: BTreeMap::new(),
         }
+    }
+
+    /// Replaces the reply at an index of `answers` with the leader's report that none arrived.
+    pub(crate) fn lose_reply(&mut self, at: usize, request: MessageId) {
+        self.answers[at].1 = RequestEvent::NoResponse {
+            attempt: self.attempts[&request],
+            reason: "lost".to_owned(),
+        };
     }
 }
 
@@ -40,6 +51,7 @@ impl ExternalServices for Bank {
     }
 
     fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
+        self.attempts.insert(request.stamp.id, request.attempt);
         let may_refuse = request.call.is_some() && !self.performed.contains(&request.key);
         let answer = match self.random.below(12) {
             0 if may_refuse => {

@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 
 use vm::StepKey;
 
-use crate::script::{Block, Id, Location};
+use crate::script::{Block, Form, Id, Location};
 use crate::trace::{Action, Entry, Trace, Violation, Violations};
 
-pub(crate) fn check(trace: &Trace, found: &mut Violations) {
+pub(crate) fn check(trace: &Trace, form: Form, found: &mut Violations) {
     let mut seen = BTreeSet::new();
     for (at, entry) in trace.entries.iter().enumerate() {
         let violation = match &entry.action {
             Action::Do(step, key) if trace.performed.contains(key) => {
                 let is_first = seen.insert(*key);
-                repeats(trace, at, *step, *key).or_else(|| {
+                repeats(trace, form, at, *step, *key).or_else(|| {
                     let is_open = is_first && !trace.unfinished.contains(&entry.run.0);
                     (is_open && is_left_undone(trace, at, *step)).then_some(Violation::NotUndone)
                 })
             }
             Action::Undo(step, _) => {
-                is_undone_twice(trace, entry, *step).then_some(Violation::UndoneTwice)
+                is_undone_twice(trace, form, entry, *step).then_some(Violation::UndoneTwice)
             }
             Action::Spawn(..) => is_overtaken(trace, at).then_some(Violation::ParentOvertook),
             _ => None,
@@ -33,7 +33,7 @@ pub(crate) fn check(trace: &Trace, found: &mut Violations) {
 }
 
 /// Checks that a repeat of a performed step reuses its idempotency key, unless the step was undone in between.
-fn repeats(trace: &Trace, at: usize, step: Id, key: StepKey) -> Option<Violation> {
+fn repeats(trace: &Trace, form: Form, at: usize, step: Id, key: StepKey) -> Option<Violation> {
     let first = &trace.entries[at];
     let location = trace.location(first.version, step)?;
     let (mut is_undone, mut is_new_step) = (false, location.follows_retried_wait);
@@ -56,6 +56,8 @@ fn repeats(trace: &Trace, at: usize, step: Id, key: StepKey) -> Option<Violation
             }
             Action::Do(other, again) if is_same(other) && trace.performed.contains(&again) => {
                 is_new_step |= trace.location(later.version, step)?.follows_retried_wait;
+                // An async worker keeps the key of a step in doubt even if its saga has undone other steps.
+                is_new_step &= form == Form::Tree || has_succeeded(trace, first, step, key);
                 return (!is_new_step && !is_undone).then_some(Violation::TwoKeys);
             }
             _ => {}
@@ -64,7 +66,22 @@ fn repeats(trace: &Trace, at: usize, step: Id, key: StepKey) -> Option<Violation
     None
 }
 
-fn is_undone_twice(trace: &Trace, undo: &Entry, step: Id) -> bool {
+/// Returns whether a run saw a step succeed while `key` was its latest key.
+fn has_succeeded(trace: &Trace, first: &Entry, step: Id, key: StepKey) -> bool {
+    let mut latest = None;
+    let entries = trace.entries.iter();
+    let mut same = entries.filter(|entry| entry.run == first.run && entry.items == first.items);
+    same.any(|entry| {
+        if let Action::Do(other, key) = entry.action
+            && other == step
+        {
+            latest = Some(key);
+        }
+        entry.action == Action::Success(step) && latest == Some(key)
+    })
+}
+
+fn is_undone_twice(trace: &Trace, form: Form, undo: &Entry, step: Id) -> bool {
     let (mut done, mut undone) = (BTreeSet::new(), BTreeSet::new());
     let same = trace.entries.iter();
     for entry in same.filter(|entry| entry.run == undo.run && entry.items == undo.items) {
@@ -73,6 +90,10 @@ fn is_undone_twice(trace: &Trace, undo: &Entry, step: Id) -> bool {
             Action::Undo(other, key) if other == step => undone.insert(key),
             _ => false,
         };
+    }
+    // An undo that precedes its step also runs if the service never performed the step.
+    if form == Form::UndoFirst {
+        return undone.len() > done.len();
     }
     // If a migration replaced a pending call, the old call's reply completes the new step, which then has no request.
     !done.is_empty()

@@ -2,7 +2,7 @@
 
 use tests::random::Random;
 
-use crate::script::{Block, Id, Node, Script, Step};
+use crate::script::{Block, Form, Id, Node, Route, Script, Step};
 
 const CALLS: [Option<&str>; 6] = [
     None,
@@ -11,6 +11,13 @@ const CALLS: [Option<&str>; 6] = [
     Some("timeout: 1000"),
     Some("timeout: 700, retry: { attempts: 2, backoff: 200 }"),
     Some("timeout: 1000, otherwise: error => fail(error)"),
+];
+const ROUTES: [Route; 5] = [
+    Route::Direct,
+    Route::Direct,
+    Route::Loop,
+    Route::RaceLoop,
+    Route::Class,
 ];
 const WAITS: [&str; 4] = ["", "others: \"keep\"", "debounce: 200", "timeout: 3000"];
 const CHILDREN: [&str; 3] = ["", "timeout: 900", "timeout: 600, otherwise: noop()"];
@@ -29,13 +36,15 @@ const VALUES: [&str; 4] = ["5", "6", "true", "\"EUR\""];
 pub(crate) struct Generator {
     random: Random,
     last_id: Id,
+    form: Form,
 }
 
 impl Generator {
-    pub(crate) fn new(seed: u64) -> Generator {
+    pub(crate) fn new(seed: u64, form: Form) -> Generator {
         Generator {
             random: Random::new(seed),
             last_id: 0,
+            form,
         }
     }
 
@@ -52,6 +61,7 @@ impl Generator {
         Script {
             body: self.nodes(3, true),
             options: self.pick(&OPTIONS),
+            form: self.form,
         }
     }
 
@@ -98,6 +108,10 @@ impl Generator {
             call: self.pick(&CALLS),
             fields: Vec::new(),
             has_undo: self.random.below(4) > 0,
+            route: match self.form {
+                Form::Tree => Route::Direct,
+                _ => self.pick(&ROUTES),
+            },
         };
         for _ in 0..self.random.below(3) {
             self.change_request(&mut step);

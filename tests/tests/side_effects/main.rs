@@ -1,5 +1,6 @@
-//! A seeded property test of side effects. Each case generates a script, runs it in the sandbox against a mock service
-//! under faults and migrations, and checks the requests performed. [`trace::Violation`] lists the guarantees.
+//! A seeded property test of side effects. Each case generates a command tree or an async worker, runs it in the sandbox
+//! against a mock service under faults and migrations, and checks the requests performed. [`trace::Violation`] lists the
+//! guarantees.
 //!
 //! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of cases.
 #![allow(clippy::unwrap_used)]
@@ -7,6 +8,7 @@
 mod bank;
 mod checks;
 mod generate;
+mod keys;
 mod sagas;
 mod script;
 mod trace;
@@ -18,18 +20,20 @@ use tests::budget::Budget;
 use vm::migration::AcceptedRisks;
 use vm::semantics::LATEST;
 
+use script::Form;
 use trace::Violation;
 use world::{Rules, World};
 
-fn run(seed: u64, semantics: u32, accepted: AcceptedRisks) -> World {
+fn run(seed: u64, form: Form, semantics: u32, accepted: AcceptedRisks) -> World {
     let mut world = World::run(
         seed,
         Rules {
             semantics,
             accepted,
+            form,
         },
     );
-    checks::check(&world.trace, &mut world.violations);
+    checks::check(&world.trace, form, &mut world.violations);
     world
 }
 
@@ -61,17 +65,28 @@ fn describe(seed: u64, world: &World) -> String {
 
 #[test]
 fn no_case_violates_a_guarantee() {
+    check_cases(15, |_| Form::Tree);
+}
+
+#[test]
+fn no_async_worker_violates_a_guarantee() {
+    check_cases(6, |seed| {
+        [Form::UndoAfter, Form::UndoFirst][seed as usize % 2]
+    });
+}
+
+fn check_cases(seconds: u64, form_of: fn(u64) -> Form) {
     let number = |name: &str| Some(std::env::var(name).ok()?.parse::<u64>().expect(name));
     let first = number("TROUPE_TEST_SEED").unwrap_or(0);
     let seeds: Box<dyn Iterator<Item = u64>> = match number("TROUPE_TEST_CASES") {
         Some(cases) => Box::new(first..first + cases),
-        None => Box::new(Budget::seconds(15).numbers(first)),
+        None => Box::new(Budget::seconds(seconds).numbers(first)),
     };
     let (mut cases, mut requests, mut moved) = (0, 0, 0);
     let mut failed: BTreeMap<Violation, Vec<u64>> = BTreeMap::new();
     let mut example = None;
     for seed in seeds {
-        let world = run(seed, LATEST, AcceptedRisks::default());
+        let world = run(seed, form_of(seed), LATEST, AcceptedRisks::default());
         cases += 1;
         requests += world.trace.performed.len();
         moved += world.moved;
@@ -105,7 +120,7 @@ fn rare_cases_violate_no_guarantee() {
         ),
         (68_823, "a repetition of a performed step times out"),
     ] {
-        let world = run(seed, LATEST, AcceptedRisks::default());
+        let world = run(seed, Form::Tree, LATEST, AcceptedRisks::default());
         assert!(
             world.violations.is_empty(),
             "{situation}\n{}",
@@ -117,7 +132,7 @@ fn rare_cases_violate_no_guarantee() {
 /// Runs cases until each violation in `missing` has been detected. Panics if one never is.
 fn assert_found(semantics: u32, accepted: AcceptedRisks, mut missing: Vec<Violation>) {
     for seed in 0..3_000 {
-        let found = run(seed, semantics, accepted).violations;
+        let found = run(seed, Form::Tree, semantics, accepted).violations;
         missing.retain(|wanted| found.iter().all(|(violation, _)| violation != wanted));
         if missing.is_empty() {
             return;

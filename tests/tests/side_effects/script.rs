@@ -1,10 +1,34 @@
 //! Generated scripts: the tree of commands, its JavaScript, and the location of each step.
 
+mod functions;
+
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 /// Identifies a command of a generated script across all versions of that script.
 pub(crate) type Id = u32;
+
+/// How a script is written.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Form {
+    Tree,
+    /// Async functions that register each undo after its step has succeeded.
+    UndoAfter,
+    /// Async functions that register each undo before its step.
+    UndoFirst,
+}
+
+/// The code through which an async worker makes a call.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Route {
+    Direct,
+    /// A hand-written retry loop.
+    Loop,
+    /// A hand-written retry loop whose timeout is a `Promise.race`.
+    RaceLoop,
+    /// A handler of a class worker, which makes the call in a retry loop. Only for steps outside sagas and attempts.
+    Class,
+}
 
 /// A request to the service `Bank`.
 #[derive(Clone, Debug)]
@@ -16,6 +40,7 @@ pub(crate) struct Step {
     pub fields: Vec<(&'static str, &'static str)>,
     /// Whether the step gets a compensating request when it is inside a saga.
     pub has_undo: bool,
+    pub route: Route,
 }
 
 /// A command that contains others.
@@ -48,6 +73,7 @@ pub(crate) enum Node {
 pub(crate) struct Script {
     pub body: Vec<Node>,
     pub options: &'static str,
+    pub form: Form,
 }
 
 /// The position of a command in one version of the script.
@@ -75,6 +101,15 @@ pub(crate) struct Text {
     pub waits: Vec<Id>,
 }
 
+impl Step {
+    fn field_text(&self) -> String {
+        let fields = self.fields.iter();
+        fields
+            .map(|(name, value)| format!(", {name}: {value}"))
+            .collect()
+    }
+}
+
 impl Location {
     pub(crate) fn sagas(&self) -> impl DoubleEndedIterator<Item = Id> {
         let sagas = self.blocks.iter().filter(|(_, kind)| *kind == Block::Saga);
@@ -92,6 +127,9 @@ impl Location {
 
 impl Script {
     pub(crate) fn text(&self) -> Text {
+        if self.form != Form::Tree {
+            return self.async_text();
+        }
         let mut printer = Printer::default();
         printer.line("export const Root = act((self, { outbox, complete, fail }) => sequence([");
         printer.nodes(&self.body);
@@ -177,11 +215,7 @@ impl Printer {
     fn step(&mut self, step: &Step) {
         let has_undo = step.has_undo && self.is_inside(Block::Saga);
         self.text.steps.insert(step.id, self.location(has_undo));
-        let fields = step.fields.iter();
-        let fields: String = fields
-            .map(|(name, value)| format!(", {name}: {value}"))
-            .collect();
-        let (id, items) = (step.id, self.items());
+        let (id, items, fields) = (step.id, self.items(), step.field_text());
         let command = |request: String| match step.call {
             Some(options) => format!("call(Bank, {request}, {{ {options} }})"),
             None => format!("send(Bank, {request})"),

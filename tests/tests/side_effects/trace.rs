@@ -14,6 +14,8 @@ pub(crate) type Run = (Address, u32);
 pub(crate) enum Action {
     Do(Id, StepKey),
     Undo(Id, StepKey),
+    /// An async worker has seen a step succeed.
+    Success(Id),
     /// A saga has ended without a failure.
     Commit(Id),
     Spawn(Id, Address),
@@ -80,6 +82,8 @@ pub(crate) enum Violation {
     Skipped,
     /// The `idle` timeout ended a run that was waiting for a concurrency slot or for the reply to a call.
     CompletedWhileBusy,
+    /// A run failed with an error that its script cannot cause.
+    Crashed,
     /// A run did not end although every request was answered and every message sent.
     Stuck,
 }

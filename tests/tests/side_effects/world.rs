@@ -13,18 +13,19 @@ use vm::{BuildLimits, CallId, Data, Intent, Program, Source, Worker};
 
 use crate::bank::Bank;
 use crate::generate::Generator;
-use crate::script::{Id, Script};
+use crate::script::{Form, Id, Script};
 use crate::trace::{Action, Entry, Trace, Violation, Violations};
 
 const FAULT_STEPS_MAX: usize = 50;
 const DRAIN_STEPS_MAX: usize = 3_000;
 const VERSIONS_MAX: usize = 3;
 
-/// The semantics version of a test case, and the migration risks that it accepts.
+/// The semantics version of a test case, the migration risks that it accepts, and the form of its script.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub semantics: u32,
     pub accepted: AcceptedRisks,
+    pub form: Form,
 }
 
 pub(crate) struct World {
@@ -44,9 +45,22 @@ pub(crate) struct World {
     pub moved: u64,
 }
 
+/// Returns whether an error code stands for a cancellation, a timeout, a refusal or a `throw` of the script.
+fn is_expected(code: &str) -> bool {
+    use vm::codes::{CHILD_FAILED, SERVICE_REFUSED, TIMED_OUT};
+    code.starts_with("E-")
+        || [
+            CHILD_FAILED.code,
+            SERVICE_REFUSED.code,
+            TIMED_OUT.code,
+            "E0301",
+        ]
+        .contains(&code)
+}
+
 impl World {
     pub(crate) fn run(seed: u64, rules: Rules) -> World {
-        let mut generator = Generator::new(seed);
+        let mut generator = Generator::new(seed, rules.form);
         let settings = Settings {
             seed,
             semantics: rules.semantics,
@@ -84,6 +98,9 @@ impl World {
         for _ in 0..world.random.below(FAULT_STEPS_MAX) {
             world = world.step();
         }
+        if rules.form != Form::Tree {
+            world.sandbox.disable_cache();
+        }
         world.drain();
         world.finish();
         world
@@ -96,12 +113,19 @@ impl World {
         let program = compiled
             .unwrap_or_else(|errors| panic!("{}\n{errors:?}", text.source))
             .program;
-        self.sandbox.deploy(&program, &["Root"]).unwrap();
+        let names: &[&str] = match self.rules.form {
+            Form::Tree => &["Root"],
+            _ => &["Root", "Teller"],
+        };
+        self.sandbox.deploy(&program, names).unwrap();
         self.programs.push(program);
         self.trace.versions.push(text);
     }
 
     fn step(mut self) -> World {
+        if self.rules.form != Form::Tree {
+            self.sandbox.disable_cache();
+        }
         let root = self.roots[self.random.below(self.roots.len())].clone();
         match self.random.below(100) {
             0..50 => {
@@ -122,6 +146,8 @@ impl World {
                 self.sandbox = self.sandbox.fail_over().unwrap();
                 self.observe();
             }
+            90..94 if self.rules.form != Form::Tree => self.repeat_or_lose_reply(),
+            _ if self.rules.form != Form::Tree => {}
             _ if self.programs.len() < VERSIONS_MAX => self.migrate(),
             _ => {}
         }
@@ -137,6 +163,18 @@ impl World {
             self.sandbox.services_mut().first_dispatches.clear();
             self.observe();
         }
+    }
+
+    /// Delivers a reply again, or replaces one with the report of an attempt that got no response.
+    fn repeat_or_lose_reply(&mut self) {
+        let bank = self.sandbox.services_mut();
+        let at = self.random.below(bank.answers.len().max(1));
+        match (self.random.below(2), bank.answers.get(at).cloned()) {
+            (_, None) => return,
+            (0, Some(reply)) => bank.answers.push(reply),
+            (_, Some((request, _))) => bank.lose_reply(at, request),
+        }
+        self.answer(at);
     }
 
     /// Advances the clock from timer to timer.
@@ -287,7 +325,10 @@ impl World {
             (Some((step, key)), ..) => Action::Do(step, key),
             (_, Some((step, key)), _) => Action::Undo(step, key),
             (.., Some(saga)) => Action::Commit(saga),
-            _ => return,
+            _ => match id("succeeded") {
+                Some(step) => Action::Success(step),
+                None => return,
+            },
         };
         let items = message.property("items").and_then(Data::as_array).unwrap();
         self.record(from, items.to_vec(), action);
@@ -311,6 +352,10 @@ impl World {
         self.trace.performed = std::mem::take(&mut self.sandbox.services_mut().performed);
         for view in self.instances() {
             let address = view.address.clone();
+            let crash = view.error.iter().filter(|error| !is_expected(&error.code));
+            let crash = crash.filter(|_| self.rules.form != Form::Tree);
+            self.violations
+                .extend(crash.map(|error| (Violation::Crashed, format!("{address}: {error:?}"))));
             let history = query::history(self.sandbox.state(), &address, 0, usize::MAX).unwrap();
             let notes = history.iter().flat_map(|(_, step)| step.console.clone());
             self.trace.notes.insert(address.clone(), notes.collect());
@@ -325,6 +370,7 @@ impl World {
                 .last()
                 .is_some_and(|(_, step)| step.input == TurnInput::Idle);
             match view.status {
+                InstanceStatus::Running if !self.is_busy(&view) => {}
                 InstanceStatus::Running => drop(self.trace.unfinished.insert(address)),
                 InstanceStatus::Completed
                     if is_idle && self.worker(&view).calls().next().is_some() =>
@@ -354,8 +400,13 @@ impl World {
 
     fn running(&self) -> Vec<InstanceView> {
         let mut instances = self.instances();
-        instances.retain(|view| view.status == InstanceStatus::Running);
+        instances.retain(|view| view.status == InstanceStatus::Running && self.is_busy(view));
         instances
+    }
+
+    /// A class worker never ends, so it counts as finished between handlers.
+    fn is_busy(&self, view: &InstanceView) -> bool {
+        view.worker != "Teller" || !self.worker(view).accepts_messages()
     }
 
     fn view(&self, instance: &Address) -> Option<InstanceView> {
