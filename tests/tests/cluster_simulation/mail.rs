@@ -97,8 +97,7 @@ impl Mail {
                 message: None,
             })
         };
-        let follow = Command::SetSemantics(vm::semantics::LATEST);
-        std::iter::once(follow).chain(here.map(start)).collect()
+        here.map(start).collect()
     }
 
     pub(crate) fn step(&self, now_ms: u64, machines: &[Machine]) {

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use transport::{Address, Namespace};
 
 /// `Tally` stores each `add` message and notifies a `Ledger`, possibly after a delay. Messages marked `bad` throw.
-const SCRIPT: &str = r#"
+pub(crate) const TREES: &str = r#"
 export const Tally = act(() => withState(() => ({ total: 0, ids: [] }), tally => whileLoop(() =>
   waitFor(m => m.type === "add", add => sequence(() => [
     modifyState(tally, computeState([add], m => t => m.bad ? m.bad.worse.worst : ({
@@ -34,9 +34,35 @@ export const Ledger = act(() => withState(() => ({ total: 0, ids: [], chance: 0 
     })))))), { daemon: true, key: m => m.ledger });
 "#;
 
-/// Compiles the script with `more` appended. Returns the program and its exported names.
-fn compiled(more: &str) -> (Bytes, Vec<(String, ProgramId)>) {
-    let source = vm::Source::new("tally.js", [SCRIPT, more].concat());
+/// The same workers as an async function and a class.
+pub(crate) const ASYNC: &str = r#"
+export const Tally = act(async () => {
+  const tally = state({ total: 0, ids: [] });
+  for (;;) {
+    const m = await receive(m => m.type === "add");
+    tally.total += m.amount;
+    tally.ids.push(m.id);
+    if (m.bad) throw new Error("bad");
+    if (m.ms > 0) await sleep(m.ms);
+    await remote(Ledger, m.ledger).note(m.id, m.amount);
+  }
+}, { daemon: true, key: m => m.counter, restart: { policy: "on-failure", backoff: 50, attempts: 1000 } });
+
+export const Ledger = act(class {
+  total = 0;
+  ids = [];
+  #recent = new Map();
+  note(id, amount) {
+    this.total += amount;
+    this.ids.push(id);
+    this.#recent.set(id % 3, { chance: Math.random(), id: () => id });
+  }
+});
+"#;
+
+/// Compiles a script. Returns the program and its exported names.
+fn compiled(script: &str) -> (Bytes, Vec<(String, ProgramId)>) {
+    let source = vm::Source::new("tally.js", script);
     let compiled = compiler::compile(&source, &vm::BuildLimits::default());
     let program = compiled.expect("the script compiles").program;
     let id = ProgramId(program.hash().0);
@@ -47,8 +73,8 @@ fn compiled(more: &str) -> (Bytes, Vec<(String, ProgramId)>) {
 
 /// Returns the commands that register the script with the system group. Without this, restoring a backup would remove
 /// the program from the shards.
-pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
-    let (program, names) = compiled(more);
+pub(crate) fn deploy_to_system(script: &str) -> Vec<SystemCommand> {
+    let (program, names) = compiled(script);
     vec![
         SystemCommand::InstallProgram { program },
         SystemCommand::ActivateNames(ActivateNames {
@@ -60,8 +86,8 @@ pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
 }
 
 /// Returns the commands that deploy the script to a shard.
-pub(crate) fn deploy(more: &str) -> Vec<Command> {
-    let (program, names) = compiled(more);
+pub(crate) fn deploy(script: &str) -> Vec<Command> {
+    let (program, names) = compiled(script);
     // A small instruction budget, so that most commands leave runnable instances for the next command to continue.
     let limits = ShardLimits {
         command_instructions: 100,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use cluster::Command;
 use cluster::{SystemCommand, SystemState};
 use cluster_raft::Groups;
 use std::sync::Arc;
@@ -47,6 +48,8 @@ pub(crate) struct World {
     known: LatestReads,
     leases: Leases,
     mail: Option<Mail>,
+    /// The source of `Tally` and `Ledger`.
+    script: &'static str,
     faults: Faults,
     operator: Operator,
     pub(crate) backups: Backups,
@@ -104,6 +107,10 @@ impl World {
             known: LatestReads::default(),
             leases: Leases::default(),
             mail: bug.has_mail().then_some(mail),
+            script: match bug == Bug::None && seed.is_multiple_of(2) {
+                true => program::ASYNC,
+                false => program::TREES,
+            },
             faults,
             operator,
             backups,
@@ -135,6 +142,7 @@ impl World {
             known: LatestReads::default(),
             leases: Leases::default(),
             mail: None,
+            script: program::TREES,
             faults,
             operator: Operator::new(random(), trace.clone(), shape.replicas),
             backups: Backups::new(random(), trace.clone()),
@@ -303,17 +311,19 @@ impl World {
     fn deploy(&mut self) {
         let has_mail = self.mail.is_some();
         let more = if has_mail { mail::SCRIPT } else { "" };
+        let script = [self.script, more].concat();
+        let commands = program::deploy_to_system(&script);
         let known = self.run_on(0, |groups| async move {
-            let commands = program::deploy_to_system(more);
             let timeout = Duration::from_secs(20);
             groups.propose_system(commands, timeout).await
         });
         let known = known.expect("no faults have started");
         assert!(known.is_ok(), "cannot register the script: {known:?}");
         for shard in (0..SHARDS).map(ShardId) {
+            let mut commands = program::deploy(&script);
             let done = self.run_on(0, move |groups| async move {
-                let mut commands = program::deploy(more);
                 if has_mail {
+                    commands.insert(0, Command::SetSemantics(vm::semantics::LATEST));
                     commands.extend(Mail::starts(shard));
                 }
                 groups

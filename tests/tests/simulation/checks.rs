@@ -82,7 +82,7 @@ fn tag(record: &HistoryRecord, is_script: bool) -> Option<(String, Option<Addres
 }
 
 fn is_till(view: &InstanceView) -> bool {
-    view.worker == scripts::TILL
+    scripts::TILLS.contains(&view.worker.as_str())
 }
 
 fn history(shards: &[&Shard]) -> Arrivals {

@@ -212,8 +212,8 @@ fn transfer(random: &mut Random, mut tag: String) -> Transfer {
     if target.is_none() {
         tag.push(BARE);
     }
-    let worker = match random.below(4) {
-        0 => scripts::TILL,
+    let worker = match random.below(6) {
+        till @ 0..3 => scripts::TILLS[till as usize],
         _ => "Counter",
     };
     let text = match random.below(3) {
@@ -221,8 +221,8 @@ fn transfer(random: &mut Random, mut tag: String) -> Transfer {
         _ => format!("{worker}/{from}"),
     };
     let body = match worker {
-        scripts::TILL => scripts::payment(random, &from, &to, &tag, target.is_none()),
-        _ => Do::body(&steps(random, (&from, &to, target), &tag)),
+        "Counter" => Do::body(&steps(random, (&from, &to, target), &tag)),
+        _ => scripts::payment(random, &from, &to, &tag, target.is_none()),
     };
     Transfer {
         tag,

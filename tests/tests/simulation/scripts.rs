@@ -1,5 +1,5 @@
 //! Real scripts that run alongside the model workers. `Till` instances hold a balance and pay each other; a message can
-//! also make them wait, fail or throw.
+//! also make them wait, fail or throw. `AsyncTill` and `ClassTill` do the same as an async function and as a class.
 //!
 //! Payments are tagged like the messages of model workers, so the same checks apply to both.
 
@@ -22,6 +22,46 @@ use crate::client::{ACCOUNTS, account};
 use crate::random::Random;
 
 pub(crate) const TILL: &str = "Till";
+
+/// The workers that hold a balance.
+pub(crate) const TILLS: [&str; 3] = [TILL, "AsyncTill", "ClassTill"];
+
+/// The async workers. They keep objects of several kinds across waits, and leave garbage for the collector.
+const ASYNC_SCRIPT: &str = r#"
+const AsyncCourier = act((self, { config }) => saga(async undo => {
+  undo(() => console.log("undone"));
+  await race([() => sleep(config.takes), () => receive()]);
+  return remote(Stamps, config.to).stamp(config);
+}));
+export const Stamps = act(class {
+  #seen = new Set();
+  async stamp(pay) { await sleep(1); return { ...pay, stamp: this.#seen.add(pay.tag).size }; }
+});
+const recent = new Map();
+async function serve(name, till, m) {
+  till.count += m.amount;
+  recent.set(Math.floor(Math.random() * 3), { m, till, at: new Date(), text: () => m.tag });
+  if (m.end) throw new Error("asked to");
+  if (m.rest > 0) await Promise.race([sleep(m.rest), sleep("1h")]);
+  if (m.pay?.takes) send(worker(name, m.pay.to), await spawn(AsyncCourier, m.pay, { result: true }));
+  else if (m.pay) send(m.bare ? worker(name) : worker(name, m.pay.to), m.pay);
+}
+const key = m => m.to, labels = ({ count }) => ({ holds: count, owes: count < 0 });
+const restart = { policy: "on-failure", backoff: 40, attempts: 1000 };
+export const AsyncTill = act(async () => {
+  const till = state({ count: 0 });
+  for (;;) await serve("AsyncTill", till, await receive());
+}, { daemon: true, key, labels, restart });
+export const ClassTill = act(class {
+  count = 0;
+  pay(m) { return serve("ClassTill", this, m); }
+}, { key, labels, restart });
+"#;
+
+/// The async workers that pass a payment on.
+const ASYNC_HELPERS: [&str; 2] = ["AsyncCourier", "Stamps"];
+
+static ASYNC_PROGRAM: LazyLock<vm::Program> = LazyLock::new(|| compile(ASYNC_SCRIPT.to_owned()));
 
 /// The script. Payments that trigger `fail` have the amount 0, because `fail` does not roll back state changes.
 const SCRIPT: &str = r#"
@@ -79,12 +119,14 @@ static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     let first = SCRIPT.replace("ACCOUNTS", &keys.join(", "));
     let more = "m => sequence(() => [\n    whenState(readState(m, m => m.never), fail(\"never\")),";
     let second = first.replace("m => sequence(() => [", more);
-    [first, second].map(|script| {
-        let source = vm::Source::new("till.js", script);
-        let compiled = compiler::compile(&source, &vm::BuildLimits::default());
-        compiled.expect("the script compiles").program
-    })
+    [first, second].map(compile)
 });
+
+fn compile(script: String) -> vm::Program {
+    let source = vm::Source::new("till.js", script);
+    let compiled = compiler::compile(&source, &vm::BuildLimits::default());
+    compiled.expect("the script compiles").program
+}
 
 fn id(program: &vm::Program) -> ProgramId {
     ProgramId(program.hash().0)
@@ -100,23 +142,31 @@ fn versions(number: u64) -> (&'static vm::Program, &'static vm::Program) {
 }
 
 /// Returns the commands that deploy the script to a shard.
-pub(crate) fn deploy() -> [Command; 3] {
+pub(crate) fn deploy() -> [Command; 4] {
     let install = |program: &vm::Program| {
         Command::Install(Install {
             program: program.encode().into(),
         })
     };
     let [first, second] = &*PROGRAMS;
-    [install(first), install(second), activate(FIRST)]
+    [
+        install(first),
+        install(second),
+        install(&ASYNC_PROGRAM),
+        activate(FIRST),
+    ]
 }
 
 fn activate(number: u64) -> Command {
     let names = READERS.into_iter().chain([TILL]);
     let program = id(versions(number).0);
+    let names = names.map(|name| (name.to_owned(), program));
+    let exported = ASYNC_PROGRAM.workers().filter(|worker| worker.exported);
+    let async_names = exported.map(|worker| (worker.name.clone(), id(&ASYNC_PROGRAM)));
     Command::Activate(Activate {
         namespace: Namespace::default(),
         version: number,
-        names: names.map(|name| (name.to_owned(), program)).collect(),
+        names: names.chain(async_names).collect(),
         removed: Vec::new(),
     })
 }
@@ -155,9 +205,9 @@ pub(crate) fn payment(random: &mut Random, from: &str, to: &str, tag: &str, bare
         "fail" => 0,
         _ => 1 + random.below(100) as i64,
     };
-    let pay = json!({ "to": to, "tag": format!("{tag}>"), "amount": amount, "takes": takes });
+    let pay = json!({ "type": "pay", "to": to, "tag": format!("{tag}>"), "amount": amount, "takes": takes });
     message(&json!({
-        "to": from, "tag": tag, "amount": -amount, "rest": rest, "bare": bare, "end": end, "pay": pay,
+        "type": "pay", "to": from, "tag": tag, "amount": -amount, "rest": rest, "bare": bare, "end": end, "pay": pay,
     }))
 }
 
@@ -181,9 +231,10 @@ pub(crate) fn requests_failure(body: &Body) -> bool {
     json_of(body).is_some_and(|json| matches!(json["end"].as_str(), Some("fail" | "trap")))
 }
 
-/// Returns whether an instance holds no balance, because it is a `Courier` or one of `READERS`.
+/// Returns whether an instance holds no balance, because it passes payments on or is one of `READERS`.
 pub(crate) fn is_reader(view: &InstanceView) -> bool {
-    view.worker == COURIER || READERS.contains(&view.worker.as_str())
+    let name = view.worker.as_str();
+    name == COURIER || READERS.contains(&name) || ASYNC_HELPERS.contains(&name)
 }
 
 /// Returns the value of a reactive function, if it has one.
@@ -198,6 +249,8 @@ pub(crate) fn result(store: &dyn StateRead, view: &InstanceView) -> Option<Value
 pub(crate) fn count(store: &dyn StateRead, view: &InstanceView) -> i64 {
     let program = query::decoded_program(store, view.program).unwrap();
     let states = query::open_states(&program.unwrap().0, view).unwrap();
-    let count = states.first().map(|state| state.to_json());
+    let count = states
+        .first()
+        .map(|state| state.property("count").unwrap_or(state).to_json());
     count.map_or(0, |json| json.parse().unwrap())
 }
