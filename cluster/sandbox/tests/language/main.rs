@@ -8,3 +8,4 @@ mod fixes;
 mod pages;
 mod rules;
 mod snapshots;
+mod stored_tasks;

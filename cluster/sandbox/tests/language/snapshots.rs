@@ -62,14 +62,20 @@ fn examples() -> Vec<Example> {
         }
     }
     assert!(examples.len() > 50, "the manual has examples that compile");
+    let is_async = |example: &&Example| example.program.workers().any(|worker| worker.is_async());
+    let async_count = examples.iter().filter(is_async).count();
+    assert!(
+        async_count > 40,
+        "only {async_count} cases have async workers"
+    );
     examples
 }
 
 /// SplitMix64.
-struct Random(u64);
+pub(crate) struct Random(u64);
 
 impl Random {
-    fn from_environment() -> Random {
+    pub(crate) fn from_environment() -> Random {
         let seed = std::env::var("TROUPE_TEST_SEED")
             .ok()
             .and_then(|seed| seed.parse().ok())
@@ -86,12 +92,12 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    pub(crate) fn below(&mut self, bound: usize) -> usize {
         (self.next() % bound.max(1) as u64) as usize
     }
 }
 
-fn small_limits() -> Limits {
+pub(crate) fn small_limits() -> Limits {
     Limits {
         turn_instructions: 20_000,
         turn_allocated_bytes: 1 << 20,
@@ -100,7 +106,7 @@ fn small_limits() -> Limits {
     }
 }
 
-fn new_worker(program: &Program, name: &str) -> Worker {
+pub(crate) fn new_worker(program: &Program, name: &str) -> Worker {
     let address = vm::Address::keyed(name, "default");
     Worker::new(
         program,
@@ -151,7 +157,7 @@ fn source_update(random: &mut Random, watch: CallId) -> Input {
 }
 
 /// Returns a random input that the worker could receive next.
-fn next_input(random: &mut Random, worker: &Worker, known: &[Data]) -> Input {
+pub(crate) fn next_input(random: &mut Random, worker: &Worker, known: &[Data]) -> Input {
     let watches: Vec<CallId> = worker.watches().collect();
     if let Some(watch) = watches.get(random.below(watches.len() * 2)) {
         return source_update(random, *watch);
@@ -184,7 +190,13 @@ fn next_input(random: &mut Random, worker: &Worker, known: &[Data]) -> Input {
     }
 }
 
-fn run(program: &Program, worker: &mut Worker, input: Input, now_ms: u64, limits: &Limits) -> Turn {
+pub(crate) fn run(
+    program: &Program,
+    worker: &mut Worker,
+    input: Input,
+    now_ms: u64,
+    limits: &Limits,
+) -> Turn {
     turn(
         program,
         worker,
@@ -322,7 +334,7 @@ fn a_trap_leaves_the_worker_as_it_was() {
     assert!(traps > 20, "only {traps} turns trapped");
 }
 
-fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
+pub(crate) fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
     for _ in 0..=random.below(3) {
         match random.below(4) {
             0 => bytes.truncate(random.below(bytes.len() + 1)),
@@ -347,7 +359,7 @@ fn damaged_workers_are_rejected_or_run() {
     let mut refused = 0;
     for example in examples() {
         let names = worker_names(&example.program);
-        let mut worker = new_worker(&example.program, &names[0]);
+        let mut worker = new_worker(&example.program, &names[random.below(names.len())]);
         run(
             &example.program,
             &mut worker,
