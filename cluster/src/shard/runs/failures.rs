@@ -9,7 +9,7 @@ use transport::Address;
 use vm::Data;
 
 use crate::engine::{Program, Thrown};
-use crate::message::ProgramId;
+use crate::message::{Message, ProgramId};
 use crate::record::{InstanceStatus, TurnInput};
 use crate::shard::runs::new_records::{StartedBy, spawn_again};
 use crate::shard::state::cache::{CacheHandle, Instance};
@@ -160,8 +160,8 @@ impl Workers {
             // This cannot fail: the program was just checked to have the worker.
             return self.restart(address, stamp).map(drop);
         }
-        self.release(handle, instance, timers)?;
-        self.redeliver(replies)
+        let replies_first = vm::semantics::ends_backoff_with_replies(self.outbox.records.semantics);
+        self.deliver_held(handle, instance, (replies, timers), replies_first)
     }
 
     /// Resumes an instance by delivering its held replies and timers, and then its mailbox.
@@ -181,8 +181,20 @@ impl Workers {
         let timers = std::mem::take(&mut instance.record.retry_timers);
         let replies = std::mem::take(&mut instance.record.retry_replies);
         self.outbox.load_run(&mut instance)?;
-        // A reply that arrived in time takes precedence over its timeout. Before version 3 the timers came first.
-        if !vm::semantics::retries_replies_before_timers(self.outbox.records.semantics) {
+        let replies_first =
+            vm::semantics::retries_replies_before_timers(self.outbox.records.semantics);
+        self.deliver_held(handle, instance, (replies, timers), replies_first)
+    }
+
+    /// With `replies_first`, a reply that arrived in time takes precedence over its timeout.
+    fn deliver_held(
+        &mut self,
+        handle: CacheHandle,
+        instance: Box<Instance>,
+        (replies, timers): (Vec<Message>, Vec<u64>),
+        replies_first: bool,
+    ) -> Result<(), ShardError> {
+        if !replies_first {
             self.release(handle, instance, timers)?;
             return self.redeliver(replies);
         }
