@@ -52,7 +52,7 @@ export const Objects = act(async () => {
   ];
 });
 
-const Child = act(() => saga(async undo => {
+const Child = act(async () => saga(async undo => {
   undo(() => call(Bank, "child's refund"));
   await sleep("1h");
 }));

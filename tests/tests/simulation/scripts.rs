@@ -28,7 +28,7 @@ pub(crate) const TILLS: [&str; 3] = [TILL, "AsyncTill", "ClassTill"];
 
 /// The async workers. They keep objects of several kinds across waits, and leave garbage for the collector.
 const ASYNC_SCRIPT: &str = r#"
-const AsyncCourier = act((self, { config }) => saga(async undo => {
+const AsyncCourier = act(async (self, { config }) => saga(async undo => {
   undo(() => console.log("undone"));
   await race([() => sleep(config.takes), () => receive()]);
   return remote(Stamps, config.to).stamp(config);
