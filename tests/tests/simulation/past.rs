@@ -80,7 +80,9 @@ impl Past {
         for ((number, address, step), seen) in &self.0 {
             let store = shards[*number].store();
             // A completed `Courier` instance is deleted after one second, along with its history.
-            if address.name() == COURIER && query::instance(store, address).unwrap().is_none() {
+            if address.name().ends_with(COURIER)
+                && query::instance(store, address).unwrap().is_none()
+            {
                 continue;
             }
             let limits = shards[*number].limits().turn.clone();

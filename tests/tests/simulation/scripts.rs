@@ -32,7 +32,7 @@ const AsyncCourier = act(async (self, { config }) => saga(async undo => {
   undo(() => console.log("undone"));
   await race([() => sleep(config.takes), () => receive()]);
   return remote(Stamps, config.to).stamp(config);
-}));
+}), { retention: "1s" });
 export const Stamps = act(class {
   #seen = new Set();
   async stamp(pay) { await sleep(1); return { ...pay, stamp: this.#seen.add(pay.tag).size }; }

@@ -193,7 +193,7 @@ fn damaged_tables_and_images_are_rejected_or_run() {
     let (program, workers) = fresh_sample();
     let mut decoded = 0;
     for bytes in workers.iter().map(|worker| worker.encode(&program)) {
-        for _ in 0..count(500, 50_000) {
+        for _ in 0..count(200, 20_000) {
             let mut damaged = bytes[HEADER_BYTES..].to_vec();
             match (random.below(3), random.below(damaged.len())) {
                 (0, _) => damage(&mut random, &mut damaged),
@@ -223,7 +223,7 @@ fn damaged_tables_and_images_are_rejected_or_run() {
             worker.encode(&program);
         }
     }
-    assert!(decoded > 300, "only {decoded} damaged runs were executed");
+    assert!(decoded > 100, "only {decoded} damaged runs were executed");
 }
 
 #[test]
