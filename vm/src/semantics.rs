@@ -107,8 +107,6 @@ predicates! {
         schedules_fairly,
         /// Error messages that are stored in history use the current wording.
         uses_revised_messages,
-        /// After a backoff, held replies are delivered before the timers that became due.
-        ends_backoff_with_replies,
         /// Programs can use standard JavaScript, and with it async and class workers.
         runs_standard_programs,
     }

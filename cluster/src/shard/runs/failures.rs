@@ -160,8 +160,8 @@ impl Workers {
             // This cannot fail: the program was just checked to have the worker.
             return self.restart(address, stamp).map(drop);
         }
-        let replies_first = vm::semantics::ends_backoff_with_replies(self.outbox.records.semantics);
-        self.deliver_held(handle, instance, (replies, timers), replies_first)
+        // Command trees keep their released order, in which the timers come first.
+        self.deliver_held(handle, instance, (replies, timers), facts.is_async)
     }
 
     /// Resumes an instance by delivering its held replies and timers, and then its mailbox.
