@@ -42,7 +42,7 @@ async function serve(name, till, m) {
   till.count += m.amount;
   recent.set(Math.floor(Math.random() * 3), { m, till, at: new Date(), text: () => m.tag });
   if (m.end) throw new Error("asked to");
-  if (m.rest > 0) await Promise.race([sleep(m.rest), sleep("1h")]);
+  if (m.rest > 0) await Promise.race([sleep(m.rest), sleep("1s")]);
   if (m.pay?.takes) send(worker(name, m.pay.to), await spawn(AsyncCourier, m.pay, { result: true }));
   else if (m.pay) send(m.bare ? worker(name) : worker(name, m.pay.to), m.pay);
 }
