@@ -1,5 +1,5 @@
-//! Rejects host names of package registries (except in lock files) and machine-specific paths. The patterns are
-//! concatenated from pieces so that this file passes.
+//! Rejects host names of package registries (except in lock files), machine-specific paths and conflict markers. The
+//! patterns are concatenated from pieces so that this file passes.
 
 use crate::sources::{all, report};
 
@@ -30,6 +30,19 @@ fn no_file_names_a_package_registry() {
         }
     }
     report("lines that name the host of a package registry", &found);
+}
+
+#[test]
+fn no_file_has_conflict_markers() {
+    let mut found = Vec::new();
+    for source in all() {
+        for (number, line) in source.text.lines().enumerate() {
+            if line.starts_with("<<<<<<< ") || line.starts_with(">>>>>>> ") {
+                found.push(format!("{}:{}", source.path, number + 1));
+            }
+        }
+    }
+    report("conflict markers", &found);
 }
 
 #[test]
