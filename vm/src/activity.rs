@@ -2,7 +2,10 @@
 
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{BlockKind, Instruction};
+use crate::image::layout::wait;
 use crate::program::Program;
+use crate::worker::tasks::Tasks;
+use crate::worker::tasks::table::Call;
 use crate::worker::{Branch, Wait, Worker};
 
 /// A summary of the waits of all branches of a run.
@@ -80,6 +83,42 @@ impl Worker {
             .find(|block| matches!(block.kind, BlockKind::Loop | BlockKind::Message { .. }));
         matches!(instruction, Some(Instruction::Delay { .. }))
             && innermost.is_some_and(|block| block.kind == BlockKind::Loop)
+    }
+}
+
+impl Tasks {
+    fn activity(&self) -> Activity {
+        let table = self.table();
+        let has_deadline = |call: &Call| call.is_child || call.timer.is_some();
+        let intervals = table.timers.iter();
+        let intervals = intervals.filter(|timer| timer.period_ms.is_some());
+        let loop_timers: Vec<u64> = intervals.map(|timer| timer.timer).collect();
+        let unfinished = [
+            (!table.calls.is_empty(), "a call had no reply"),
+            (self.undo_count() > 0, "a saga was open"),
+            (
+                self.unanswered().next().is_some(),
+                "a caller was waiting for its reply",
+            ),
+            (!table.handlers.is_empty(), "a handler had not finished"),
+        ];
+        Activity {
+            is_working: self.undoes()
+                || table.calls.iter().any(has_deadline)
+                || table.waits.iter().any(|open| open.kind == wait::SLEEP)
+                || table.timers.len() > loop_timers.len(),
+            unfinished: unfinished
+                .into_iter()
+                .find_map(|(applies, reason)| applies.then_some(reason)),
+            loop_timers,
+        }
+    }
+
+    fn waits_only_for_replies(&self) -> bool {
+        let table = self.table();
+        !table.calls.is_empty()
+            && table.calls.len() == table.wait_count()
+            && !self.accepts_messages()
     }
 }
 

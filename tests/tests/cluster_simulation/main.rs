@@ -231,9 +231,9 @@ fn seeds() {
     );
 }
 
+/// This takes minutes, so `./test` runs it only with `--long`.
 #[test]
-#[ignore = "takes minutes; ./test --long runs it"]
-fn seeded_bugs_are_caught() {
+fn seeded_bugs_in_nodes_are_caught() {
     let missed = parallel_map(Bug::ALL.into_iter(), |(bug, first)| {
         let fails = |seed: &u64| process(*seed, bug, None).report.is_none();
         let found = (first..first + MUTANT_SEEDS).find(fails);

@@ -73,26 +73,7 @@ fn a_class_replies_to_the_clients_that_wait() {
     assert!(unknown.contains("E0351"), "{unknown}");
 
     let http = cluster.any().http();
-    let add = |amount: i32| json!({ "type": "add", "args": [amount] });
-    let path = "/v1/workers/Counter/instances/apples/messages";
-    assert_eq!(
-        http.post(&format!("{path}?wait=reply"), &add(1))
-            .expect(200)
-            .body,
-        5
-    );
-    let problem = http.post(&format!("{path}?wait=reply"), &add(-2));
-    let error = &problem.expect_problem(422, "E-handler-failed").body["value"];
-    assert_eq!(
-        (&error["name"], &error["amount"]),
-        (&json!("RangeError"), &json!(-2))
-    );
-    let letters = || http.get("/v1/dead-letters").expect(200).text;
-    assert!(!letters().contains("negative"));
-    http.post(&format!("{path}?wait=turn"), &add(-3))
-        .expect(200);
-    assert!(letters().contains("negative"));
-
+    check_http_replies(&http);
     assert_eq!(
         troupe("get Counter/apples --query double")
             .expect_code(0)
@@ -118,6 +99,28 @@ fn a_class_replies_to_the_clients_that_wait() {
     troupe("verify Counter").expect_code(0);
 
     check_deadlock(&troupe);
+}
+
+fn check_http_replies(http: &tests::cluster::HttpClient) {
+    let add = |amount: i32| json!({ "type": "add", "args": [amount] });
+    let path = "/v1/workers/Counter/instances/apples/messages";
+    assert_eq!(
+        http.post(&format!("{path}?wait=reply"), &add(1))
+            .expect(200)
+            .body,
+        5
+    );
+    let problem = http.post(&format!("{path}?wait=reply"), &add(-2));
+    let error = &problem.expect_problem(422, "E-handler-failed").body["value"];
+    assert_eq!(
+        (&error["name"], &error["amount"]),
+        (&json!("RangeError"), &json!(-2))
+    );
+    let letters = || http.get("/v1/dead-letters").expect(200).text;
+    assert!(!letters().contains("negative"));
+    http.post(&format!("{path}?wait=turn"), &add(-3))
+        .expect(200);
+    assert!(letters().contains("negative"));
 }
 
 fn check_deadlock(troupe: &dyn Fn(&str) -> CommandOutput) {

@@ -5,6 +5,7 @@
 //! letters.
 
 pub(crate) mod control;
+mod executed;
 pub(crate) mod functions;
 mod tasks;
 mod trace;
@@ -25,9 +26,10 @@ use smallvec::SmallVec;
 use control::End;
 use functions::RunHost;
 
+pub use executed::Command;
 pub use functions::{Labels, RUN_STAGE_NAMES};
 pub use tasks::tree_command_message;
-pub use trace::{Command, TracedTurn, turn_stepped, turn_traced};
+pub use trace::{TracedTurn, turn_stepped, turn_traced};
 
 /// The input of a turn.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,23 +4,12 @@
 
 use std::cell::RefCell;
 
+use super::executed::{COMMANDS_MAX, Command};
 use super::tasks::{self, Tracer};
 use super::{Effect, Input, Outcome, Turn, TurnContext, run_commands, turn_by};
 use crate::data::Data;
 use crate::program::Program;
 use crate::worker::{Worker, open_states};
-
-/// The maximum number of commands recorded per turn. A loop may execute millions.
-pub(super) const COMMANDS_MAX: usize = 1000;
-
-/// A command that a turn executed, or a statement of an async or class worker.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Command {
-    /// The command's source offset, for [`crate::Sources::locate`].
-    pub offset: u32,
-    /// The values of the open `withState` blocks after the command ran, outermost first.
-    pub states: Vec<Data>,
-}
 
 /// A turn with the commands that it executed.
 #[derive(Clone, Debug, PartialEq)]

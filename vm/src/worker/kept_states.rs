@@ -24,7 +24,11 @@ impl Worker {
     /// Returns the states as plain data, outermost first. This is what a command tree inherits.
     pub fn kept_states(&self, program: &Program) -> Vec<KeptState> {
         if let Some(tasks) = &self.tasks {
-            return tasks.kept_states();
+            let kept = tasks.states().map(|(name, object)| KeptState {
+                name: name.cloned(),
+                value: tasks.view(&object.into()),
+            });
+            return kept.collect();
         }
         let states = self.tree_states(program).into_iter();
         states.map(|(state, _)| state).collect()

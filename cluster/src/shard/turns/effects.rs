@@ -180,8 +180,7 @@ impl Outbox {
                 self.end_other(record, stamp, &target, cancel)
             }
             Effect::Subscribe { watch, to, request } => {
-                let source = resolve(record, &to);
-                self.subscribe_to(record, (stamp, hops), watch, source, request)
+                self.subscribe_to(record, (stamp, hops), watch, resolve(record, &to), request)
             }
             Effect::Unsubscribe { watch } => self.unsubscribe_watch(record, stamp, watch),
             Effect::Respond { to, body } => self.respond(record, to, body),

@@ -184,6 +184,31 @@ export const Order = act(async () => saga(async undo => {
 }), { key: m => m.order });
 "#;
 
+/// Sends each order a message with its number and the properties of `more`.
+fn send_to_each(cluster: &Cluster, orders: std::ops::Range<usize>, more: &Value) {
+    let node = cluster.any().http();
+    std::thread::scope(|scope| {
+        for client in 0..CLIENTS {
+            let (node, orders, mut message) = (&node, orders.clone(), more.clone());
+            scope.spawn(move || {
+                for order in orders.skip(client).step_by(CLIENTS) {
+                    message["order"] = json!(order + 1);
+                    let path = format!("/v1/workers/Order/instances/{}/messages", order + 1);
+                    let key = format!("{order}-{}", message["shipped"]);
+                    until("an accepted message", TIMEOUT, || {
+                        let response = node.try_post(
+                            &path,
+                            &[("Idempotency-Key", &key)],
+                            &message.to_string(),
+                        );
+                        response.ok().filter(|response| response.status < 300)
+                    });
+                }
+            });
+        }
+    });
+}
+
 #[test]
 fn async_orders_are_charged_once_across_failovers_and_a_migration() {
     let _guard = reserve_machine();
@@ -207,38 +232,15 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
             .args(["deploy", "order.js", "--url", &cluster.any().url()]);
         run(command.args(arguments)).expect_code(0);
     };
-    let send = |cluster: &Cluster, orders: std::ops::Range<usize>, more: Value| {
-        let node = cluster.any().http();
-        std::thread::scope(|scope| {
-            for client in 0..CLIENTS {
-                let (node, orders, mut message) = (&node, orders.clone(), more.clone());
-                scope.spawn(move || {
-                    for order in orders.skip(client).step_by(CLIENTS) {
-                        message["order"] = json!(order + 1);
-                        let path = format!("/v1/workers/Order/instances/{}/messages", order + 1);
-                        let key = format!("{order}-{}", message["shipped"]);
-                        until("an accepted message", TIMEOUT, || {
-                            let response = node.try_post(
-                                &path,
-                                &[("Idempotency-Key", &key)],
-                                &message.to_string(),
-                            );
-                            response.ok().filter(|response| response.status < 300)
-                        });
-                    }
-                });
-            }
-        });
-    };
     deploy(&cluster, ASYNC_ORDER, &[]);
     let url = json!({ "url": format!("http://{}/charges", server.host()) });
     let quarter = ORDERS / 4;
     for round in 0..4 {
         let (first, end) = (round * quarter, (round + 1) * quarter);
-        send(&cluster, first..end - UNACKNOWLEDGED, url.clone());
+        send_to_each(&cluster, first..end - UNACKNOWLEDGED, &url);
         // The provider charges these orders without responding, so they are in the loop during the fault.
         lock(&books).breaks = true;
-        send(&cluster, end - UNACKNOWLEDGED..end, url.clone());
+        send_to_each(&cluster, end - UNACKNOWLEDGED..end, &url);
         until("a charge whose response is dropped", TIMEOUT, || {
             lock(&books)
                 .orders
@@ -257,7 +259,7 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
         }
         lock(&books).breaks = false;
     }
-    send(&cluster, 0..ORDERS, json!({ "shipped": true }));
+    send_to_each(&cluster, 0..ORDERS, &json!({ "shipped": true }));
     let results = assert_charged_once(&cluster, &books);
     for (order, result) in (1..).zip(results) {
         assert_eq!(

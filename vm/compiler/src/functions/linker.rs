@@ -34,7 +34,7 @@ pub(super) struct Linker {
     /// The exports of the files compiled so far.
     pub(super) finished: BTreeMap<usize, Exports>,
     pub(super) instructions: usize,
-    pub(super) linking: super::standard::Linking,
+    pub(super) linking: super::linking::Linking,
     keys: BTreeMap<Text, u32>,
     texts: BTreeMap<Text, u32>,
     numbers: BTreeMap<u64, u32>,

@@ -209,15 +209,9 @@ impl<'a> Compiler<'a> {
             return self.reject_value(Construct::Standard, property.key.span());
         }
         match &property.value {
-            Expression::FunctionExpression(method) if property.method && self.is_standard() => self
-                .function_as(
-                    method,
-                    &super::standard::FunctionSpec {
-                        name,
-                        span: Some(property.span),
-                        ..Default::default()
-                    },
-                ),
+            Expression::FunctionExpression(method) if property.method && self.is_standard() => {
+                self.object_method(method, name, property.span)
+            }
             value => self.named_expression(value, name),
         }
     }

@@ -13,6 +13,7 @@ mod globals;
 mod imports;
 mod jumps;
 mod linker;
+mod linking;
 mod literals;
 mod loops;
 mod members;

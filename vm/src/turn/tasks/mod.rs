@@ -28,12 +28,12 @@ use std::mem;
 use std::sync::Arc;
 
 use super::control::End;
-use super::{Effect, Input, Note, Outcome, Turn, TurnContext, Used, without_effects};
+use super::{Effect, Input, Note, Notes, Outcome, Turn, TurnContext, Used, without_effects};
 use crate::commands::instruction::{ClassOptions, Instruction};
 use crate::data::Data;
 use crate::data::value::{NodeId, Value};
 use crate::error::{ScriptError, Trap};
-use crate::image::{Flags, Image, Nodes};
+use crate::image::{Flags, Image, Intrinsic, Nodes};
 use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::Machine;
@@ -41,10 +41,11 @@ use crate::machine::host::Host;
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::tasks::table::Caller;
 use crate::worker::tasks::{Kind, Table, Tasks};
-use crate::worker::{Phase, Wait, Worker};
+use crate::worker::{Phase, Unresolved, Wait, Worker};
 
 use host::TaskHost;
-use scheduler::{Changes, Scheduler};
+use scheduler::Scheduler;
+use states::Inheritance;
 pub(super) use tracer::Tracer;
 
 /// The parts of a turn that do not change.
@@ -56,6 +57,58 @@ struct Setting<'a> {
     worker: &'a Worker,
     context: &'a TurnContext<'a>,
     tracer: Option<&'a RefCell<Tracer>>,
+}
+
+/// The changes of a turn outside the heap.
+struct Changes {
+    table: Table,
+    root: NodeId,
+    spawns: u64,
+    timers: u64,
+    calls: u64,
+    sends: u64,
+    effects: Vec<Effect>,
+    notes: Notes,
+    /// The run's unresolved side effects, if the turn has changed them.
+    unresolved: Option<Vec<Unresolved>>,
+    /// The states of the previous run that this one has not taken yet.
+    inheritance: Option<Box<Inheritance>>,
+    /// The promises of waits whose listeners have changed since `update_waits`.
+    changed_waits: Vec<NodeId>,
+    /// The promises that this turn has rejected before they had a listener.
+    rejected: Vec<NodeId>,
+    /// The scope of the handler that this turn's message has started.
+    new_handler: Option<NodeId>,
+    has_finished_handler: bool,
+    /// Whether a restart cannot repeat this turn with another result.
+    is_input_final: bool,
+    is_killed: bool,
+}
+
+impl Changes {
+    #[inline]
+    fn of(worker: &Worker) -> Changes {
+        let tasks = worker.tasks.as_deref();
+        let table = tasks.and_then(|tasks| tasks.table.as_deref());
+        Changes {
+            table: table.cloned().unwrap_or_default(),
+            root: tasks.map_or(Intrinsic::ObjectPrototype.id(), |tasks| tasks.root),
+            spawns: worker.spawns,
+            timers: worker.timers,
+            calls: worker.calls,
+            sends: 0,
+            effects: Vec::new(),
+            notes: Notes::new(),
+            unresolved: None,
+            inheritance: None,
+            changed_waits: Vec::new(),
+            rejected: Vec::new(),
+            new_handler: None,
+            has_finished_handler: false,
+            is_input_final: false,
+            is_killed: false,
+        }
+    }
 }
 
 /// The reason why a turn is undone.

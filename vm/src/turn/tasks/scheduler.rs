@@ -2,76 +2,23 @@
 
 use std::mem;
 
-use super::states::Inheritance;
-use super::{Abort, Setting, Step};
+use super::{Abort, Changes, Setting, Step};
 use crate::codes::{self, CANCELLED};
 use crate::commands::options::RestartPolicy;
 use crate::data::Data;
 use crate::data::value::{NodeId, Value};
 use crate::error::{ScriptError, Trap};
 use crate::image::layout::{coroutine, promise, scope, wait};
-use crate::image::{Class, Flags, Intrinsic, Node};
+use crate::image::{Class, Flags, Node};
 use crate::machine::Machine;
 use crate::machine::standard::Event;
 use crate::turn::control::{End, INCOMPLETE};
-use crate::turn::{Effect, Input, Note, Notes};
+use crate::turn::{Input, Note};
 use crate::worker::tasks::{Table, describe_reason};
-use crate::worker::{PendingExit, Phase, Unresolved, UnresolvedKind, Worker};
+use crate::worker::{PendingExit, Phase, Unresolved, UnresolvedKind};
 
 /// The number of unhandled rejections that a run remembers, and that one turn notes.
 const REJECTIONS_MAX: usize = 16;
-
-/// The changes of a turn outside the heap.
-pub(super) struct Changes {
-    pub(super) table: Table,
-    pub(super) root: NodeId,
-    pub(super) spawns: u64,
-    pub(super) timers: u64,
-    pub(super) calls: u64,
-    pub(super) sends: u64,
-    pub(super) effects: Vec<Effect>,
-    pub(super) notes: Notes,
-    /// The run's unresolved side effects, if the turn has changed them.
-    pub(super) unresolved: Option<Vec<Unresolved>>,
-    /// The states of the previous run that this one has not taken yet.
-    pub(super) inheritance: Option<Box<Inheritance>>,
-    /// The promises of waits whose listeners have changed since `update_waits`.
-    pub(super) changed_waits: Vec<NodeId>,
-    /// The promises that this turn has rejected before they had a listener.
-    rejected: Vec<NodeId>,
-    /// The scope of the handler that this turn's message has started.
-    pub(super) new_handler: Option<NodeId>,
-    pub(super) has_finished_handler: bool,
-    /// Whether a restart cannot repeat this turn with another result.
-    is_input_final: bool,
-    pub(super) is_killed: bool,
-}
-
-impl Changes {
-    #[inline]
-    pub(super) fn of(worker: &Worker) -> Changes {
-        let tasks = worker.tasks.as_deref();
-        let table = tasks.and_then(|tasks| tasks.table.as_deref());
-        Changes {
-            table: table.cloned().unwrap_or_default(),
-            root: tasks.map_or(Intrinsic::ObjectPrototype.id(), |tasks| tasks.root),
-            spawns: worker.spawns,
-            timers: worker.timers,
-            calls: worker.calls,
-            sends: 0,
-            effects: Vec::new(),
-            notes: Notes::new(),
-            unresolved: None,
-            inheritance: None,
-            changed_waits: Vec::new(),
-            rejected: Vec::new(),
-            new_handler: None,
-            has_finished_handler: false,
-            is_input_final: false,
-            is_killed: false,
-        }
-    }
-}
 
 pub(super) struct Scheduler<'s, 'p> {
     pub(super) machine: &'s mut Machine<'p>,
@@ -90,16 +37,6 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             machine,
             setting,
             changes,
-        }
-    }
-
-    /// Prepares the first turn. `root` stands in until the function has returned its promise.
-    pub(super) fn begin(&mut self, input: Input, root: NodeId) {
-        self.changes.root = root;
-        self.changes.is_input_final = matches!(input, Input::Start { .. } | Input::Restart { .. });
-        if let Input::Restart { states, .. } = input {
-            let is_class = self.setting.class.is_some();
-            self.changes.inheritance = Some(Box::new(Inheritance::new(states, is_class)));
         }
     }
 

@@ -13,6 +13,7 @@ use crate::error::Trap;
 use crate::image::Key;
 use crate::machine::Machine;
 use crate::machine::standard::Completion;
+use crate::turn::Input;
 use crate::worker::KeptState;
 use crate::worker::tasks::carried::Carried;
 use crate::worker::tasks::names::private_names;
@@ -68,6 +69,16 @@ struct Initial<'p> {
 }
 
 impl<'p> Scheduler<'_, 'p> {
+    /// Prepares the first turn. `root` stands in until the function has returned its promise.
+    pub(super) fn begin(&mut self, input: Input, root: NodeId) {
+        self.changes.root = root;
+        self.changes.is_input_final = matches!(input, Input::Start { .. } | Input::Restart { .. });
+        if let Input::Restart { states, .. } = input {
+            let is_class = self.setting.class.is_some();
+            self.changes.inheritance = Some(Box::new(Inheritance::new(states, is_class)));
+        }
+    }
+
     pub(super) fn state(&mut self, initial: Value<'p>, options: Value<'p>) -> Completion<'p> {
         let Some(mut object) = initial.as_node().filter(|_| !initial.is_function()) else {
             return Err(self.bad_argument(

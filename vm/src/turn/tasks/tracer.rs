@@ -7,7 +7,7 @@ use crate::data::Data;
 use crate::data::value::Value;
 use crate::machine::Machine;
 use crate::turn::Effect;
-use crate::turn::trace::{COMMANDS_MAX, Command};
+use crate::turn::executed::{COMMANDS_MAX, Command};
 use crate::worker::inspect::Variables;
 
 /// The total size after which the states are no longer copied for each statement.

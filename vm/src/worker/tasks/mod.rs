@@ -7,7 +7,6 @@ pub(crate) mod table;
 
 use std::sync::Arc;
 
-use super::KeptState;
 use crate::commands::instruction::Instruction;
 use crate::data::value::NodeId;
 use crate::data::{Capture, Data};
@@ -67,14 +66,6 @@ impl Tasks {
     /// Copies a value to data; see [`view`].
     pub(crate) fn view(&self, value: &Slot) -> Data {
         view(&|id| self.node(id), value)
-    }
-
-    pub(crate) fn kept_states(&self) -> Vec<KeptState> {
-        let kept = self.states().map(|(name, object)| KeptState {
-            name: name.cloned(),
-            value: self.view(&object.into()),
-        });
-        kept.collect()
     }
 
     /// Iterates over the names and objects of the states. The instance of a class is the first.

@@ -2,7 +2,6 @@
 
 use super::table::{Call, Caller, StepInDoubt};
 use super::{Kind, Tasks};
-use crate::activity::Activity;
 use crate::bytecode::standard::FileOrigin;
 use crate::data::value::NodeId;
 use crate::data::{Address, Data, FunctionIndex};
@@ -74,40 +73,6 @@ impl Tasks {
         table.ending.is_some()
             || !table.cancelled_children.is_empty()
             || table.sagas.iter().any(|saga| saga.undo_scope.is_some())
-    }
-
-    pub(crate) fn activity(&self) -> Activity {
-        let table = self.table();
-        let has_deadline = |call: &Call| call.is_child || call.timer.is_some();
-        let intervals = table.timers.iter();
-        let intervals = intervals.filter(|timer| timer.period_ms.is_some());
-        let loop_timers: Vec<u64> = intervals.map(|timer| timer.timer).collect();
-        let unfinished = [
-            (!table.calls.is_empty(), "a call had no reply"),
-            (self.undo_count() > 0, "a saga was open"),
-            (
-                self.unanswered().next().is_some(),
-                "a caller was waiting for its reply",
-            ),
-            (!table.handlers.is_empty(), "a handler had not finished"),
-        ];
-        Activity {
-            is_working: self.undoes()
-                || table.calls.iter().any(has_deadline)
-                || table.waits.iter().any(|open| open.kind == wait::SLEEP)
-                || table.timers.len() > loop_timers.len(),
-            unfinished: unfinished
-                .into_iter()
-                .find_map(|(applies, reason)| applies.then_some(reason)),
-            loop_timers,
-        }
-    }
-
-    pub(crate) fn waits_only_for_replies(&self) -> bool {
-        let table = self.table();
-        !table.calls.is_empty()
-            && table.calls.len() == table.wait_count()
-            && !self.accepts_messages()
     }
 
     /// Returns the side effects that are unresolved if the run ends now without a turn.

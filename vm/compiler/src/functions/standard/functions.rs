@@ -129,6 +129,21 @@ impl<'a> Compiler<'a> {
         }
     }
 
+    /// Compiles a method of an object literal that does not use `super`.
+    pub(in super::super) fn object_method(
+        &mut self,
+        method: &oxc_ast::ast::Function<'a>,
+        name: &str,
+        span: Span,
+    ) {
+        let spec = FunctionSpec {
+            name,
+            span: Some(span),
+            ..FunctionSpec::default()
+        };
+        self.function_as(method, &spec);
+    }
+
     pub(in super::super) fn this(&mut self) {
         self.read_hidden(self.lexical.this);
         if self.lexical.derived_class.is_some() {

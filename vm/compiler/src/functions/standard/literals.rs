@@ -9,9 +9,9 @@ use vm::bytecode::Instruction;
 use vm::text::Text;
 
 use super::super::Compiler;
+use super::super::linking::Template;
 use super::super::literals::{source_text, static_key};
 use super::FunctionSpec;
-use super::linking::Template;
 use super::modules::META;
 
 fn sets_prototype(property: &ObjectProperty<'_>) -> bool {

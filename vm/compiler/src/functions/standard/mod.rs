@@ -7,7 +7,7 @@ mod classes;
 mod coroutines;
 mod functions;
 mod globals;
-mod linking;
+mod interfaces;
 mod literals;
 mod modules;
 mod references;
@@ -20,7 +20,6 @@ use vm::data::ErrorKind;
 use super::Compiler;
 
 pub(super) use functions::{FunctionSpec, Lexical};
-pub(super) use linking::Linking;
 pub(super) use references::Reference;
 
 impl Compiler<'_> {

@@ -2,60 +2,25 @@
 //!
 //! Every top-level variable of an ES module is a numbered *module variable*, which functions address directly.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use oxc_allocator::Allocator;
 use oxc_ast::ast::{
-    Declaration, ExportDefaultDeclarationKind, ImportDeclarationSpecifier, Program, Statement,
+    Declaration, ExportDefaultDeclaration, ExportDefaultDeclarationKind, ImportDeclaration,
+    ImportDeclarationSpecifier, Program, Statement,
 };
 use oxc_span::GetSpan;
 use vm::bytecode::standard::ModuleVariable;
 use vm::limits::BuildLimits;
 use vm::source::Span;
-use vm::text::Text;
 
 use super::super::exports::{Binding, Exports};
 use super::super::linker::Linker;
 use super::super::parse::parse;
-use crate::modules::{FileFormat, FileKind, Graph};
+use crate::modules::{FileFormat, Graph};
 
 /// The number of passes after which re-exports that still have no target count as missing.
 const PASSES_MAX: usize = 64;
-
-/// The state that the files of a standard program share.
-#[derive(Default)]
-pub(in super::super) struct Linking {
-    kinds: Vec<FileKind>,
-    variables: BTreeMap<(usize, String), u32>,
-    /// The location of each export of the entry file.
-    pub(super) entry_spans: BTreeMap<String, Span>,
-    /// The files whose namespace is used as a value.
-    pub(super) namespaces: BTreeSet<usize>,
-    pub(super) templates: Vec<Template>,
-    /// The module body runs the declarations of all files before the statements of any. These are the pending jumps
-    /// to the next part of each chain.
-    pub(super) next_declarations: Option<usize>,
-    pub(super) next_statements: Option<usize>,
-    /// The first instruction of the second chain.
-    pub(super) first_statement: Option<u32>,
-}
-
-/// The strings of a tagged template.
-pub(super) struct Template {
-    pub(super) file: usize,
-    pub(super) variable: u32,
-    /// The cooked and the raw form of each string.
-    pub(super) parts: Vec<(Option<Text>, Text)>,
-}
-
-impl Linking {
-    /// Returns whether a file is an ES module, as opposed to CommonJS or JSON.
-    pub(in super::super) fn is_module(&self, file: usize) -> bool {
-        self.kinds
-            .get(file)
-            .is_none_or(|kind| kind.format == FileFormat::Module)
-    }
-}
 
 /// The meaning of an exported or imported name, before other files are consulted.
 #[derive(Clone)]
@@ -232,32 +197,52 @@ impl Interface {
         interface
     }
 
+    fn add_imports(&mut self, import: &ImportDeclaration<'_>) {
+        for specifier in import.specifiers.iter().flatten() {
+            let from = import.source.value.to_string();
+            let target = match specifier {
+                _ if import.import_kind.is_type() => Target::Type,
+                ImportDeclarationSpecifier::ImportSpecifier(named)
+                    if named.import_kind.is_type() =>
+                {
+                    Target::Type
+                }
+                ImportDeclarationSpecifier::ImportSpecifier(named) => {
+                    Target::Imported(from, Some(named.imported.name().to_string()))
+                }
+                ImportDeclarationSpecifier::ImportDefaultSpecifier(_) => {
+                    Target::Imported(from, Some("default".to_owned()))
+                }
+                ImportDeclarationSpecifier::ImportNamespaceSpecifier(_) => {
+                    Target::Imported(from, None)
+                }
+            };
+            self.locals
+                .insert(specifier.local().name.to_string(), target);
+        }
+    }
+
+    fn add_default(&mut self, export: &ExportDefaultDeclaration<'_>, span: Span) {
+        let id = match &export.declaration {
+            ExportDefaultDeclarationKind::TSInterfaceDeclaration(_) => {
+                return self
+                    .exports
+                    .push(("default".to_owned(), Target::Type, span));
+            }
+            ExportDefaultDeclarationKind::FunctionDeclaration(function) => function.id.as_ref(),
+            ExportDefaultDeclarationKind::ClassDeclaration(class) => class.id.as_ref(),
+            _ => None,
+        };
+        let local = id.map_or("default", |id| id.name.as_str()).to_owned();
+        self.exports
+            .push(("default".to_owned(), Target::Local(local), span));
+    }
+
     fn add(&mut self, statement: &Statement<'_>) {
         let span = Span::from(statement.span());
         match statement {
             Statement::ImportDeclaration(import) => {
-                for specifier in import.specifiers.iter().flatten() {
-                    let from = import.source.value.to_string();
-                    let target = match specifier {
-                        _ if import.import_kind.is_type() => Target::Type,
-                        ImportDeclarationSpecifier::ImportSpecifier(named)
-                            if named.import_kind.is_type() =>
-                        {
-                            Target::Type
-                        }
-                        ImportDeclarationSpecifier::ImportSpecifier(named) => {
-                            Target::Imported(from, Some(named.imported.name().to_string()))
-                        }
-                        ImportDeclarationSpecifier::ImportDefaultSpecifier(_) => {
-                            Target::Imported(from, Some("default".to_owned()))
-                        }
-                        ImportDeclarationSpecifier::ImportNamespaceSpecifier(_) => {
-                            Target::Imported(from, None)
-                        }
-                    };
-                    self.locals
-                        .insert(specifier.local().name.to_string(), target);
-                }
+                self.add_imports(import);
             }
             Statement::ExportDeclaration(export) => {
                 let names = declared_names(&export.declaration).into_iter();
@@ -311,21 +296,7 @@ impl Interface {
                 }
             }
             Statement::ExportDefaultDeclaration(export) => {
-                let id = match &export.declaration {
-                    ExportDefaultDeclarationKind::TSInterfaceDeclaration(_) => {
-                        return self
-                            .exports
-                            .push(("default".to_owned(), Target::Type, span));
-                    }
-                    ExportDefaultDeclarationKind::FunctionDeclaration(function) => {
-                        function.id.as_ref()
-                    }
-                    ExportDefaultDeclarationKind::ClassDeclaration(class) => class.id.as_ref(),
-                    _ => None,
-                };
-                let local = id.map_or("default", |id| id.name.as_str()).to_owned();
-                self.exports
-                    .push(("default".to_owned(), Target::Local(local), span));
+                self.add_default(export, span);
             }
             _ => {}
         }
