@@ -46,13 +46,16 @@ pub(crate) fn check_adds(world: &mut World, adds: &[Add]) {
 /// Shards are read one at a time, so a single pass may be inconsistent.
 fn settled(world: &mut World) -> ClusterState {
     let mut before = ClusterState::default();
-    for _ in 0..60 {
+    // An async `Tally` awaits each reply, so its backlog can take long to drain.
+    let mut stalled_reads = 0;
+    while stalled_reads < 60 {
         let now = read_all(world);
         let arrived: usize = now.ledgers.values().map(|kept| kept.ids.len()).sum();
         let sent: usize = now.tallies.values().map(|kept| kept.ids.len()).sum();
         if arrived == sent && now == before {
             return now;
         }
+        stalled_reads += u32::from(now == before);
         before = now;
         let mut left = 200;
         world.until("time passes", |_| {

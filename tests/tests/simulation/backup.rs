@@ -175,16 +175,23 @@ impl Restored {
 
     fn settle(&mut self) {
         for _ in 0..ROUNDS {
-            let mut is_quiet = true;
+            let (mut is_quiet, mut wake_ups) = (true, Vec::new());
             for at in 0..self.shards.len() {
-                let pending_actions = self.shards[at].0.rebuild_actions().unwrap();
-                is_quiet &= pending_actions.is_empty();
-                pending_actions
-                    .into_iter()
-                    .for_each(|action| self.perform(at, action));
+                for action in self.shards[at].0.rebuild_actions().unwrap() {
+                    match action {
+                        Action::Timer { at_ms } if at_ms > self.now_ms => wake_ups.push(at_ms),
+                        action => {
+                            is_quiet = false;
+                            self.perform(at, action);
+                        }
+                    }
+                }
             }
-            if is_quiet {
-                return;
+            // Time advances only if no shard has other work, so that no request expires unanswered.
+            match wake_ups.into_iter().min() {
+                _ if !is_quiet => {}
+                Some(at_ms) => self.now_ms = at_ms,
+                None => return,
             }
         }
         panic!("the restored cluster never became idle");
@@ -205,7 +212,6 @@ impl Restored {
             other => {
                 let mut pending_actions = Driver::default();
                 pending_actions.take(vec![other]);
-                self.now_ms = self.now_ms.max(pending_actions.timer_ms.unwrap_or(0));
                 let mut commands = pending_actions.due(self.now_ms);
                 commands.extend(pending_actions.answers(&mut self.random, 0));
                 self.apply(at, commands);
