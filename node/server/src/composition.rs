@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use cluster::engine::script::ScriptEngine;
 use cluster_raft::latencies::Latencies;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::node::startup::Startup;
@@ -252,7 +251,7 @@ fn ports(
         spool_disk: Arc::new(FileDisk::open(&folder("received")?)?),
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),
-        engine: Arc::new(ScriptEngine),
+        engine: Arc::new(crate::program_cache::ProgramCache::default()),
         apply: ThreadPool::start(APPLY_THREADS)?,
         http: Arc::new(client),
         bus_permissions: egress,

@@ -15,6 +15,7 @@ pub mod http;
 mod https_client;
 pub mod inspection;
 pub mod outgoing;
+mod program_cache;
 pub mod restore;
 pub mod schedules;
 pub mod secrets;

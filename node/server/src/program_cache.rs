@@ -1,0 +1,62 @@
+//! Shares large programs between the shards of a node.
+//!
+//! A program with npm packages takes long to verify and occupies megabytes, and every shard installs it at the same
+//! time. Small programs are not shared, so their shards do not contend for one pool of turn memory.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use cluster::engine::script::ScriptEngine;
+use cluster::engine::{Engine, Program};
+
+/// The encoded size from which a program is shared.
+const SHARED_BYTES_MIN: usize = 64 << 10;
+
+/// The script engine, with a cache of the large programs that some shard still uses.
+#[derive(Default)]
+pub(crate) struct ProgramCache {
+    programs: Mutex<BTreeMap<[u8; 32], Weak<dyn Program>>>,
+}
+
+impl Engine for ProgramCache {
+    fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
+        if bytes.len() < SHARED_BYTES_MIN {
+            return ScriptEngine.load(bytes);
+        }
+        let hash = blake3::hash(bytes).into();
+        // The lock is held during the load, so that other shards wait for it instead of repeating it.
+        let mut programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(program) = programs.get(&hash).and_then(Weak::upgrade) {
+            return Ok(program);
+        }
+        let program = ScriptEngine.load(bytes)?;
+        programs.retain(|_, known| known.strong_count() > 0);
+        programs.insert(hash, Arc::downgrade(&program));
+        Ok(program)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_program_is_shared_while_it_is_in_use() {
+        let text = format!(
+            "export const Big = act(noop()) // {}",
+            "x".repeat(SHARED_BYTES_MIN)
+        );
+        let compiled = compiler::compile(
+            &vm::Source::new("big.js", text),
+            &vm::BuildLimits::default(),
+        );
+        let bytes = compiled.unwrap().program.encode();
+        let cache = ProgramCache::default();
+        let (first, second) = (cache.load(&bytes).unwrap(), cache.load(&bytes).unwrap());
+        assert!(Arc::ptr_eq(&first, &second));
+        let weak = Arc::downgrade(&first);
+        drop((first, second));
+        assert!(weak.upgrade().is_none());
+        assert!(cache.load(&bytes).unwrap().worker("Big").is_some());
+    }
+}
