@@ -199,8 +199,8 @@ fn damaged_tables_and_images_are_rejected_or_run() {
                 (0, _) => damage(&mut random, &mut damaged),
                 // Small numbers keep the encoding valid, and so redirect references and change kinds.
                 (_, at) => {
-                    damaged[at] =
-                        (damaged[at] & 0x80) | ((damaged[at] ^ (1 + random.below(15)) as u8) & 0x7f)
+                    damaged[at] = (damaged[at] & 0x80)
+                        | ((damaged[at] ^ (1 + random.below(15)) as u8) & 0x7f);
                 }
             }
             let damaged = [&bytes[..HEADER_BYTES], &damaged].concat();

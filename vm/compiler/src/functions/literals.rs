@@ -210,7 +210,7 @@ impl<'a> Compiler<'a> {
         }
         match &property.value {
             Expression::FunctionExpression(method) if property.method && self.is_standard() => {
-                self.object_method(method, name, property.span)
+                self.object_method(method, name, property.span);
             }
             value => self.named_expression(value, name),
         }

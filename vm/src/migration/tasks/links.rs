@@ -106,7 +106,7 @@ pub(super) fn plan(old: Unit<'_>, new: Unit<'_>, roots: Option<(NodeId, NodeId)>
             is_kept
                 .get_mut(id.index() as usize)
                 .into_iter()
-                .for_each(|is_kept| *is_kept = false)
+                .for_each(|is_kept| *is_kept = false);
         });
     }
     let mut linker = Linker {
@@ -246,7 +246,7 @@ impl Linker<'_> {
             Class::Closure => self.expand_captures(before, after),
             Class::Variable | Class::Accessor | Class::Symbol => self.expand_slots(before, after),
             _ if is_kept && before.slots.len() == after.slots.len() => {
-                self.expand_slots(before, after)
+                self.expand_slots(before, after);
             }
             _ => {}
         }

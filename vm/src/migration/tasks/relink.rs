@@ -209,7 +209,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
                 return self.coroutine(id, node);
             }
             Class::Cursor | Class::ArrayIterator | Class::MapIterator | Class::SetIterator => {
-                self.check_iteration(node)?
+                self.check_iteration(node)?;
             }
             _ => {}
         }

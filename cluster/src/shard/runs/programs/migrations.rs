@@ -39,6 +39,9 @@ enum Attempt {
     Blocked,
 }
 
+/// The program to which an instance moves once its handler has ended, and the migration to it.
+type Postponed = (ProgramId, Box<dyn Migration>);
+
 impl Workers {
     /// Migrates the next page of a worker's instances.
     pub(crate) fn migrate(
@@ -81,7 +84,7 @@ impl Workers {
             {
                 match self.migrate_one(handle, instance, migrate.to, &**migration)? {
                     Attempt::Moved(used) => {
-                        (moved, instructions) = (moved + 1, instructions + used)
+                        (moved, instructions) = (moved + 1, instructions + used);
                     }
                     Attempt::InHandler if !is_postponed => {
                         is_postponed = true;
@@ -133,7 +136,7 @@ impl Workers {
     fn postponed_migration(
         &mut self,
         record: &InstanceRecord,
-    ) -> Result<Option<(ProgramId, Box<dyn Migration>)>, ShardError> {
+    ) -> Result<Option<Postponed>, ShardError> {
         let serves = self.outbox.programs.active(&record.address);
         if record.status != InstanceStatus::Running || serves == Some(record.program) {
             return Ok(None);

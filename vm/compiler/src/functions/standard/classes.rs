@@ -328,7 +328,7 @@ impl<'a> Compiler<'a> {
                         .find(|(start, _)| *start == field.span.start);
                     let name = self.field_name(field);
                     self.selectable(only, &name, |compiler| {
-                        compiler.field(field, key.map(|(_, symbol)| *symbol))
+                        compiler.field(field, key.map(|(_, symbol)| *symbol));
                     });
                 }
                 ClassElement::StaticBlock(block) if side.is_static => {

@@ -157,13 +157,13 @@ impl Run {
         match turn.outcome {
             Outcome::Waiting => {
                 self.worker =
-                    Worker::decode(&self.worker.encode(program), program, &limits).unwrap()
+                    Worker::decode(&self.worker.encode(program), program, &limits).unwrap();
             }
             Outcome::Completed { result } => self
                 .log
                 .push(format!("={}", result.to_json().replace('"', ""))),
             Outcome::Failed { error } | Outcome::Trapped { error } => {
-                self.log.push(format!("!{}", error.message))
+                self.log.push(format!("!{}", error.message));
             }
             other => self.log.push(format!("{other:?}")),
         }
@@ -175,12 +175,13 @@ impl Run {
         plan: &Plan,
     ) -> Result<Vec<String>, Blocker> {
         let limits = Limits::default();
-        let moved = migrate(programs, plan, &self.worker, None, &context(&limits))?;
-        assert!(moved.effects.is_empty());
-        self.worker =
-            Worker::decode(&moved.worker.encode(programs.1), programs.1, &limits).unwrap();
-        assert_eq!(self.worker, moved.worker);
-        Ok(moved.reset)
+        migrate(programs, plan, &self.worker, None, &context(&limits)).map(|moved| {
+            assert!(moved.effects.is_empty());
+            self.worker =
+                Worker::decode(&moved.worker.encode(programs.1), programs.1, &limits).unwrap();
+            assert_eq!(self.worker, moved.worker);
+            moved.reset
+        })
     }
 }
 
