@@ -105,9 +105,11 @@ export const Lists: Troupe.Worker<string, string[], { count: number }> = act((se
   ]);
 });
 
+const Idle = act(() => noop());
+
 // A command is not a promise, and a variable that holds one command can hold another.
 export const Reassigned = act(() => {
-  let first = spawn(act(() => noop()));
+  let first = spawn(Idle);
   first = noop() && delay(1);
   first = call(Log, "started");
   let second = call(Http, { url: "https://a.example" });
