@@ -110,7 +110,7 @@ const Idle = act(() => noop());
 // A command is not a promise, and a variable that holds one command can hold another.
 export const Reassigned = act(() => {
   let first = spawn(Idle);
-  first = noop() && delay(1);
+  first = delay(1);
   first = call(Log, "started");
   let second = call(Http, { url: "https://a.example" });
   second = sequence([first]);
