@@ -11,7 +11,7 @@ cd "$(dirname "$0")/../.."
 
 linter=${1:-}
 scripts='\.[cm]?[jt]s$'
-tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/'
+tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/formats/'
 runtime=vm/compiler/runtime
 case $linter in
   shellcheck | ruff | mypy | oxlint) tool=$(tests/services/tool.sh "$linter") ;;

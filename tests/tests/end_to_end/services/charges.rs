@@ -127,14 +127,14 @@ fn an_order_is_charged_once_whatever_fails() {
     lock(&books).breaks = false;
     cluster.nodes[0].restart();
     send(&cluster, ORDERS / 2..ORDERS);
-    assert_charged_once(&cluster, &books);
+    assert_charged_once(&cluster, &books, ORDERS);
 }
 
 /// Waits for all orders to complete, and returns their results.
-fn assert_charged_once(cluster: &Cluster, books: &Mutex<Books>) -> Vec<Value> {
+fn assert_charged_once(cluster: &Cluster, books: &Mutex<Books>, orders: usize) -> Vec<Value> {
     let mut results = Vec::new();
     let node = cluster.any().http();
-    for order in 1..=ORDERS {
+    for order in 1..=orders {
         let path = format!("/v1/workers/Order/instances/{order}");
         let view = assert_eventually("the end of an order", 4 * TIMEOUT, || {
             let view = node.get(&path).expect(200).body;
@@ -147,9 +147,9 @@ fn assert_charged_once(cluster: &Cluster, books: &Mutex<Books>) -> Vec<Value> {
     let books = lock(books);
     let twice = books.orders.iter().filter(|(_, charges)| charges.len() > 1);
     assert_eq!(twice.collect::<Vec<_>>(), [], "charged more than once");
-    assert_eq!(books.orders.len(), ORDERS);
+    assert_eq!(books.orders.len(), orders);
     assert!(
-        books.requests > ORDERS + ORDERS / 5,
+        books.requests > orders + orders / 5,
         "only {} requests: the provider did not fail",
         books.requests
     );
@@ -166,12 +166,12 @@ async function charge({ order, url }) {
   for (;;) {
     try {
       const body = JSON.stringify({ order, cents: 100 });
-      const response = await fetch(url, { method: "POST", body, timeout: 400 });
+      const response = await fetch(url, { method: "POST", body, timeout: 3000 });
       if (response.ok) return (await response.json()).charge;
     } catch (error) {
       console.log(error.code);
     }
-    await sleep(20);
+    await sleep(200);
   }
 }
 
@@ -209,6 +209,14 @@ fn send_to_each(cluster: &Cluster, orders: std::ops::Range<usize>, more: &Value)
     });
 }
 
+/// Three unoptimized nodes on one machine are slow, so only `./test --long` sends all orders.
+fn async_order_count() -> usize {
+    match std::env::var_os("TROUPE_TEST_SECONDS") {
+        Some(_) => ORDERS,
+        None => ORDERS / 10,
+    }
+}
+
 #[test]
 fn async_orders_are_charged_once_across_failovers_and_a_migration() {
     let _guard = reserve_machine();
@@ -234,13 +242,17 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
     };
     deploy(&cluster, ASYNC_ORDER, &[]);
     let url = json!({ "url": format!("http://{}/charges", server.host()) });
-    let quarter = ORDERS / 4;
+    let orders = async_order_count();
+    let quarter = orders / 4;
     for round in 0..4 {
         let (first, end) = (round * quarter, (round + 1) * quarter);
-        send_to_each(&cluster, first..end - UNACKNOWLEDGED, &url);
+        send_to_each(&cluster, first..end - CLIENTS, &url);
+        until("the charges of the earlier orders", 4 * TIMEOUT, || {
+            (lock(&books).orders.len() == end - CLIENTS).then_some(())
+        });
         // The provider charges these orders without responding, so they are in the loop during the fault.
         lock(&books).breaks = true;
-        send_to_each(&cluster, end - UNACKNOWLEDGED..end, &url);
+        send_to_each(&cluster, end - CLIENTS..end, &url);
         until("a charge whose response is dropped", TIMEOUT, || {
             lock(&books)
                 .orders
@@ -250,7 +262,7 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
         if round == 2 {
             let changed = ASYNC_ORDER
                 .replace("version: 1", "version: 2")
-                .replace("sleep(20)", "sleep(30)");
+                .replace("sleep(200)", "sleep(300)");
             deploy(&cluster, &changed, &["--migrate"]);
         } else {
             let leader = cluster.leader_of("Order", &end.to_string());
@@ -258,9 +270,10 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
             cluster.nodes[leader].restart();
         }
         lock(&books).breaks = false;
+        cluster.await_equal_replicas(4 * TIMEOUT);
     }
-    send_to_each(&cluster, 0..ORDERS, &json!({ "shipped": true }));
-    let results = assert_charged_once(&cluster, &books);
+    send_to_each(&cluster, 0..orders, &json!({ "shipped": true }));
+    let results = assert_charged_once(&cluster, &books, orders);
     for (order, result) in (1..).zip(results) {
         assert_eq!(
             result,

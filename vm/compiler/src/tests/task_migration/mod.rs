@@ -169,6 +169,10 @@ impl Run {
         }
     }
 
+    #[allow(
+        clippy::panic_in_result_fn,
+        reason = "the error is an expected outcome"
+    )]
     fn migrate(
         &mut self,
         programs: (&Program, &Program),
