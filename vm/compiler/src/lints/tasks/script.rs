@@ -27,7 +27,7 @@ pub(crate) struct Worker {
     pub(crate) is_exported: bool,
 }
 
-/// What the files of a program share.
+/// The state that the files of a program share.
 pub(super) struct Program<'w> {
     workers: &'w [Worker],
     /// The undeclared names that are compiled to addresses.

@@ -51,7 +51,7 @@ fn plan(old: &Program, new: &Program, flags: &str) -> Plan {
 #[derive(Clone)]
 struct Run {
     worker: Worker,
-    /// What the run has sent, and how it has ended.
+    /// The messages that the run has sent, and its outcome.
     log: Vec<String>,
     calls: VecDeque<CallId>,
     timers: VecDeque<u64>,
