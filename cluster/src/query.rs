@@ -37,7 +37,7 @@ pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
 pub use kinds::kind;
 pub use labels::{Label, labelled, labels};
-pub use messages::{is_open_request, message, reply, story, webhook_token};
+pub use messages::{WebhookSecret, is_open_request, message, reply, story, webhook_secret};
 pub use output::{OutputItem, OutputPage, output};
 pub use past_settings::{limits_since, served_at, served_before};
 pub use programs::{

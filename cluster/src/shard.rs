@@ -160,6 +160,8 @@ pub(crate) struct Records {
     pub(crate) events: Option<Vec<Event>>,
     pub(crate) now_ms: u64,
     pub(crate) entropy: [u8; 16],
+    /// Cached, because every `Http` request needs it and its block in the store may also hold a large program.
+    pub(crate) webhook_secret: Option<query::WebhookSecret>,
     /// Instructions charged to the current command.
     pub(crate) spent: u64,
     /// The instruction budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
@@ -227,6 +229,7 @@ impl Records {
             events: None,
             now_ms: meta.time_ms,
             entropy: [0; 16],
+            webhook_secret: query::webhook_secret(&*store)?,
             spent: 0,
             share: query::share(&*store)?,
             slice: None,
@@ -396,7 +399,7 @@ impl Shard {
             actions.extend(batch.map(Action::Send));
         }
         actions.extend(self.workers.services.outstanding());
-        actions.extend(self.workers.dispatchers.outstanding(store)?);
+        actions.extend(self.workers.dispatchers.outstanding(&outbox.records)?);
         // Use the cached lower bound, not the stored timers: only timers due before that bound notify the leader.
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });

@@ -112,12 +112,20 @@ fn complete(
     }))
 }
 
-/// Returns the webhook token of a step, or `None` if the shard has not created its secret yet.
-pub fn webhook_token(
-    reader: &dyn StateRead,
-    step: StepKey,
-) -> Result<Option<[u8; 32]>, QueryError> {
+/// The key from which a shard derives the tokens in its webhook addresses.
+#[derive(Clone, Copy)]
+pub struct WebhookSecret(pub(crate) [u8; 32]);
+
+impl WebhookSecret {
+    /// Returns the webhook token of a step.
+    #[must_use]
+    pub fn token(&self, step: StepKey) -> [u8; 32] {
+        *blake3::keyed_hash(&self.0, &step.0).as_bytes()
+    }
+}
+
+/// Returns the shard's webhook secret, or `None` before its first `Http` request.
+pub fn webhook_secret(reader: &dyn StateRead) -> Result<Option<WebhookSecret>, QueryError> {
     let secret = reader.get(&keys::webhook_secret())?;
-    let secret = secret.and_then(|secret| <[u8; 32]>::try_from(&*secret).ok());
-    Ok(secret.map(|secret| *blake3::keyed_hash(&secret, &step.0).as_bytes()))
+    Ok(secret.and_then(|secret| <[u8; 32]>::try_from(&*secret).ok().map(WebhookSecret)))
 }

@@ -30,7 +30,6 @@ use crate::message::Message;
 use crate::query;
 use crate::record::{Failure, MessageFate, RequestRecord, RequestState};
 use crate::shard::{Records, ShardError, Workers};
-use crate::store::StateRead;
 pub(crate) use dispatchers::Dispatchers;
 
 impl Workers {
@@ -46,7 +45,7 @@ impl Workers {
             }
         }
         let service = message.to.without_key();
-        self.outbox.records.ensure_webhook_secret(service.name())?;
+        self.outbox.records.ensure_webhook_secret(service.name());
         let waiting = self.dispatcher(&service).record.waiting;
         if waiting >= self.outbox.records.limits.service_queue {
             let reason = self
@@ -127,7 +126,7 @@ impl Workers {
         };
         for id in dispatcher.fill(&*self.outbox.records.store)? {
             if let Some(request) = self.outbox.records.open_request(id)? {
-                let ask = send_action(&*self.outbox.records.store, &request, false)?;
+                let ask = send_action(&self.outbox.records, &request, false)?;
                 self.outbox.records.actions.extend(ask);
             }
         }
@@ -152,19 +151,19 @@ impl Records {
 
 /// Returns the action that sends a request, or `None` if its call has ended.
 fn send_action(
-    store: &dyn StateRead,
+    records: &Records,
     request: &RequestRecord,
     may_repeat: bool,
 ) -> Result<Option<Action>, ShardError> {
     let message = &request.message;
     if let Some(call) = message.intent.call_id()
-        && query::calls::is_withdrawn(store, &call)?
+        && query::calls::is_withdrawn(&*records.store, &call)?
     {
         return Ok(None);
     }
     let key = step_of(message);
     let token = match BuiltIn::of(message.to.name()) {
-        Some(BuiltIn::Http) => query::webhook_token(store, key)?,
+        Some(BuiltIn::Http) => records.webhook_secret.map(|secret| secret.token(key)),
         _ => None,
     };
     Ok(Some(Action::Dispatch(Dispatch {

@@ -2,7 +2,6 @@
 //!
 //! No stored state depends on the windows, so replicas agree even if they opened their stores at different times.
 
-use crate::shard::Workers;
 use std::collections::BTreeMap;
 
 use transport::{Address, MessageId};
@@ -14,6 +13,7 @@ use crate::entries::action::Action;
 use crate::keys::{self, decode, number_of};
 use crate::query;
 use crate::record::DispatcherRecord;
+use crate::shard::{Records, Workers};
 use crate::store::{StateRead, StateStore};
 
 /// The in-memory state of one service.
@@ -54,12 +54,12 @@ impl Dispatchers {
     }
 
     /// Returns the requests that a new leader must send. An earlier leader may have sent them already.
-    pub(crate) fn outstanding(&self, store: &dyn StateRead) -> Result<Vec<Action>, ShardError> {
+    pub(crate) fn outstanding(&self, records: &Records) -> Result<Vec<Action>, ShardError> {
         let mut outstanding = Vec::new();
         let windows = self.all.values().map(|dispatcher| &dispatcher.window);
         for id in windows.flat_map(BTreeMap::values) {
-            if let Some(request) = query::calls::request(store, *id)? {
-                outstanding.extend(send_action(store, &request, true)?);
+            if let Some(request) = query::calls::request(&*records.store, *id)? {
+                outstanding.extend(send_action(records, &request, true)?);
             }
         }
         Ok(outstanding)

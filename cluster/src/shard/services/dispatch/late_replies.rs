@@ -10,9 +10,9 @@ use super::step_of;
 use crate::builtin::BuiltIn;
 use crate::entries::dispatch::{RequestEvent, ServiceReport};
 use crate::entries::outcome::{Progress, Receipt};
-use crate::keys::{self, QueryError};
+use crate::keys;
 use crate::message::{Body, Message};
-use crate::query::receipts;
+use crate::query::{WebhookSecret, receipts};
 use crate::record::{RequestRecord, RequestState};
 use crate::shard::{Records, ShardError};
 
@@ -40,17 +40,19 @@ fn digest(answer: Option<&Body>) -> [u8; 32] {
 impl Records {
     /// Creates the webhook secret on the first `Http` request. It derives from the entry's entropy, which the leader
     /// takes from the operating system and no worker sees.
-    pub(super) fn ensure_webhook_secret(&mut self, service: &str) -> Result<(), QueryError> {
-        let key = keys::webhook_secret();
-        let is_due = BuiltIn::of(service) == Some(BuiltIn::Http)
-            && vm::semantics::accepts_posted_replies(self.semantics)
-            && self.store.get(&key)?.is_none();
+    pub(super) fn ensure_webhook_secret(&mut self, service: &str) {
+        let is_due = self.webhook_secret.is_none()
+            && BuiltIn::of(service) == Some(BuiltIn::Http)
+            && vm::semantics::accepts_posted_replies(self.semantics);
         if is_due {
             let secret = blake3::derive_key(SECRET_CONTEXT, &self.entropy);
             self.meta.link(keys::WEBHOOK_SECRET, &secret);
-            self.store.put(&key, bytes::Bytes::copy_from_slice(&secret));
+            self.store.put(
+                &keys::webhook_secret(),
+                bytes::Bytes::copy_from_slice(&secret),
+            );
+            self.webhook_secret = Some(WebhookSecret(secret));
         }
-        Ok(())
     }
 
     /// Records the request's id under its step key, so that a webhook reply can be matched to it.

@@ -168,7 +168,7 @@ impl Workers {
         let service = request.message.to.without_key();
         let dispatcher = self.dispatcher(&service);
         if dispatcher.window.contains_key(&request.number) {
-            let action = send_action(&*self.outbox.records.store, request, true)?;
+            let action = send_action(&self.outbox.records, request, true)?;
             self.outbox.records.actions.extend(action);
         }
         Ok(())
