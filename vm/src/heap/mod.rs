@@ -33,6 +33,17 @@ pub struct Heap<'p> {
     bare: Option<std::collections::BTreeSet<u64>>,
 }
 
+/// The empty allocations of a heap, which the next turn reuses.
+#[derive(Debug, Default)]
+pub(crate) struct HeapBuffers {
+    objects: Vec<HeapObject<'static>>,
+    arrays: Vec<Vec<Value<'static>>>,
+    closures: Vec<Closure<'static>>,
+    cells: Vec<Value<'static>>,
+    iterators: Vec<IteratorState<'static>>,
+    named: Vec<(ArrayId, PropertyTable<Value<'static>>)>,
+}
+
 /// A mutable object.
 #[derive(Debug)]
 pub struct HeapObject<'p> {
@@ -275,17 +286,37 @@ impl<'p> Heap<'p> {
         self.bare = None;
     }
 
-    /// Empties the heap and keeps its allocations for another turn.
-    pub(crate) fn emptied(self) -> Heap<'static> {
+    /// Creates an empty heap that reuses the allocations of an earlier one.
+    #[inline(always)]
+    pub(crate) fn reusing(buffers: &mut HeapBuffers, nodes: crate::image::Nodes<'p>) -> Heap<'p> {
         Heap {
-            objects: emptied(self.objects),
-            arrays: emptied(self.arrays),
-            closures: emptied(self.closures),
-            cells: emptied(self.cells),
-            iterators: emptied(self.iterators),
-            named: emptied(self.named),
-            ..Heap::default()
+            nodes,
+            objects: std::mem::take(&mut buffers.objects),
+            arrays: std::mem::take(&mut buffers.arrays),
+            closures: std::mem::take(&mut buffers.closures),
+            cells: std::mem::take(&mut buffers.cells),
+            iterators: std::mem::take(&mut buffers.iterators),
+            named: std::mem::take(&mut buffers.named),
+            locked: None,
+            bare: None,
         }
+    }
+
+    /// Drops the heap's values and moves its allocations to `buffers`. It moves them one by one, because moving the
+    /// whole heap costs a short turn a tenth of its time.
+    #[inline(always)]
+    pub(crate) fn release(&mut self, buffers: &mut HeapBuffers) {
+        fn release<A, B>(from: &mut Vec<A>, to: &mut Vec<B>) {
+            if from.capacity() > 0 {
+                *to = emptied(std::mem::take(from));
+            }
+        }
+        release(&mut self.objects, &mut buffers.objects);
+        release(&mut self.arrays, &mut buffers.arrays);
+        release(&mut self.closures, &mut buffers.closures);
+        release(&mut self.cells, &mut buffers.cells);
+        release(&mut self.iterators, &mut buffers.iterators);
+        release(&mut self.named, &mut buffers.named);
     }
 
     /// Removes the prototype of an object.

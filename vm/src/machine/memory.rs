@@ -11,7 +11,7 @@ use num_bigint::BigInt;
 use smallvec::SmallVec;
 
 use crate::data::Data;
-use crate::heap::Heap;
+use crate::heap::HeapBuffers;
 use crate::machine::Calls;
 use crate::regex::Scratch;
 use crate::text::Text;
@@ -73,7 +73,7 @@ impl fmt::Debug for MemoryPool {
 /// The empty, reusable buffers of an interpreter.
 #[derive(Debug, Default)]
 pub(crate) struct Buffers {
-    pub(crate) heap: Heap<'static>,
+    pub(crate) heap: HeapBuffers,
     pub(crate) scratch: Scratch,
     pub(crate) calls: Calls<'static>,
 }

@@ -113,41 +113,35 @@ impl<'p> Machine<'p> {
         semantics: u32,
     ) -> Machine<'p> {
         let mut buffers = memory.take_buffers();
-        let (mut heap, scratch, calls): (Heap<'p>, _, _) = match &mut buffers {
-            Some(buffers) => (
-                std::mem::take(&mut buffers.heap),
-                std::mem::take(&mut buffers.scratch),
-                std::mem::take(&mut buffers.calls),
-            ),
-            None => Default::default(),
-        };
-        if let Some(base) = code.base() {
-            heap.nodes = crate::image::Nodes::of_base(base);
-        }
+        let mut unallocated = Buffers::default();
+        let reused = buffers.as_deref_mut().unwrap_or(&mut unallocated);
+        let nodes = code
+            .base()
+            .map_or_else(Default::default, crate::image::Nodes::of_base);
         Machine {
             natives,
-            buffers,
             code,
             host,
             limits,
             semantics,
             memory,
-            heap,
+            heap: Heap::reusing(&mut reused.heap, nodes),
             meter: meter::Meter::new(limits),
             allocated_bytes: 0,
             regex_steps: 0,
-            stack: calls.stack,
+            stack: std::mem::take(&mut reused.calls.stack),
             stack_peak: 0,
-            frames: calls.frames,
+            frames: std::mem::take(&mut reused.calls.frames),
             frame: frames::Position::OUTSIDE,
             handlers: Vec::new(),
             native_depth: 0,
             focus: None,
             last_indices: patterns::LastIndices::default(),
-            scratch,
+            scratch: std::mem::take(&mut reused.scratch),
             cells: crate::machine::freeze::CapturedCells::default(),
             thrown: Value::Undefined,
             state: standard::State::new(),
+            buffers,
         }
     }
 
@@ -263,8 +257,10 @@ impl Drop for Machine<'_> {
             return;
         }
         let mut buffers = self.buffers.take().unwrap_or_default();
-        buffers.heap = std::mem::take(&mut self.heap).emptied();
-        buffers.scratch = std::mem::take(&mut self.scratch).unpaid();
+        self.heap.release(&mut buffers.heap);
+        if !self.scratch.is_unallocated() {
+            buffers.scratch = std::mem::take(&mut self.scratch).unpaid();
+        }
         buffers.calls = calls;
         self.memory.give_back(buffers);
     }
