@@ -48,5 +48,6 @@ pub use turn::{
 };
 pub use worker::{
     CallId, Counts, HeapSize, Identity, Intent, KeptState, RequestOptions, StepKey, Target,
-    Unresolved, UnresolvedKind, WaitingCall, WaitingStack, Worker, WorkerError, is_retryable,
+    Unresolved, UnresolvedKind, WaitSummary, WaitingCall, WaitingStack, Worker, WorkerError,
+    is_retryable,
 };

@@ -109,5 +109,13 @@ predicates! {
         uses_revised_messages,
         /// Programs can use standard JavaScript, and with it async and class workers.
         runs_standard_programs,
+        /// Nodes answer queries about the mailbox, parent, timers and requests of an instance, and the deploys of a worker.
+        exposes_details,
+        /// The system group stores background jobs, and who deployed each program.
+        runs_jobs,
+        /// A shard indexes its instances by start time and by error, and counts the activity of each worker per minute.
+        indexes_instances,
+        /// Nodes answer queries about the backlog and open requests of a service, and count dead letters.
+        exposes_backlogs,
     }
 }

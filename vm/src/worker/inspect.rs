@@ -16,7 +16,7 @@ use crate::image::{Class, Node, Slot, view};
 use crate::program::Program;
 use crate::source::{PACKAGE_PREFIX, Position};
 
-const STACKS_MAX: usize = 100;
+pub(super) const STACKS_MAX: usize = 100;
 const CALLS_MAX: usize = 50;
 /// The maximum number of promises and scopes that are followed from one wait. A corrupt image may have cycles.
 const LINKS_MAX: usize = 10_000;
@@ -330,7 +330,11 @@ fn describe_call(call: &Call) -> String {
     }
 }
 
-fn waiting_call(program: &Program, function: String, offset: u32) -> Option<WaitingCall> {
+pub(super) fn waiting_call(
+    program: &Program,
+    function: String,
+    offset: u32,
+) -> Option<WaitingCall> {
     let (source, position) = program.sources().locate(offset)?;
     let line = source
         .text

@@ -8,6 +8,7 @@ pub(crate) mod inspect;
 mod kept_states;
 mod key;
 mod open_calls;
+mod open_waits;
 mod renewals;
 mod request_tracker;
 pub(crate) mod tasks;
@@ -36,6 +37,7 @@ pub use inspect::{HeapSize, WaitingCall, WaitingStack};
 pub use kept_states::KeptState;
 pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
+pub use open_waits::WaitSummary;
 pub(crate) use renewals::{Renewals, Scope};
 pub(crate) use request_tracker::{
     OpenCall, RequestTracker, explicit_key, renewed_key, scope_of, step_hash, step_id_of,

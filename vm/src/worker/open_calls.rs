@@ -1,7 +1,7 @@
 //! Lists the calls that a run has made or received and that still await a reply.
 
 use super::tasks::table::Call;
-use super::{CallId, Slot, Wait, Worker, awaited};
+use super::{Branch, CallId, Slot, Wait, Worker, awaited};
 use crate::commands::instruction::{Instruction, Operand};
 use crate::data::{Address, Data};
 use crate::program::Program;
@@ -19,24 +19,26 @@ impl Worker {
                 .map(Call::target_name)
                 .collect();
         }
-        let worker = program.definition(self.definition);
         let calls = self.branches.iter().filter(|branch| {
             matches!(branch.wait, Wait::Reply { .. }) && branch.requests.call().is_none()
         });
-        let names = calls.filter_map(|branch| {
-            let code = &worker?.code;
-            let Instruction::ActorCall { target, .. } =
-                code.instructions.get(branch.instruction as usize)?
-            else {
-                return None;
-            };
-            match code.operands.get(target.0 as usize)? {
-                Operand::Value(Data::Address(to)) => Some(to.to_string()),
-                Operand::Keyed { name, .. } => Some(name.clone()),
-                _ => None,
-            }
-        });
+        let names = calls.filter_map(|branch| self.called_worker(program, branch));
         names.collect()
+    }
+
+    /// Returns the worker that a branch calls, if its name is constant in the script.
+    pub(super) fn called_worker(&self, program: &Program, branch: &Branch) -> Option<String> {
+        let code = &program.definition(self.definition)?.code;
+        let Instruction::ActorCall { target, .. } =
+            code.instructions.get(branch.instruction as usize)?
+        else {
+            return None;
+        };
+        match code.operands.get(target.0 as usize)? {
+            Operand::Value(Data::Address(to)) => Some(to.to_string()),
+            Operand::Keyed { name, .. } => Some(name.clone()),
+            _ => None,
+        }
     }
 
     /// Iterates over the run's outgoing calls that have no reply yet, including calls that await a child's result.
