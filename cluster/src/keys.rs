@@ -89,6 +89,8 @@ pub(crate) const SYSTEM_SHARD: u8 = b'B';
 pub(crate) const SYSTEM_PROGRAM: u8 = b'C';
 pub(crate) const SYSTEM_NAME: u8 = b'D';
 pub(crate) const SYSTEM_REPLICAS: u8 = b'E';
+pub(crate) const SYSTEM_JOB: u8 = b'1';
+pub(crate) const SYSTEM_DEPLOYER: u8 = b'2';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {
@@ -548,6 +550,15 @@ pub(crate) fn system_replicas(shard: ShardId) -> Vec<u8> {
 
 pub(crate) fn system_program(id: ProgramId) -> Vec<u8> {
     Key::new(SYSTEM_PROGRAM).bytes(&id.0).0
+}
+
+pub(crate) fn system_job(id: MessageId) -> Vec<u8> {
+    Key::new(SYSTEM_JOB).bytes(&id.0).0
+}
+
+pub(crate) fn system_deployer(namespace: &Namespace, name: &str, program: ProgramId) -> Vec<u8> {
+    let key = Key::new(SYSTEM_DEPLOYER).namespace(namespace).text(name);
+    key.bytes(&program.0).0
 }
 
 pub(crate) fn system_name(namespace: &Namespace, name: &str) -> Vec<u8> {

@@ -38,3 +38,4 @@ pub use entries::{action, agreement, command, cut, dispatch, entry, outcome};
 pub use message::{Body, Message, Parcel, ProgramId};
 pub use shard::{Shard, ShardError, ShardIdentity};
 pub use system::{System, SystemCommand, SystemEntry, SystemOutcome, SystemState};
+pub use wording::parse_attempt_note;

@@ -12,6 +12,7 @@ mod instances;
 mod isolation;
 mod kinds;
 mod labels;
+mod mailbox;
 mod messages;
 mod output;
 mod past_settings;
@@ -30,16 +31,17 @@ pub use history::{HistorySize, history_size};
 pub use instance_counts::{backlog, instance_counts, instances_by_status};
 pub(crate) use instances::frame_before;
 pub use instances::{
-    InstanceView, frame, has_only_deferred_messages, history, instance, instances, next_timer,
-    unconverted,
+    InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance, instances,
+    links, next_timer, unconverted,
 };
 pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
 pub use kinds::kind;
 pub use labels::{Label, labelled, labels};
+pub use mailbox::{QueuedMessage, mailbox};
 pub use messages::{WebhookSecret, is_open_request, message, reply, story, webhook_secret};
 pub use output::{OutputItem, OutputPage, output};
-pub use past_settings::{limits_since, served_at, served_before};
+pub use past_settings::{deploys, limits_since, served_at, served_before};
 pub use programs::{
     active_program, decoded_program, installed_program, open_states, run, shown_result,
 };

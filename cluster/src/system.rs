@@ -1,8 +1,10 @@
-//! The state machine of the system group: members, shard map, programs, names and settings.
+//! The state machine of the system group: members, shard map, programs, names, jobs and settings.
 //!
 //! Only `apply` changes the state, and it is deterministic. Node liveness is not part of it.
 
 mod command;
+mod job;
+mod jobs;
 mod members;
 mod programs;
 mod replicas;
@@ -13,7 +15,10 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use command::{ActivateNames, Initialise, SystemCommand, SystemEntry, SystemOutcome};
+pub use command::{
+    ActivateNames, DeployedBy, Initialise, SystemCommand, SystemEntry, SystemOutcome,
+};
+pub use job::{Job, JobStatus, JobUpdate, NewJob};
 pub use restored::Restored;
 pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, Semantics, ShardAssignment, SystemError,
@@ -106,6 +111,16 @@ impl System {
                 number,
             } => {
                 replicas::record(&mut self.state, store, (*shard, *node), *number);
+                Ok(())
+            }
+            SystemCommand::RecordDeployer(deploy) => {
+                programs::record_deployer(&mut self.state, store, deploy);
+                Ok(())
+            }
+            SystemCommand::StartJob(job) => jobs::start(&mut self.state, store, job),
+            SystemCommand::UpdateJob(update) => jobs::update(&mut self.state, store, update),
+            SystemCommand::CancelJob(id) => {
+                jobs::cancel(&mut self.state, store, *id);
                 Ok(())
             }
         }

@@ -5,6 +5,7 @@ use transport::MessageId;
 use vm::CallId;
 
 use crate::keys::{self, QueryError, decode};
+use crate::message::Body;
 use crate::record::{AttemptError, RequestRecord, RequestState};
 use crate::store::StateRead;
 
@@ -32,6 +33,11 @@ pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestSta
         last_error: read(reader, &keys::call_error(call))?,
         expires_ms: request.expires_ms,
     }))
+}
+
+/// Returns the body of a call's request, if this shard has it.
+pub fn body(reader: &dyn StateRead, call: &CallId) -> Result<Option<Body>, QueryError> {
+    Ok(request_of_call(reader, call)?.map(|request| request.message.body))
 }
 
 /// Returns whether a call still waits for this request.

@@ -1,5 +1,7 @@
 //! Reads instances and their history.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use transport::{Address, Namespace, RunId};
 
@@ -72,6 +74,28 @@ pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u6
     let timers = record(reader, address)?.map(|record| record.timers);
     let due = timers.into_iter().flatten().map(|timer| timer.due_ms);
     Ok(due.min())
+}
+
+/// The parts of an instance's record that refer to other things.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct InstanceLinks {
+    /// The instance that is notified when the run ends.
+    pub watcher: Option<Address>,
+    /// The due time of each timer by its number, in milliseconds of shard time.
+    pub timers: BTreeMap<u64, u64>,
+}
+
+/// Returns the watcher and timers of an instance; none if it does not exist.
+pub fn links(reader: &dyn StateRead, address: &Address) -> Result<InstanceLinks, QueryError> {
+    let links = record(reader, address)?.map(|record| InstanceLinks {
+        watcher: record.watcher,
+        timers: record
+            .timers
+            .iter()
+            .map(|timer| (timer.timer, timer.due_ms))
+            .collect(),
+    });
+    Ok(links.unwrap_or_default())
 }
 
 /// Returns whether the instance has mailbox messages and has deferred all of them to a later wait.

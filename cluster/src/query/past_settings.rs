@@ -63,3 +63,22 @@ pub fn served_at(
     let last = last.first().map(|(key, bytes)| decode(key, bytes));
     last.transpose()
 }
+
+/// Returns the latest programs that began to serve a name, newest first, each with that time in milliseconds.
+pub fn deploys(
+    reader: &dyn StateRead,
+    name: &Address,
+) -> Result<Vec<(ProgramId, u64)>, QueryError> {
+    let from = keys::serving_since(name, HybridTime::default());
+    let until = successor(&keys::serving_since(
+        name,
+        HybridTime::new(MILLIS_MAX, u16::MAX),
+    ));
+    let mut deploys = Vec::new();
+    for (key, bytes) in reader.scan_back(&from, Some(&until), PAGE_ROWS_MAX)? {
+        let at = HybridTime::from_packed(keys::number_of(&key)?);
+        let program: Option<ProgramId> = decode(&key, &bytes)?;
+        deploys.extend(program.map(|program| (program, at.millis())));
+    }
+    Ok(deploys)
+}

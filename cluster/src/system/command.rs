@@ -4,8 +4,11 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::codec;
-use transport::{ClusterId, DecodeError, EncodeError, Incarnation, Namespace, NodeId, ShardId};
+use transport::{
+    ClusterId, DecodeError, EncodeError, Incarnation, MessageId, Namespace, NodeId, ShardId,
+};
 
+use super::job::{JobUpdate, NewJob};
 use super::state::{Member, MemberState, SystemSettings};
 use crate::entries::entry::EntryStamp;
 use crate::entries::outcome::Rejection;
@@ -64,6 +67,17 @@ pub struct ActivateNames {
     pub names: Vec<(String, ProgramId)>,
     /// Names to undeploy.
     pub removed: Vec<String>,
+}
+
+/// The client that deployed workers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeployedBy {
+    /// The namespace.
+    pub namespace: Namespace,
+    /// The deployed workers, each with its program.
+    pub workers: Vec<(String, ProgramId)>,
+    /// The client's name.
+    pub client: String,
 }
 
 /// A command for the system group.
@@ -146,6 +160,14 @@ pub enum SystemCommand {
         /// The number that distinguishes this replica from earlier replicas of the shard on the same node.
         number: u16,
     },
+    /// Record who deployed programs.
+    RecordDeployer(DeployedBy),
+    /// Store a new job.
+    StartJob(NewJob),
+    /// Store a checkpoint of a running job, or end it.
+    UpdateJob(JobUpdate),
+    /// Cancel a job, unless it has ended.
+    CancelJob(MessageId),
 }
 
 /// The result of one command.

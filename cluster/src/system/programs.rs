@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use super::command::ActivateNames;
+use super::command::{ActivateNames, DeployedBy};
 use super::state::{ActiveName, ProgramInfo, SystemError, SystemState, require_cluster};
 use crate::codes;
 use crate::entries::outcome::Rejection;
@@ -78,6 +78,19 @@ pub(super) fn activate(
         store.delete(&keys::system_name(&change.namespace, name));
     }
     Ok(())
+}
+
+pub(super) fn record_deployer(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    deploy: &DeployedBy,
+) {
+    for (name, program) in &deploy.workers {
+        let id = (deploy.namespace.clone(), name.clone(), *program);
+        let key = keys::system_deployer(&deploy.namespace, name, *program);
+        store.put(&key, keys::encode_record(&(&id, &deploy.client)));
+        state.deployers.insert(id, deploy.client.clone());
+    }
 }
 
 pub(super) fn read(store: &dyn StateRead, id: ProgramId) -> Result<Option<Bytes>, SystemError> {

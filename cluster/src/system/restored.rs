@@ -6,9 +6,9 @@
 use transport::{ClusterId, Incarnation, NodeId};
 
 use super::members::put_member;
-use super::replicas;
 use super::shards::put_shard;
 use super::state::{Member, ShardAssignment, SystemState};
+use super::{jobs, replicas};
 use crate::keys;
 use crate::store::StateStore;
 
@@ -34,6 +34,10 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
         store.delete(&keys::system_member(member));
     }
     replicas::remove_all(state, store);
+    // The operator who started a job meant it for the cluster as it was then.
+    for job in Vec::from_iter(state.jobs.keys().copied()) {
+        jobs::cancel(state, store, job);
+    }
     put_member(state, store, restored.member.clone());
     for (shard, old) in state.shards.clone() {
         let assignment = ShardAssignment {

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use transport::{ClusterId, Incarnation, Namespace, NodeId, ShardId};
+use transport::{ClusterId, Incarnation, MessageId, Namespace, NodeId, ShardId};
 
+use super::job::Job;
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
@@ -182,6 +183,10 @@ pub struct SystemState {
     pub names: BTreeMap<(Namespace, String), ActiveName>,
     /// The replica number of each node, by shard; see [`SystemState::replica_number`].
     pub replicas: BTreeMap<ShardId, BTreeMap<NodeId, u16>>,
+    /// The running and recently finished jobs, by id.
+    pub jobs: BTreeMap<MessageId, Job>,
+    /// The client that last deployed each program, by namespace, worker name and program.
+    pub deployers: BTreeMap<(Namespace, String, ProgramId), String>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -230,6 +235,9 @@ impl SystemState {
         if !self.replicas.is_empty() {
             hasher.update(&keys::encode_record(&self.replicas));
         }
+        if !self.jobs.is_empty() || !self.deployers.is_empty() {
+            hasher.update(&keys::encode_record(&(&self.jobs, &self.deployers)));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -270,6 +278,8 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         programs: load_family(store, keys::SYSTEM_PROGRAM)?,
         names: load_family(store, keys::SYSTEM_NAME)?,
         replicas: load_family(store, keys::SYSTEM_REPLICAS)?,
+        jobs: load_family(store, keys::SYSTEM_JOB)?,
+        deployers: load_family(store, keys::SYSTEM_DEPLOYER)?,
     })
 }
 

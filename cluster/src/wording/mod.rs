@@ -165,3 +165,30 @@ pub(crate) trait Wording {
         }
     }
 }
+
+/// Splits the history note of a failed attempt, in any wording, into its error and the delay before the next attempt in
+/// milliseconds. The delay is `None` if the note has another form.
+#[must_use]
+pub fn parse_attempt_note(note: &str) -> (&str, Option<u64>) {
+    let immediate = ["; retrying", ", asked again"]
+        .into_iter()
+        .find_map(|end| note.strip_suffix(end));
+    let delayed = ["; retrying in ", ", again in "]
+        .into_iter()
+        .find_map(|separator| {
+            let (error, delay) = note.rsplit_once(separator)?;
+            let (number, unit) = delay.split_once(' ')?;
+            let unit_ms = [("s", 1000), ("ms", 1)]
+                .into_iter()
+                .find(|(name, _)| *name == unit)?
+                .1;
+            Some((
+                error,
+                Some(number.parse::<u64>().ok()?.saturating_mul(unit_ms)),
+            ))
+        });
+    immediate
+        .map(|error| (error, Some(0)))
+        .or(delayed)
+        .unwrap_or((note, None))
+}

@@ -93,3 +93,16 @@ fn version_4_rewords_every_message() {
         assert!(current.iter().any(|text| text == expected), "{expected}");
     }
 }
+
+#[test]
+fn attempt_notes_of_every_version_can_be_parsed() {
+    for version in 1..=vm::semantics::LATEST {
+        for (delay, ms) in [(None, 0), (Some("2 s"), 2000), (Some("250 ms"), 250)] {
+            let note = super::of(version).attempt_note("503, again in 1 s", delay);
+            assert_eq!(
+                super::parse_attempt_note(&note),
+                ("503, again in 1 s", Some(ms))
+            );
+        }
+    }
+}

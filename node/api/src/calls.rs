@@ -28,6 +28,9 @@ pub struct CallView {
     /// An explanation of why no attempt has been answered, such as that the service's subject has no subscribers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+    /// With `details`: the request body, unless the bodies of the service's calls exceed 1 MiB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<crate::JsonText>,
 }
 
 /// The error of a failed call attempt.

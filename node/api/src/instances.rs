@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{CallView, JsonText, ReactiveView};
+use super::{AttemptView, CallView, JsonText, OpenWaitView, ReactiveView, StepCallView};
 
 /// The body of `POST /v1/workers/{name}/instances`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -96,6 +96,29 @@ pub struct InstanceView {
     /// The size of an async or class worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<SizeView>,
+    /// The start time of the run, in Unix milliseconds.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub started_ms: u64,
+    /// The end time of the run, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_ms: Option<u64>,
+    /// The oldest retained step. Earlier steps were pruned.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub history_first: u64,
+    /// With `details`: the instance that spawned this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<String>,
+    /// With `details`: the running children that the run awaits or that are among its 50 latest.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub children: Vec<String>,
+    /// With `details`: the saga steps that a cancellation would undo, each as `FILE:LINE`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undos: Vec<String>,
+    /// With `details`: the open waits; at most 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waits: Vec<OpenWaitView>,
 }
 
 /// A chain of suspended calls, each of which awaits the one before it.
@@ -268,6 +291,18 @@ pub struct HistoryEvent {
     pub notes: Vec<String>,
     /// The hash of the step's effects, in hexadecimal. A replay compares it to detect different behaviour.
     pub effects_hash: String,
+    /// The id of the input's trace, if the trace was sampled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace: Option<String>,
+    /// For a `reply` or `progress`: the call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub call: Option<StepCallView>,
+    /// For an `attempt`: the fields of `outcome`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<AttemptView>,
+    /// The error, if the step failed or was rolled back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ErrorView>,
 }
 
 /// A page of history.

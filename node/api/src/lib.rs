@@ -9,19 +9,23 @@ mod access;
 mod calls;
 mod cluster;
 mod dead_letters;
+mod filter;
 mod health;
 mod instances;
 mod isolation;
+mod jobs;
 mod json;
 mod messages;
 mod problem;
 mod programs;
 mod reactive;
 mod replay;
+mod runs;
 mod schedules;
 mod services;
+mod versions;
 
-pub use access::IdentityView;
+pub use access::{IdentityView, InfoView, NamespacePage};
 pub use calls::{CallErrorView, CallView, FailCallRequest};
 pub use cluster::{
     ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
@@ -31,6 +35,7 @@ pub use cluster::{
 pub use dead_letters::{
     DeadLetterFilter, DeadLetterPage, DeadLetterRef, DeadLetterView, DeadLettersResult,
 };
+pub use filter::InstanceFilter;
 pub use health::{FailingSubscription, Readiness};
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HistoryEvent, HistoryPage, InstancePage,
@@ -38,6 +43,10 @@ pub use instances::{
     StackFrame, StackView, StartRequest, UnresolvedView,
 };
 pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
+pub use jobs::{
+    BatchAction, BatchFailure, BatchPage, BatchView, JobStatus, JobView, MigrationPage,
+    MigrationView, StartBatch, StartMigration,
+};
 pub use json::JsonText;
 pub use messages::{Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView};
 pub use problem::Problem;
@@ -52,8 +61,12 @@ pub use replay::{
     MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
     RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
+pub use runs::{
+    AttemptView, MailboxMessage, MailboxPage, OpenWaitView, RunPage, RunView, StepCallView,
+};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{ServicePage, ServiceView};
+pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.
 pub const EXPECT_REPLY: &str = "Troupe-Expect-Reply";

@@ -136,4 +136,7 @@ pub struct StoryView {
     /// Whether `messages` is incomplete because the story is too long for one response.
     #[serde(default)]
     pub truncated: bool,
+    /// The value of `cursor` for the next page, if `limit` ended this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
 }

@@ -32,6 +32,7 @@ use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server};
+use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::restore;
 use crate::subscriptions::serve_subscriptions;
@@ -52,9 +53,8 @@ pub struct Node {
     pub http: SocketAddr,
     groups: Groups,
     server: Server,
-    bus_gateway: JoinHandle<()>,
-    subscriptions: JoinHandle<()>,
-    quotas: JoinHandle<()>,
+    /// The background tasks: the bus gateway, subscriptions, quota balancing and jobs.
+    tasks: [JoinHandle<()>; 4],
     sink: Option<Arc<OtlpSink>>,
     leaving: watch::Sender<bool>,
     // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
@@ -117,13 +117,16 @@ impl Node {
         // Cannot fail, because nothing else sets this `OnceLock`.
         let _ = served.set(components.clone());
         Ok(Node {
-            quotas: balance_quotas(&components.administration),
+            tasks: [
+                bus_gateway,
+                subscriptions,
+                balance_quotas(&components.administration),
+                run_jobs(&components.jobs),
+            ],
             components,
             http,
             groups,
             server,
-            bus_gateway,
-            subscriptions,
             sink,
             leaving,
             _lock: lock,
@@ -133,9 +136,7 @@ impl Node {
     /// Transfers leadership, finishes in-flight requests and stops.
     pub async fn stop(self) {
         self.leaving.send_replace(true);
-        self.bus_gateway.abort();
-        self.subscriptions.abort();
-        self.quotas.abort();
+        self.tasks.iter().for_each(JoinHandle::abort);
         if tokio::time::timeout(LEAVE_DEADLINE, self.groups.shutdown())
             .await
             .is_err()
@@ -158,9 +159,7 @@ impl Node {
     /// Stops immediately without notifying other nodes, like a killed process.
     pub async fn crash(self) {
         self.groups.abort();
-        self.bus_gateway.abort();
-        self.subscriptions.abort();
-        self.quotas.abort();
+        self.tasks.iter().for_each(JoinHandle::abort);
         self.server.abort().await;
     }
 }
@@ -212,6 +211,8 @@ fn http_context(
         leaving,
         spans: sink.map(OtlpSink::counts),
         request_latencies: RequestLatencies::default(),
+        console: config.console,
+        trace_url: config.trace_url.clone(),
         large_bodies: Context::large_bodies(),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         access: access(config, http)?,

@@ -14,6 +14,7 @@ pub mod gateway;
 pub mod http;
 mod https_client;
 pub mod inspection;
+pub mod jobs;
 pub mod outgoing;
 mod program_cache;
 pub mod restore;

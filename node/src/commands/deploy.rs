@@ -1,6 +1,7 @@
 //! `troupe deploy`: sends scripts to the cluster, and prints the deployed workers and any warnings.
 
 pub(super) mod migration_report;
+pub(super) mod versions;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -14,7 +14,6 @@ use server::composition::Node;
 use server::config::Config;
 use server::deployment::{Deployed, MigrationOptions, Scripts};
 use server::gateway::GatewayError;
-use server::http::views;
 use server::schedules;
 use server::telemetry::{self, LogFormat};
 use tokio::sync::mpsc;
@@ -37,6 +36,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         http: arguments.http.clone(),
         open: arguments.open,
         otlp: arguments.otlp.clone(),
+        trace_url: arguments.trace_url.clone(),
         http_allow: arguments.http_allow.clone(),
         public_url: arguments.public_url.clone(),
         // Check the host name even with `--open`, to prevent DNS rebinding.
@@ -51,6 +51,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
             node.http,
             config.data.display()
         ));
+        output::line(&format!("console at http://{}/console", node.http));
         let (changed, mut changes) = mpsc::unbounded_channel();
         let mut watched = ScriptWatcher::new(changed)?;
         let reports = super::live_logs::follow(&node.components.gateway);
@@ -195,7 +196,7 @@ async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> V
         .migrate(namespace, deployed, &options, false)
         .await;
     match migrated {
-        Ok(migrated) => migrated.into_iter().map(views::migrated).collect(),
+        Ok(migrated) => migrated.into_iter().map(Into::into).collect(),
         Err(error) => {
             output::error(&anyhow::Error::new(error.problem()));
             Vec::new()

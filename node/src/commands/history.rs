@@ -1,5 +1,7 @@
 //! `troupe history`: prints the steps of an instance, oldest first.
 
+pub(super) mod runs;
+
 use api::HistoryPage;
 
 use crate::arguments::{Output, PageArguments};

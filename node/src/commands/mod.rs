@@ -24,6 +24,7 @@ mod doctor;
 mod get;
 mod history;
 mod isolation;
+mod jobs;
 mod json;
 mod kill;
 mod list;
@@ -78,6 +79,13 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Deploy(arguments) => return deploy::run(arguments),
         Command::Undeploy(arguments) => undeploy::run(arguments)?,
         Command::Rollback(arguments) => return rollback::run(arguments),
+        Command::Versions(arguments) => deploy::versions::run(arguments)?,
+        Command::Migrate(arguments) => return jobs::migrate(arguments),
+        Command::Batch(arguments) => return jobs::batch(arguments),
+        Command::Jobs(arguments) => return jobs::run(arguments),
+        Command::Runs(arguments) => history::runs::runs(arguments)?,
+        Command::Mailbox(arguments) => history::runs::mailbox(arguments)?,
+        Command::Openapi => output::json(&server::http::specification())?,
         Command::Services(arguments) => services::run(&arguments.client)?,
         Command::Schedules(arguments) => schedules::run(arguments)?,
         Command::Start(arguments) => start::run(arguments)?,

@@ -106,6 +106,7 @@ mod tests {
         ];
         let story = StoryView {
             truncated: false,
+            next: None,
             root: "a".into(),
             trace: "t".into(),
             messages,

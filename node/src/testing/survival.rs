@@ -11,7 +11,7 @@ use sandbox::recording::{
     read,
 };
 use serde_json::Value;
-use server::http::views;
+use server::deployment::accepted_risks;
 
 use super::bundle::{Bundle, TestScript};
 use super::locations::script_error;
@@ -67,7 +67,7 @@ fn migration_options(
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
     let pairs = place.iter().map(|pair| pair.parse());
     Ok(MigrationOptions {
-        accepted: views::accepted(&accept),
+        accepted: accepted_risks(&accept),
         pairs: pairs.collect::<std::result::Result<_, _>>()?,
     })
 }

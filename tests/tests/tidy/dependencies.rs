@@ -9,9 +9,10 @@ use serde::Deserialize;
 use crate::sources::{report, root};
 
 /// Each product crate, with the workspace crates that it may depend on.
-const EDGES: [(&str, &[&str]); 16] = [
+const EDGES: [(&str, &[&str]); 17] = [
     ("base2histogram", &[]),
     ("api", &[]),
+    ("console", &[]),
     ("namespaces", &[]),
     ("bench", &["api", "namespaces"]),
     ("vm", &[]),
@@ -28,6 +29,7 @@ const EDGES: [(&str, &[&str]); 16] = [
         "server",
         &[
             "api",
+            "console",
             "vm",
             "compiler",
             "transport",

@@ -123,6 +123,12 @@ impl Protocol for SystemProtocol {
         AROUND
             + match command {
                 SystemCommand::InstallProgram { program } => program.len(),
+                SystemCommand::StartJob(job) => {
+                    job.request.len() + job.selection.as_ref().map_or(0, Bytes::len)
+                }
+                SystemCommand::UpdateJob(job) => {
+                    job.progress.len() + job.selection.as_ref().map_or(0, Bytes::len)
+                }
                 _ => 0,
             }
     }

@@ -137,6 +137,17 @@ impl Grant {
         })
     }
 
+    /// Returns the namespace in which the grant allows HTTP requests; `*` stands for all.
+    pub(super) fn namespace(&self) -> Option<&str> {
+        match self {
+            Grant::Admin => Some("*"),
+            Grant::In {
+                verb, namespace, ..
+            } if *verb != Verb::Serve => Some(namespace),
+            Grant::In { .. } | Grant::Status | Grant::Node => None,
+        }
+    }
+
     pub(super) fn allows(&self, wanted: &AccessRequest<'_>) -> bool {
         match self {
             Grant::Admin => true,

@@ -191,6 +191,11 @@ fn issued(
 }
 
 impl Client {
+    /// Returns the namespaces in which the client has a permission for HTTP requests; `*` stands for all.
+    pub fn namespaces(&self) -> impl Iterator<Item = &str> {
+        self.grants.iter().filter_map(Grant::namespace)
+    }
+
     /// Returns whether the client has a permission.
     #[must_use]
     pub fn may(&self, wanted: &AccessRequest<'_>) -> bool {

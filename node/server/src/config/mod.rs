@@ -73,6 +73,11 @@ pub struct Config {
     /// The OTLP endpoint for traces. If unset, traces are not exported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub otlp: Option<String>,
+    /// The URL of a trace in the trace viewer, with `{trace}` in place of the trace id. The console links to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trace_url: Option<String>,
+    /// Whether the node serves the web console at `/console`.
+    pub console: bool,
     /// The log format.
     pub log_format: LogFormat,
     /// The size of the state store's block cache, in MiB.
@@ -127,6 +132,8 @@ impl Default for Config {
             shards: 16,
             round_trip_ms: ROUND_TRIP_MS,
             otlp: None,
+            trace_url: None,
+            console: true,
             log_format: LogFormat::Text,
             store_cache_mib: 8,
             worker_memory_mib: 256,
@@ -212,7 +219,20 @@ impl Config {
             );
         }
         AllowList::new(&self.http_allow).context("http_allow")?;
+        self.check_trace_url()?;
         self.check_direct()
+    }
+
+    fn check_trace_url(&self) -> anyhow::Result<()> {
+        if let Some(url) = &self.trace_url
+            && !(url.contains("{trace}")
+                && (url.starts_with("http://") || url.starts_with("https://")))
+        {
+            bail!(
+                "trace_url = `{url}`: expected an HTTP URL that contains {{trace}}, such as http://localhost:16686/trace/{{trace}}"
+            );
+        }
+        Ok(())
     }
 
     /// Returns the configured turn limits, if any.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use cluster::codes;
@@ -33,6 +34,17 @@ pub struct MigrationOptions {
     pub pairs: Vec<ManualPair>,
     /// Whether to restart instances that cannot be migrated.
     pub restart: bool,
+    /// The counters that the migration advances.
+    pub progress: Arc<MigrationProgress>,
+}
+
+/// The progress of a running migration.
+#[derive(Debug, Default)]
+pub struct MigrationProgress {
+    /// The number of finished shards, summed over the workers.
+    pub shards: AtomicU64,
+    /// The number of migrated instances.
+    pub moved: AtomicU64,
 }
 
 /// The result of migrating one worker's instances, or of a dry run.
@@ -118,7 +130,7 @@ impl Deployment {
         Ok(migrations)
     }
 
-    pub(super) async fn migrate_workers(
+    pub(crate) async fn migrate_workers(
         &self,
         names: &[Address],
         new: &Program,
@@ -133,7 +145,12 @@ impl Deployment {
                 .await?;
         }
         let mut migrations = Vec::new();
-        for name in names {
+        for (earlier, name) in (0..).zip(names) {
+            let shards = self.gateway.shards().len() as u64;
+            options
+                .progress
+                .shards
+                .store(earlier * shards, Ordering::Relaxed);
             let span = operation!("migration", troupe.worker = %name, troupe.dry_run = dry_run);
             let migrating = self.migrate_worker(name, new, options, dry_run);
             migrations.extend(traced(span, Box::pin(migrating)).await?);
@@ -173,8 +190,9 @@ impl Deployment {
         let plans: Vec<(ProgramId, Bytes)> = plans.collect();
         if !dry_run {
             let shards = stream::iter(self.gateway.shards());
-            let scan_migration = shards.map(|shard| self.migrate_in(shard, name, to, &plans));
-            scan_migration
+            let migrations =
+                shards.map(|shard| self.migrate_in(shard, name, to, &plans, &options.progress));
+            migrations
                 .buffer_unordered(SHARDS)
                 .try_collect::<()>()
                 .await?;
@@ -238,6 +256,7 @@ impl Deployment {
         name: &Address,
         to: ProgramId,
         plans: &[(ProgramId, Bytes)],
+        progress: &MigrationProgress,
     ) -> Result<(), GatewayError> {
         let mut after = None;
         loop {
@@ -253,8 +272,14 @@ impl Deployment {
                 false => command,
             };
             match self.gateway.propose(shard, command).await? {
-                Outcome::Migrated(Migrated { next: None, .. }) => return Ok(()),
-                Outcome::Migrated(Migrated { next, .. }) => after = next,
+                Outcome::Migrated(Migrated { moved, next }) => {
+                    progress.moved.fetch_add(moved, Ordering::Relaxed);
+                    if next.is_none() {
+                        progress.shards.fetch_add(1, Ordering::Relaxed);
+                        return Ok(());
+                    }
+                    after = next;
+                }
                 Outcome::Rejected(refusal) => return Err(GatewayError::Refused(refusal)),
                 other => panic!("unexpected outcome of a migration: {other:?}"),
             }

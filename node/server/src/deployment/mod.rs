@@ -3,9 +3,11 @@
 //! Installing before activating guarantees that a program is present wherever a message refers to it. Every step is
 //! idempotent, so deploying again completes an interrupted deploy.
 
+mod conversions;
 mod migrate;
 mod replaced;
 mod rollback;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,8 +25,10 @@ use vm::Program;
 use crate::administration::Administration;
 use crate::gateway::{Gateway, GatewayError};
 use crate::telemetry::{operation, traced};
+pub use conversions::accepted_risks;
 pub use migrate::{Migration, MigrationOptions};
 pub use replaced::{OutdatedInstances, Replaced};
+pub(crate) use rollback::with_children;
 
 /// Scripts to install, with the files that they import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,6 +45,8 @@ pub struct Deploy {
     pub programs: Vec<Deployed>,
     /// The workers that the deploy replaced.
     pub replaced: Vec<Replaced>,
+    /// The deployed workers, each with its program.
+    pub workers: Vec<(String, ProgramId)>,
 }
 
 /// A compiled program with its diagnostics.
@@ -100,9 +106,13 @@ impl Deployment {
             self.gateway.await_upgrade().await?;
             try_join_all(programs.iter().map(|each| self.install(&each.program))).await?;
             let workers = names.len();
-            self.activate(namespace, names, Vec::new()).await?;
+            self.activate(namespace, names.clone(), Vec::new()).await?;
             tracing::info!(%namespace, workers, "scripts deployed");
-            Ok(Deploy { programs, replaced })
+            Ok(Deploy {
+                programs,
+                replaced,
+                workers: names,
+            })
         })
         .await
     }

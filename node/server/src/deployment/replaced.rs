@@ -18,7 +18,7 @@ use crate::gateway::Consistency;
 use crate::gateway::queries::Instances;
 
 /// The time limit for counting instances, of which there may be millions.
-const COUNT_WITHIN: Duration = Duration::from_secs(1);
+pub(super) const COUNT_WITHIN: Duration = Duration::from_secs(1);
 
 /// The number of instances read per query. Small, because each includes its state.
 const PAGE: usize = 100;
@@ -55,9 +55,9 @@ pub struct OutdatedInstances {
 
 /// The number of a worker's running instances by program.
 #[derive(Default)]
-struct Counted {
-    by_program: BTreeMap<ProgramId, u64>,
-    is_more: bool,
+pub(super) struct Counted {
+    pub(super) by_program: BTreeMap<ProgramId, u64>,
+    pub(super) is_more: bool,
 }
 
 impl Deployment {
@@ -140,7 +140,7 @@ impl Deployment {
         self.gateway.program(program, &name).await.ok()
     }
 
-    async fn count(&self, name: &Address, deadline: Instant) -> Counted {
+    pub(super) async fn count(&self, name: &Address, deadline: Instant) -> Counted {
         let shards = self.gateway.shards().into_iter();
         let mut all = Counted::default();
         for part in join_all(shards.map(|shard| self.count_in(shard, name, deadline))).await {

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use cluster::message::ProgramId;
 use transport::Address;
 use vm::Program;
 
@@ -23,6 +24,7 @@ impl Deployment {
         name: &Address,
         options: &MigrationOptions,
         dry_run: bool,
+        client: Option<&str>,
     ) -> Result<(Arc<Program>, Vec<Migration>), GatewayError> {
         self.gateway.require_worker(name).await?;
         let query = ServedBefore { name: name.clone() };
@@ -39,14 +41,9 @@ impl Deployment {
         })?;
         let program = self.gateway.program(before, name).await?;
         if !dry_run {
-            self.gateway.await_upgrade().await?;
-            let names = vec![(name.name().to_owned(), before)];
-            self.activate(name.namespace(), names, Vec::new()).await?;
+            self.reactivate(name, &program, client).await?;
         }
-        let children = program.workers().filter(|worker| !worker.exported);
-        let names = children.map(|child| Address::bare(name.namespace().clone(), &child.name));
-        let mut names = names.collect::<Result<Vec<Address>, _>>()?;
-        names.insert(0, name.without_key());
+        let names = with_children(name, &program)?;
         let mut options = options.clone();
         options.accepted.back = true;
         let migrations = self
@@ -54,4 +51,31 @@ impl Deployment {
             .await?;
         Ok((program, migrations))
     }
+
+    /// Deploys an installed program again, for one of its workers.
+    pub(crate) async fn reactivate(
+        &self,
+        name: &Address,
+        program: &Program,
+        client: Option<&str>,
+    ) -> Result<(), GatewayError> {
+        self.gateway.await_upgrade().await?;
+        let names = vec![(name.name().to_owned(), ProgramId(program.hash().0))];
+        self.activate(name.namespace(), names.clone(), Vec::new())
+            .await?;
+        self.record_deployer(name.namespace(), names, client).await;
+        Ok(())
+    }
+}
+
+/// Returns a worker's name, followed by those of the program's child workers.
+pub(crate) fn with_children(
+    name: &Address,
+    program: &Program,
+) -> Result<Vec<Address>, GatewayError> {
+    let children = program.workers().filter(|worker| !worker.exported);
+    let children = children.map(|child| Ok(Address::bare(name.namespace().clone(), &child.name)?));
+    std::iter::once(Ok(name.without_key()))
+        .chain(children)
+        .collect()
 }

@@ -27,6 +27,69 @@ pub struct InstanceFilter {
 }
 
 impl Gateway {
+    /// Returns a page of the instances that match a filter, and the cursor of the next page.
+    ///
+    /// # Errors
+    /// If the filter or cursor is invalid, or a shard cannot be read.
+    pub async fn find_instances(
+        &self,
+        namespace: &Namespace,
+        filter: &api::InstanceFilter,
+        cursor: Option<&str>,
+    ) -> Result<(Vec<Address>, Option<String>), GatewayError> {
+        let (shard, after) = cursor
+            .and_then(|cursor| cursor.split_once(':'))
+            .unwrap_or(("0", ""));
+        let shard = ShardId(shard.parse().unwrap_or(0));
+        let name = filter
+            .worker
+            .as_ref()
+            .map(|name| self.address(namespace.as_str(), name, None));
+        let labels =
+            url::form_urlencoded::parse(filter.labels.as_deref().unwrap_or_default().as_bytes());
+        let indexed = InstanceFilter {
+            status: None,
+            labels: labels.into_owned().collect(),
+        };
+        let wanted = Instances {
+            namespace: namespace.clone(),
+            name: name.transpose()?,
+            after: Address::parse(namespace.clone(), after).ok(),
+            limit: cluster::limits::PAGE_ROWS_MAX,
+        };
+        let (mut found, next) = self.page_of(shard, wanted, &indexed).await?;
+        found.retain(|view| {
+            let status =
+                cluster::record::shown_status(view.display_status().as_str(), view.error.as_ref());
+            filter.status.as_ref().is_none_or(|wanted| wanted == status)
+                && (filter.since_ms.unwrap_or(0)..filter.before_ms.unwrap_or(u64::MAX))
+                    .contains(&view.started_ms)
+                && view
+                    .address
+                    .key()
+                    .unwrap_or_default()
+                    .starts_with(filter.key_prefix.as_deref().unwrap_or_default())
+                && view
+                    .program
+                    .to_string()
+                    .starts_with(filter.program.as_deref().unwrap_or_default())
+                && filter
+                    .code
+                    .as_ref()
+                    .is_none_or(|code| view.error.as_ref().is_some_and(|error| error.code == *code))
+        });
+        let next = match next {
+            Some(last) => Some(format!(
+                "{}:{}/{}",
+                shard.0,
+                last.name(),
+                last.key().unwrap_or_default()
+            )),
+            None => (shard.0 + 1 < self.system().shard_count).then(|| format!("{}:", shard.0 + 1)),
+        };
+        Ok((found.into_iter().map(|view| view.address).collect(), next))
+    }
+
     /// Returns a page of a shard's instances that match `filter`.
     pub async fn page_of(
         &self,

@@ -3,13 +3,14 @@
 //! Event ids are `INCARNATION-STEP`, and a stream resumes after `Last-Event-ID`. A request for pruned steps gets `410`
 //! with the oldest retained id.
 
+use std::collections::BTreeMap;
+
 use api::HistoryPage;
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
-use cluster::limits::PAGE_BYTES_MAX;
 use cluster::record::HistoryRecord;
 use cluster_raft::state_machine::events::Topic;
 use serde::Deserialize;
@@ -17,10 +18,11 @@ use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
 use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
+use super::sse::pages::{self, Items, Order, Until};
 use super::{Context, sse, views};
 use crate::gateway::{Consistency, GatewayError, queries};
 
-/// `?limit=&cursor=`
+/// `?limit=&cursor=&order=&run=&input=&until=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PageParameters {
@@ -28,55 +30,95 @@ pub(super) struct PageParameters {
     #[serde(default = "page_default")]
     limit: usize,
     /// The first step to return: `next` of the previous page.
+    cursor: Option<u64>,
+    /// The order of a page (default `oldest`). A stream is always oldest first.
     #[serde(default)]
-    cursor: u64,
+    #[param(inline)]
+    order: Order,
+    /// Returns only steps of the run with this id. A filtered page can be short or empty and still have `next`.
+    run: Option<String>,
+    /// Returns only steps with one of these comma-separated kinds of input, such as `message,reply`.
+    input: Option<String>,
+    /// With `end`, a stream closes with an event named `end` once the instance's run has ended.
+    #[param(inline)]
+    until: Option<Until>,
 }
 
-/// Returns a page of history, oldest first, or a stream if the client accepts one.
+/// Returns a page of history, or a stream if the client accepts one.
 pub(super) async fn page_or_stream(
     State(context): State<Context>,
     path: PathParameters,
     Parameters(parameters): Parameters<PageParameters>,
     headers: HeaderMap,
 ) -> Result<Response, GatewayError> {
-    let address = instance_address(&context, &path).await?;
-    let shard = context.gateway()?.shard_of(&address)?;
-    let incarnation = sse::incarnation(&context, shard)?;
+    let (gateway, address) = (context.gateway()?, instance_address(&context, &path).await?);
+    let shard = gateway.shard_of(&address)?;
     let is_stream = sse::is_requested(&headers);
-    let resumed = sse::last_id(&headers).filter(|_| is_stream);
-    let from = resumed.map_or(Ok(parameters.cursor), sse::number_after)?;
     let reader = Reader {
-        context,
-        address,
+        incarnation: sse::incarnation(&context, shard)?,
+        context: context.clone(),
+        address: address.clone(),
         shard,
-        incarnation,
+        run: parameters.run,
+        inputs: parameters.input.as_deref().map(parse_inputs).transpose()?,
     };
     // Subscribe before the first read, so that no step is missed.
-    let topic = Topic::Steps(reader.address.clone());
-    let listener = reader.context.gateway()?.listen(shard, topic);
-    let limit = parameters.limit.clamp(1, PAGE_MAX);
-    let mut steps = reader.read(from, limit).await?;
-    let mut first = steps.first().map(|(step, _)| *step);
-    if first.is_none() {
-        // The page is empty: find out whether the instance exists at all.
-        let gateway = reader.context.gateway()?;
-        let found = gateway.instance(&reader.address, Consistency::Linearisable);
-        let Some(found) = found.await? else {
-            return Err(gateway.unknown_instance(&reader.address).await);
-        };
-        first = Some(found.view.history_first);
-        steps = reader.read(from, limit).await?;
-    }
-    sse::check_retained(from, first.unwrap_or(from), incarnation)?;
+    let listener = gateway.listen(shard, Topic::Steps(address.clone()));
+    let Some(found) = gateway
+        .instance(&address, Consistency::Linearisable)
+        .await?
+    else {
+        return Err(gateway.unknown_instance(&address).await);
+    };
+    let (first, last) = (found.view.history_first, found.view.step);
+    let cursor = match sse::last_id(&headers).filter(|_| is_stream) {
+        Some(id) => Some(sse::number_after(id)?),
+        None => parameters.cursor,
+    };
+    sse::check_retained(cursor.unwrap_or(0), first, reader.incarnation)?;
     if is_stream {
-        return Ok(sse::respond(reader.context.clone(), reader, listener, from));
+        let until_end_of = parameters.until.map(|Until::End| address);
+        return Ok(sse::respond(
+            context,
+            reader,
+            listener,
+            cursor.unwrap_or(0),
+            until_end_of,
+        ));
     }
-    let next = reader.next(&steps, limit).await?;
+    let range = match parameters.order {
+        Order::Oldest => cursor.unwrap_or(0).max(first)..last + 1,
+        Order::Newest => first..cursor.unwrap_or(last).min(last) + 1,
+    };
+    let limit = parameters.limit.clamp(1, PAGE_MAX);
+    let (steps, rest) = pages::page(&reader, range, parameters.order, limit).await?;
+    let next = match parameters.order {
+        // A full page always has a cursor, from which a client can poll for later steps.
+        Order::Oldest => (!rest.is_empty() || steps.len() == limit).then_some(rest.start),
+        Order::Newest => (!rest.is_empty()).then(|| rest.end - 1),
+    };
+    let call_times = context.inspection()?.call_times(&address, &steps).await;
     let events = steps
         .iter()
-        .map(|(step, record)| views::event(*step, record));
+        .map(|(step, record)| view(*step, record, &call_times));
     let events = events.collect::<Result<_, _>>()?;
+    let next = next.map(|next| next.to_string());
     Ok(Json(HistoryPage { events, next }).into_response())
+}
+
+fn parse_inputs(text: &str) -> Result<Vec<&'static str>, GatewayError> {
+    let parse = |name: &str| {
+        views::INPUTS
+            .into_iter()
+            .find(|known| *known == name)
+            .ok_or_else(|| {
+                GatewayError::BadRequest(format!(
+                    "unknown input `{name}`; expected one of {}",
+                    views::INPUTS.join(", ")
+                ))
+            })
+    };
+    text.split(',').map(parse).collect()
 }
 
 struct Reader {
@@ -84,22 +126,12 @@ struct Reader {
     address: Address,
     shard: ShardId,
     incarnation: Incarnation,
+    run: Option<String>,
+    inputs: Option<Vec<&'static str>>,
 }
 
-impl Reader {
-    /// Returns the cursor of the next page, if there may be one. A page of large steps ends before `limit`.
-    async fn next(
-        &self,
-        steps: &[(u64, HistoryRecord)],
-        limit: usize,
-    ) -> Result<Option<String>, GatewayError> {
-        let Some((last, _)) = steps.last() else {
-            return Ok(None);
-        };
-        let bytes: usize = steps.iter().map(|(_, record)| record.bytes()).sum();
-        let ends_early = bytes >= PAGE_BYTES_MAX / 4 && !self.read(last + 1, 1).await?.is_empty();
-        Ok((steps.len() == limit || ends_early).then(|| (last + 1).to_string()))
-    }
+impl Items for Reader {
+    type Item = HistoryRecord;
 
     async fn read(
         &self,
@@ -116,16 +148,57 @@ impl Reader {
             .query_shard(self.shard, steps, Consistency::Linearisable)
             .await
     }
+
+    fn matches(&self, step: &HistoryRecord) -> bool {
+        let has_input = |inputs: &Vec<&str>| {
+            views::describe_input(step).is_ok_and(|(input, ..)| inputs.contains(&input))
+        };
+        self.run
+            .as_ref()
+            .is_none_or(|run| *run == step.run.to_string())
+            && self.inputs.as_ref().is_none_or(has_input)
+    }
+
+    fn bytes(step: &HistoryRecord) -> usize {
+        step.bytes()
+    }
 }
 
 impl sse::Source for Reader {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
         let steps = self.read(from, sse::EVENTS_MAX).await?;
-        let events = steps.iter().filter_map(|(step, record)| {
-            let shown = views::event(*step, record).ok()?;
-            let id = format!("{}-{step}", self.incarnation.0);
-            Some((*step, Event::default().id(id).json_data(&shown).ok()?))
-        });
-        Ok(events.collect())
+        let call_times = self
+            .context
+            .inspection()?
+            .call_times(&self.address, &steps)
+            .await;
+        let event = |step: u64, record: &HistoryRecord| {
+            let shown = view(
+                step,
+                Some(record).filter(|record| self.matches(record))?,
+                &call_times,
+            )
+            .ok()?;
+            Event::default()
+                .id(format!("{}-{step}", self.incarnation.0))
+                .json_data(&shown)
+                .ok()
+        };
+        Ok(steps
+            .iter()
+            .map(|(step, record)| (*step, event(*step, record)))
+            .collect())
     }
+}
+
+fn view(
+    step: u64,
+    record: &HistoryRecord,
+    call_times: &BTreeMap<u64, u64>,
+) -> Result<api::HistoryEvent, GatewayError> {
+    let mut event = views::event(step, record)?;
+    if let Some(call) = &mut event.call {
+        call.started_ms = call_times.get(&step).copied();
+    }
+    Ok(event)
 }

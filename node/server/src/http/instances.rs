@@ -1,5 +1,7 @@
 //! `…/instances`: starts, reads, pauses, resumes, restarts and kills instances.
 
+pub(super) mod runs;
+
 use api::{Accepted, InstanceView, JsonText, StartRequest, TerminationView};
 use axum::Json;
 use axum::extract::State;
@@ -13,7 +15,7 @@ use super::request::{
 use super::{Context, messages, views};
 use crate::gateway::{Consistency, GatewayError, KillCall, StartCall};
 
-/// `?consistency=`
+/// `?consistency=&details=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReadParameters {
@@ -21,6 +23,9 @@ pub(super) struct ReadParameters {
     #[serde(default)]
     #[param(inline)]
     consistency: ConsistencyName,
+    /// Adds `parent`, `children`, `undos`, `waits` and the `request` of each call, which take further reads.
+    #[serde(default)]
+    details: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, utoipa::ToSchema)]
@@ -48,13 +53,28 @@ pub(super) async fn get(
     Parameters(parameters): Parameters<ReadParameters>,
 ) -> Result<Json<InstanceView>, GatewayError> {
     let address = instance_address(&context, &path).await?;
-    show(&context, &address, parameters.consistency.into()).await
+    read(
+        &context,
+        &address,
+        parameters.consistency.into(),
+        parameters.details,
+    )
+    .await
 }
 
 pub(super) async fn show(
     context: &Context,
     address: &Address,
     consistency: Consistency,
+) -> Result<Json<InstanceView>, GatewayError> {
+    read(context, address, consistency, false).await
+}
+
+async fn read(
+    context: &Context,
+    address: &Address,
+    consistency: Consistency,
+    with_relations: bool,
 ) -> Result<Json<InstanceView>, GatewayError> {
     let gateway = context.gateway()?;
     let shard = gateway.shard_of(address)?;
@@ -65,6 +85,12 @@ pub(super) async fn show(
     let details = context.inspection()?.instance_details(&shown.view).await?;
     let mut view = views::instance(&shown, details, shard, node)?;
     view.deadlock = gateway.deadlock(&shown.view).await;
+    if with_relations {
+        views::add_relations(
+            &mut view,
+            context.inspection()?.relations(&shown.view).await?,
+        );
+    }
     Ok(Json(view))
 }
 

@@ -5,6 +5,7 @@ mod backup;
 mod callbacks;
 mod calls;
 mod cluster;
+mod console;
 mod dead_letters;
 mod forks;
 mod health;
@@ -12,6 +13,7 @@ mod history;
 mod instance_query;
 mod instance_search;
 mod instances;
+mod jobs;
 mod lists;
 mod messages;
 mod metrics;
@@ -48,10 +50,12 @@ use crate::administration::Administration;
 use crate::deployment::Deployment;
 use crate::gateway::{Gateway, GatewayError};
 use crate::inspection::Inspection;
+use crate::jobs::Jobs;
 use crate::subscriptions::Subscriptions;
 use crate::telemetry::SinkCounts;
 pub use metrics::RequestLatencies;
 pub use origin::Hosts;
+pub use routes::specification;
 pub use server::Server;
 pub use tls::Encryption;
 
@@ -66,6 +70,8 @@ pub struct Components {
     pub inspection: Arc<Inspection>,
     /// Carries out the requests of operators.
     pub administration: Arc<Administration>,
+    /// Runs migrations and bulk actions in the background.
+    pub jobs: Arc<Jobs>,
 }
 
 impl Components {
@@ -73,12 +79,14 @@ impl Components {
     #[must_use]
     pub fn new(gateway: &Arc<Gateway>) -> Components {
         let administration = Arc::new(Administration::new(Arc::clone(gateway)));
+        let deployment = Arc::new(Deployment::new(
+            Arc::clone(gateway),
+            Arc::clone(&administration),
+        ));
         Components {
             gateway: Arc::clone(gateway),
-            deployment: Arc::new(Deployment::new(
-                Arc::clone(gateway),
-                Arc::clone(&administration),
-            )),
+            jobs: Arc::new(Jobs::new(Arc::clone(gateway), Arc::clone(&deployment))),
+            deployment,
             inspection: Arc::new(Inspection::new(Arc::clone(gateway))),
             administration,
         }
@@ -110,6 +118,10 @@ pub struct Context {
     pub encryption: Option<Arc<Encryption>>,
     /// The latency histograms of the routes.
     pub request_latencies: RequestLatencies,
+    /// Whether the node serves the web console.
+    pub console: bool,
+    /// The URL of a trace in the trace viewer, with `{trace}` in place of its id.
+    pub trace_url: Option<String>,
 }
 
 impl Context {
@@ -139,6 +151,10 @@ impl Context {
 
     fn inspection(&self) -> Result<&Arc<Inspection>, GatewayError> {
         Ok(&self.components()?.inspection)
+    }
+
+    fn jobs(&self) -> Result<&Arc<Jobs>, GatewayError> {
+        Ok(&self.components()?.jobs)
     }
 
     fn administration(&self) -> Result<&Arc<Administration>, GatewayError> {

@@ -109,6 +109,11 @@ fn path_parameter(name: &str) -> Value {
         "name" => ("string", Some("The name of the worker.")),
         "key" => ("string", Some("The key of the instance.")),
         "id" => ("string", Some("The id of the message.")),
+        "job" => ("string", Some("The id of the job.")),
+        "hash" => (
+            "string",
+            Some("The hash of the program, or at least its first 6 digits."),
+        ),
         "call" => ("string", Some("The `id` of one of the instance's `calls`.")),
         "query" => ("string", Some("A name in the worker's `query` option.")),
         "answer" => ("string", Some("The last segment of the webhook address.")),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use api::Problem;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, HeaderName, header};
+use axum::http::{HeaderMap, HeaderName, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
@@ -18,6 +18,7 @@ use super::problems;
 /// The header in which a browser reports how the requesting page relates to this origin.
 static SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
+const FOREIGN_PAGE: &str = "E-foreign-page";
 /// Domain suffixes that never occur in public DNS.
 const PRIVATE: [&str; 4] = [".internal", ".local", ".localhost", ".svc"];
 
@@ -67,10 +68,25 @@ pub(super) async fn reject_foreign(
     request: Request,
     next: Next,
 ) -> Response {
-    match refusal(&hosts, request.headers()) {
+    let is_link = is_link_to_console(&request);
+    match refusal(&hosts, request.headers())
+        .filter(|problem| !is_link || problem.code != FOREIGN_PAGE)
+    {
         Some(problem) => problems::response(&problem).into_response(),
         None => next.run(request).await,
     }
+}
+
+/// Returns whether a user followed a link to the console, such as from a chat or an alert. The page is public, cannot
+/// be framed, and changes nothing without a click.
+fn is_link_to_console(request: &Request) -> bool {
+    let path = request.uri().path();
+    let is_console = path == "/" || path == "/console" || path.starts_with("/console/");
+    let is_navigation = request
+        .headers()
+        .get("sec-fetch-mode")
+        .is_some_and(|mode| mode == "navigate");
+    is_console && is_navigation && request.method() == Method::GET
 }
 
 fn refusal(hosts: &Hosts, headers: &HeaderMap) -> Option<Problem> {
@@ -95,12 +111,7 @@ fn refusal(hosts: &Hosts, headers: &HeaderMap) -> Option<Problem> {
     }
     let page = origin.unwrap_or("another origin");
     let detail = format!("the request came from a web page at {page}");
-    let problem = Problem::new(
-        403,
-        "E-foreign-page",
-        "cross-origin request rejected",
-        detail,
-    );
+    let problem = Problem::new(403, FOREIGN_PAGE, "cross-origin request rejected", detail);
     Some(problem.with_hint("send the request from the page's backend instead of the browser"))
 }
 

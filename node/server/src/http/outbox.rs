@@ -10,17 +10,19 @@ use axum::http::HeaderMap;
 use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::query::OutputPage;
+use cluster::record::OutputRecord;
 use cluster_raft::state_machine::events::Topic;
 use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
 use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
+use super::sse::pages::{self, Items, Order, Until};
 use super::{Context, sse, views};
 use crate::gateway::queries::Output;
 use crate::gateway::{Consistency, GatewayError};
 
-/// `?limit=&after=`
+/// `?limit=&after=&order=&run=&until=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct OutboxParameters {
@@ -29,6 +31,15 @@ pub(super) struct OutboxParameters {
     limit: usize,
     /// The `id` of the last message already received.
     after: Option<String>,
+    /// The order of a page (default `oldest`). A stream is always oldest first.
+    #[serde(default)]
+    #[param(inline)]
+    order: Order,
+    /// Returns only the output of the run with this id. A filtered page can be short or empty and still have `next`.
+    run: Option<String>,
+    /// With `end`, a stream closes with an event named `end` once the instance's run has ended.
+    #[param(inline)]
+    until: Option<Until>,
 }
 
 /// Returns a page of the outbox, or a stream if the client accepts one.
@@ -53,37 +64,43 @@ pub(super) async fn page_or_stream(
         address,
         shard,
         incarnation,
+        run: parameters.run,
     };
     // Subscribe before the first read, so that no message is missed.
     let topic = Topic::Output(reader.address.clone());
     let listener = reader.context.gateway()?.listen(shard, topic);
     let limit = parameters.limit.clamp(1, PAGE_MAX);
-    let mut page = reader.read(from, limit).await;
+    let mut page = reader.read_page(from, 1).await;
     if matches!(page, Err(GatewayError::UnknownInstance { .. })) {
         let gateway = reader.context.gateway()?;
         if gateway.await_arrivals(&reader.address).await? {
-            page = reader.read(from, limit).await;
+            page = reader.read_page(from, 1).await;
         }
     }
     let page = page?;
     sse::check_retained(from, page.first, incarnation)?;
     if sse::is_requested(&headers) {
-        return Ok(sse::respond(reader.context.clone(), reader, listener, from));
+        let (context, until_end_of) = (
+            reader.context.clone(),
+            parameters.until.map(|Until::End| reader.address.clone()),
+        );
+        return Ok(sse::respond(context, reader, listener, from, until_end_of));
     }
-    let messages = page
-        .items
+    let range = match parameters.order {
+        Order::Oldest => from.max(page.first)..page.next,
+        Order::Newest => page.first..after.map_or(page.next, |_| (from - 1).min(page.next)),
+    };
+    let (items, rest) = pages::page(&reader, range, parameters.order, limit).await?;
+    let last_examined = match parameters.order {
+        // A full page always has a cursor, from which a client can poll for later messages.
+        Order::Oldest => (!rest.is_empty() || items.len() == limit).then(|| rest.start - 1),
+        Order::Newest => (!rest.is_empty()).then_some(rest.end),
+    };
+    let next = last_examined.map(|number| format!("{}-{number}", incarnation.0));
+    let messages = items
         .iter()
-        .map(|item| views::output(item.number, &item.record, incarnation));
-    let messages: Vec<_> = messages.collect::<Result<_, _>>()?;
-    // A page also ends at a size limit, so more messages may follow even if it has fewer than `limit`.
-    let ends_early = page
-        .items
-        .last()
-        .is_some_and(|last| last.number + 1 < page.next);
-    let next = messages
-        .last()
-        .filter(|_| messages.len() == limit || ends_early)
-        .map(|last| last.id.clone());
+        .map(|(number, record)| views::output(*number, record, incarnation));
+    let messages = messages.collect::<Result<_, _>>()?;
     Ok(Json(OutboxPage { messages, next }).into_response())
 }
 
@@ -93,10 +110,16 @@ pub(super) struct Reader {
     pub(super) address: Address,
     pub(super) shard: ShardId,
     pub(super) incarnation: Incarnation,
+    /// The only run whose output is wanted.
+    pub(super) run: Option<String>,
 }
 
 impl Reader {
-    pub(super) async fn read(&self, from: u64, limit: usize) -> Result<OutputPage, GatewayError> {
+    pub(super) async fn read_page(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<OutputPage, GatewayError> {
         let query = Output {
             address: self.address.clone(),
             from,
@@ -111,14 +134,47 @@ impl Reader {
     }
 }
 
+impl Items for Reader {
+    type Item = OutputRecord;
+
+    async fn read(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<(u64, OutputRecord)>, GatewayError> {
+        let items = self.read_page(from, limit).await?.items.into_iter();
+        Ok(items.map(|item| (item.number, item.record)).collect())
+    }
+
+    fn matches(&self, record: &OutputRecord) -> bool {
+        self.run
+            .as_ref()
+            .is_none_or(|run| *run == record.run.to_string())
+    }
+
+    fn bytes(record: &OutputRecord) -> usize {
+        record.body.bytes().len()
+    }
+}
+
 impl sse::Source for Reader {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
-        let page = self.read(from, sse::EVENTS_MAX).await?;
-        let events = page.items.iter().filter_map(|item| {
-            let message = views::output(item.number, &item.record, self.incarnation).ok()?;
-            let event = Event::default().id(message.id.clone());
-            Some((item.number, event.json_data(&message).ok()?))
-        });
-        Ok(events.collect())
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
+        let event = |number: u64, record: &OutputRecord| {
+            let message = views::output(
+                number,
+                Some(record).filter(|record| self.matches(record))?,
+                self.incarnation,
+            )
+            .ok()?;
+            Event::default()
+                .id(message.id.clone())
+                .json_data(&message)
+                .ok()
+        };
+        let items = self.read(from, sse::EVENTS_MAX).await?;
+        Ok(items
+            .iter()
+            .map(|(number, record)| (*number, event(*number, record)))
+            .collect())
     }
 }

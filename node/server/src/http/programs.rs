@@ -1,5 +1,7 @@
 //! `/v1/programs`: deploys, lists, rolls back and undeploys workers.
 
+pub(super) mod versions;
+
 use api::{
     DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, LintView,
     MigrateRequest, OutdatedInstancesView, ProgramView, ReplacedView, RollbackResponse, WorkerView,
@@ -11,8 +13,8 @@ use compiler::modules::normalize;
 use transport::{Address, Namespace};
 
 use super::Context;
+use super::authorization::Caller;
 use super::request::{Body, PathParameters, ScriptsBody};
-use super::views;
 use crate::deployment::{Deployed, MigrationOptions, OutdatedInstances, Replaced, Scripts};
 use crate::gateway::{Gateway, GatewayError};
 
@@ -20,6 +22,7 @@ use crate::gateway::{Gateway, GatewayError};
 pub(super) async fn deploy(
     State(context): State<Context>,
     path: PathParameters,
+    caller: Caller,
     ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<DeployResponse>, GatewayError> {
     let mut request: DeployRequest = body.json()?;
@@ -31,9 +34,14 @@ pub(super) async fn deploy(
         return dry_run(&context, &namespace, &scripts, migrate).await;
     }
     let deployed = context.deployment()?.deploy(&namespace, &scripts).await?;
+    let workers = deployed.workers.clone();
+    context
+        .deployment()?
+        .record_deployer(&namespace, workers, caller.name())
+        .await;
     let migrated = match &migrate {
         Some(migrate) => {
-            let options = migration_options(migrate)?;
+            let options = MigrationOptions::parse(migrate)?;
             let moves =
                 context
                     .deployment()?
@@ -60,7 +68,7 @@ pub(super) async fn deploy(
         services,
         replaced: deployed.replaced.into_iter().map(replaced_view).collect(),
         older: older.into_iter().map(older_view).collect(),
-        migrated: migrated.into_iter().map(views::migrated).collect(),
+        migrated: migrated.into_iter().map(Into::into).collect(),
     }))
 }
 
@@ -72,7 +80,7 @@ async fn dry_run(
     migrate: &MigrateRequest,
 ) -> Result<Json<DeployResponse>, GatewayError> {
     let programs = Deployed::compiled(scripts).await?;
-    let options = migration_options(migrate)?;
+    let options = MigrationOptions::parse(migrate)?;
     let moves = context
         .deployment()?
         .migrate(namespace, &programs, &options, true);
@@ -83,25 +91,15 @@ async fn dry_run(
         services: Vec::new(),
         replaced: Vec::new(),
         older: Vec::new(),
-        migrated: migrated.into_iter().map(views::migrated).collect(),
+        migrated: migrated.into_iter().map(Into::into).collect(),
     }))
-}
-
-fn migration_options(request: &MigrateRequest) -> Result<MigrationOptions, GatewayError> {
-    let pairs = request.place.iter().map(|pair| pair.parse());
-    Ok(MigrationOptions {
-        accepted: views::accepted(&request.accept),
-        pairs: pairs
-            .collect::<Result<_, _>>()
-            .map_err(GatewayError::BadRequest)?,
-        restart: request.restart,
-    })
 }
 
 /// `POST /v1/programs/{name}/rollback`: reactivates the worker's previous program.
 pub(super) async fn rollback(
     State(context): State<Context>,
     path: PathParameters,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<RollbackResponse>, GatewayError> {
     let request = match body.is_empty() {
@@ -110,10 +108,10 @@ pub(super) async fn rollback(
     };
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    let options = migration_options(&request)?;
+    let options = MigrationOptions::parse(&request)?;
     let done = context
         .deployment()?
-        .rollback(&name, &options, request.dry_run);
+        .rollback(&name, &options, request.dry_run, caller.name());
     let (program, migrations) = done.await?;
     let missing = || GatewayError::NotFound(format!("the program has no worker {name}"));
     let worker = program.worker(name.name()).ok_or_else(missing)?;
@@ -123,7 +121,7 @@ pub(super) async fn rollback(
             file: program.source().name.clone(),
             program: program.hash().to_string(),
         },
-        migrated: migrations.into_iter().map(views::migrated).collect(),
+        migrated: migrations.into_iter().map(Into::into).collect(),
     }))
 }
 

@@ -161,13 +161,14 @@ impl Function {
             address: self.source.clone(),
             shard,
             incarnation,
+            run: None,
         };
         let held = RenewalGuard(tokio::spawn(renew_periodically(self)).abort_handle());
         let results = Results {
             reader,
             _held: held,
         };
-        Ok(sse::respond(context, results, listener, from))
+        Ok(sse::respond(context, results, listener, from, None))
     }
 }
 
@@ -197,8 +198,8 @@ struct Results {
 }
 
 impl sse::Source for Results {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Event)>, GatewayError> {
-        let page = self.reader.read(from, EVENTS_MAX).await?;
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
+        let page = self.reader.read_page(from, EVENTS_MAX).await?;
         let events = page.items.iter().filter_map(|item| {
             let current = outcomes::data(&item.record.body).ok()?;
             let id = format!("{}-{}", self.reader.incarnation.0, item.number);
@@ -208,7 +209,7 @@ impl sse::Source for Results {
                 result: views::reactive(&self.reader.address, &current),
             };
             let sent = Event::default().id(id);
-            Some((item.number, sent.json_data(&event).ok()?))
+            Some((item.number, sent.json_data(&event).ok()))
         });
         Ok(events.collect())
     }

@@ -9,7 +9,7 @@ use api::{
     BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest, HistoryPage,
     JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest, QuotaLimits,
     ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest, SemanticsRequest,
-    StartRequest, TransferRequest,
+    StartBatch, StartMigration, StartRequest, TransferRequest,
 };
 use axum::http::header;
 use axum::middleware::{from_fn, from_fn_with_state};
@@ -24,10 +24,10 @@ use super::openapi::describe::{
 };
 use super::openapi::{self, Operation};
 use super::{
-    Context, authorization, backup, callbacks, calls, cluster, dead_letters, forks, health,
-    history, instance_query, instance_search, instances, lists, messages, metrics, origin, outbox,
-    problems, programs, quotas, reactive, recovery, replay, schedules, services, steps, stories,
-    workers,
+    Context, authorization, backup, callbacks, calls, cluster, console, dead_letters, forks,
+    health, history, instance_query, instance_search, instances, jobs, lists, messages, metrics,
+    origin, outbox, problems, programs, quotas, reactive, recovery, replay, schedules, services,
+    steps, stories, workers,
 };
 use crate::access::Permission;
 
@@ -56,7 +56,7 @@ macro_rules! routes {
 /// Returns the routes that exist in each namespace, relative to `/v1` and `/v1/ns/{namespace}`.
 fn namespace_routes() -> impl Iterator<Item = Route> {
     let routes = instance_routes().into_iter().chain(inspection_routes());
-    routes.chain(worker_routes())
+    routes.chain(worker_routes()).chain(job_routes())
 }
 
 fn instance_routes() -> Vec<Route> {
@@ -85,6 +85,10 @@ fn instance_routes() -> Vec<Route> {
                 countInstances "Counts instances by worker and status.";
             get "/workers/{name}/instances/{key}" Read => instances::get,
                 getInstance "Returns the status, state and result of an instance.";
+            get "/workers/{name}/instances/{key}/mailbox" Read => instances::runs::mailbox,
+                getMailbox "Lists the messages that an instance has not processed yet.";
+            get "/workers/{name}/instances/{key}/runs" Read => instances::runs::list,
+                listRuns "Lists the runs of an instance, newest first.";
             delete "/workers/{name}/instances/{key}" Operate => instances::kill,
                 killInstance "Kills or cancels an instance." [idempotent, also::<202>];
             post "/workers/{name}/instances/{key}/pause" Operate => instances::pause,
@@ -154,6 +158,10 @@ fn worker_routes() -> Vec<Route> {
                 deploy "Compiles and deploys scripts, either all or none." [body::<DeployRequest>];
             get "/programs/{name}" Read => programs::show,
                 getWorker "Returns a deployed worker.";
+            get "/programs/{name}/versions" Read => programs::versions::list,
+                listVersions "Lists the programs that were deployed for a worker, newest first.";
+            get "/programs/{name}/versions/{hash}" Read => programs::versions::show,
+                getVersion "Returns the source, options, queries and handlers of one version of a worker.";
             delete "/programs/{name}" Deploy => programs::undeploy,
                 undeploy "Undeploys a worker. Running instances continue.";
             post "/programs/{name}/rollback" Deploy => programs::rollback,
@@ -203,6 +211,29 @@ fn worker_routes() -> Vec<Route> {
     }
 }
 
+fn job_routes() -> Vec<Route> {
+    routes! {
+        "Jobs" {
+            post "/migrations" Deploy => jobs::start_migration,
+                startMigration "Starts to migrate the running instances of a worker in the background." [body::<StartMigration>, status::<202>];
+            get "/migrations" Read => jobs::list_migrations,
+                listMigrations "Lists the recent migrations.";
+            get "/migrations/{job}" Read => jobs::show_migration,
+                getMigration "Returns the progress or result of a migration.";
+            delete "/migrations/{job}" Deploy => jobs::cancel_migration,
+                cancelMigration "Stops a migration. Migrated instances stay migrated.";
+            post "/batches" Operate => jobs::start_batch,
+                startBatch "Starts to apply an action to many instances in the background." [body::<StartBatch>, status::<202>];
+            get "/batches" Read => jobs::list_batches,
+                listBatches "Lists the recent batches.";
+            get "/batches/{job}" Read => jobs::show_batch,
+                getBatch "Returns the progress or result of a batch.";
+            delete "/batches/{job}" Operate => jobs::cancel_batch,
+                cancelBatch "Stops a batch. Its earlier actions remain.";
+        }
+    }
+}
+
 fn cluster_routes() -> Vec<Route> {
     routes! {
         "Cluster" {
@@ -243,6 +274,10 @@ fn cluster_routes() -> Vec<Route> {
                 getOpenApi "Returns the OpenAPI document." [returns::<serde_json::Value>];
             get "/v1/whoami" Authenticated => authorization::who,
                 whoAmI "Returns the client's name and permissions.";
+            get "/v1/info" Authenticated => console::info,
+                getInfo "Returns the node's name and version, and the URL of the trace viewer.";
+            get "/v1/namespaces" Authenticated => console::namespaces,
+                listNamespaces "Lists the namespaces in which the client has a permission.";
             post "/v1/answers/{answer}" Nothing => callbacks::post,
                 completeWebhook "Completes a call that waits for a webhook. The address itself authorizes it."
                 [body::<JsonText>];
@@ -254,7 +289,9 @@ pub(super) fn router(context: Context) -> Router {
     let keep_out = from_fn_with_state(context.hosts.clone(), origin::reject_foreign);
     let access = context.access.clone();
     let namespace = mount(&context, "/v1", namespace_routes());
+    let pages = context.console.then(console::router);
     let routes = mount(&context, "", cluster_routes())
+        .merge(pages.unwrap_or_default())
         .nest("/v1", namespace.clone())
         .nest("/v1/ns/{namespace}", namespace)
         .fallback(problems::not_found)
@@ -294,7 +331,9 @@ fn operations(routes: impl IntoIterator<Item = Route>) -> Vec<Operation> {
     routes.into_iter().map(|(operation, _)| operation).collect()
 }
 
-fn specification() -> serde_json::Value {
+/// Returns the OpenAPI document.
+#[must_use]
+pub fn specification() -> serde_json::Value {
     openapi::document(
         &operations(namespace_routes()),
         &operations(cluster_routes()),

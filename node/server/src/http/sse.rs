@@ -1,7 +1,9 @@
 //! Streams numbered items as server-sent events: first the stored ones, then new ones as they appear.
 //!
 //! Each item is sent exactly once and in order. Failed reads are retried, since the leader may be changing. A stream
-//! ends when the client disconnects or the node shuts down.
+//! ends when the client disconnects or the node shuts down or, on request, when the instance's run has ended.
+
+pub(super) mod pages;
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -9,12 +11,13 @@ use std::time::Duration;
 use axum::http::{HeaderMap, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
+use cluster::record::InstanceStatus;
 use futures::Stream;
 use tokio::time::Instant;
-use transport::{Incarnation, ShardId};
+use transport::{Address, Incarnation, ShardId};
 
-use super::Context;
-use crate::gateway::{GatewayError, Listener};
+use super::{Context, views};
+use crate::gateway::{Consistency, GatewayError, Listener};
 
 /// The deadline of one wait for events. The stream waits again afterwards.
 const LISTEN_MAX: Duration = Duration::from_secs(3600);
@@ -24,19 +27,22 @@ pub(super) const EVENTS_MAX: usize = 32;
 
 /// A source of numbered events.
 pub(super) trait Source: Send + 'static {
-    /// Returns the next batch of events, in order, starting at number `from`.
+    /// Returns the next batch of events, in order, starting at number `from`. Items that a filter rejects are `None`.
     fn events(
         &self,
         from: u64,
-    ) -> impl Future<Output = Result<Vec<(u64, Event)>, GatewayError>> + Send;
+    ) -> impl Future<Output = Result<Vec<(u64, Option<Event>)>, GatewayError>> + Send;
 }
 
 /// Streams the events of `source`, starting at number `from`. `listener` must have been created before the first read.
+///
+/// With `until_end_of`, the stream closes with an `end` event once that instance's run has ended.
 pub(super) fn respond<S: Source + Sync>(
     context: Context,
     source: S,
     listener: Listener,
     from: u64,
+    until_end_of: Option<Address>,
 ) -> Response {
     let state = Live {
         context,
@@ -44,6 +50,8 @@ pub(super) fn respond<S: Source + Sync>(
         listener,
         from,
         ready: Vec::new().into_iter(),
+        until_end_of,
+        is_closed: false,
     };
     Sse::new(stream(state))
         .keep_alive(KeepAlive::default())
@@ -55,29 +63,51 @@ struct Live<S> {
     source: S,
     listener: Listener,
     from: u64,
-    ready: std::vec::IntoIter<(u64, Event)>,
+    ready: std::vec::IntoIter<(u64, Option<Event>)>,
+    until_end_of: Option<Address>,
+    is_closed: bool,
 }
 
 fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, Infallible>> {
     futures::stream::unfold(live, |mut live| async move {
         loop {
-            if let Some((number, event)) = live.ready.next() {
+            while let Some((number, event)) = live.ready.next() {
                 live.from = number + 1;
-                return Some((Ok(event), live));
+                if let Some(event) = event {
+                    return Some((Ok(event), live));
+                }
             }
-            if *live.context.leaving.borrow() {
+            if live.is_closed || *live.context.leaving.borrow() {
                 return None;
             }
-            let events = live.source.events(live.from).await.unwrap_or_default();
-            if events.is_empty() {
-                live.await_events().await;
+            // Check the status first, so that the read includes the run's last items.
+            let end = live.end_event().await;
+            match (live.source.events(live.from).await, end) {
+                (Ok(events), _) if !events.is_empty() => live.ready = events.into_iter(),
+                (Ok(_), Some(end)) => {
+                    live.is_closed = true;
+                    return Some((Ok(end), live));
+                }
+                _ => live.await_events().await,
             }
-            live.ready = events.into_iter();
         }
     })
 }
 
 impl<S> Live<S> {
+    async fn end_event(&mut self) -> Option<Event> {
+        let (gateway, address) = (self.context.gateway().ok()?, self.until_end_of.as_ref()?);
+        let view = gateway
+            .instance(address, Consistency::Linearisable)
+            .await
+            .ok()??
+            .view;
+        let end =
+            serde_json::json!({ "status": views::status(&view), "run": view.run.to_string() });
+        (view.status != InstanceStatus::Running)
+            .then(|| Event::default().event("end").data(end.to_string()))
+    }
+
     /// Waits for an event, the next poll, or shutdown.
     async fn await_events(&mut self) {
         let deadline = Instant::now() + LISTEN_MAX;

@@ -102,14 +102,26 @@ fn without_reply(id: MessageId, outcome: Outcome) -> MessageView {
     }
 }
 
+/// `?limit=&cursor=`
+#[derive(Debug, serde::Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TraceParameters {
+    /// The maximum number of messages on the page (default: all, up to 10,000).
+    limit: Option<usize>,
+    /// `next` of the previous page.
+    #[serde(default)]
+    cursor: usize,
+}
+
 /// `GET /v1/messages/{id}/trace`
 pub(super) async fn trace(
     State(context): State<Context>,
-    index: PathParameters,
+    path: PathParameters,
+    Parameters(page): Parameters<TraceParameters>,
 ) -> Result<Json<StoryView>, GatewayError> {
-    let id = message_id(&index)?;
+    let id = message_id(&path)?;
     let story = context.inspection()?.story(id).await?;
-    let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&index, known));
+    let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&path, known));
     let story = story.filter(is_here).ok_or_else(|| {
         GatewayError::NotFound(format!(
             "message {id} is unknown or its history is no longer retained"
@@ -117,7 +129,7 @@ pub(super) async fn trace(
     })?;
     let mut messages: Vec<StoryMessage> = Vec::new();
     let mut ranks: Vec<u8> = Vec::new();
-    for known in story.messages.iter().filter(|known| is_in(&index, known)) {
+    for known in story.messages.iter().filter(|known| is_in(&path, known)) {
         let (message, rank) = (story_message(&context, known), known.rank());
         match messages.iter().position(|known| known.id == message.id) {
             Some(index) if ranks[index] < rank => (messages[index], ranks[index]) = (message, rank),
@@ -128,12 +140,17 @@ pub(super) async fn trace(
             }
         }
     }
+    let end = page
+        .cursor
+        .saturating_add(page.limit.unwrap_or(usize::MAX).max(1));
+    let next = (end < messages.len()).then(|| end.to_string());
     let trace = story.trace.map(|trace| transport::hex(&trace.trace_id));
     Ok(Json(StoryView {
         root: story.root.to_string(),
         trace: trace.unwrap_or_default(),
         truncated: story.is_truncated,
-        messages,
+        messages: messages.into_iter().take(end).skip(page.cursor).collect(),
+        next,
     }))
 }
 

@@ -1,21 +1,19 @@
 //! Converts stored records to the types of the HTTP API.
 
 use api::{
-    Accept, ChangedStates, HistoryEvent, InstanceSummary, InstanceView, JsonText, LineView,
-    MigratedView, OutboxMessage, ReactiveView, SourceView, StoryMessage, UnresolvedView, WaitView,
+    AttemptView, HistoryEvent, InstanceSummary, InstanceView, JsonText, LineView, OpenWaitView,
+    OutboxMessage, ReactiveView, SourceView, StepCallView, StoryMessage, UnresolvedView,
 };
 use cluster::query::InstanceView as Instance;
 use cluster::record::{HistoryRecord, MessageFate, OutputRecord, TurnInput, shown_status};
 use sandbox::recording::SourceLine;
 use transport::{Incarnation, ShardId};
 use vm::Data;
-use vm::migration::{AcceptedRisks, Blocker};
 use vm::text::Text;
 
-use crate::deployment::Migration;
 use crate::gateway::outcomes::{data, failure, turn_outcome, value};
 use crate::gateway::{DecodedInstance, GatewayError, MessageInfo};
-use crate::inspection::InstanceDetails;
+use crate::inspection::{InstanceDetails, Relations, call_id};
 
 fn key(address: &transport::Address) -> String {
     address.key().unwrap_or("default").to_owned()
@@ -66,18 +64,45 @@ pub fn instance(
         remarks: remarks(shown)?,
         stacks: stacks(&details.stacks),
         size: details.size,
+        started_ms: instance.started_ms,
+        ended_ms: instance.ended_ms,
+        history_first: instance.history_first,
+        parent: None,
+        children: Vec::new(),
+        undos: Vec::new(),
+        waits: Vec::new(),
     })
+}
+
+/// Adds the fields that `?details=true` requests.
+pub(super) fn add_relations(view: &mut InstanceView, mut relations: Relations) {
+    let wait = |wait: vm::WaitSummary| OpenWaitView {
+        waits_for: wait.waits_for,
+        at: wait.at.as_ref().map(location),
+        until_ms: wait.until_ms,
+    };
+    view.parent = relations.parent.map(|parent| parent.to_string());
+    view.children = relations.children.iter().map(ToString::to_string).collect();
+    view.undos = relations.undos;
+    view.waits = relations.waits.into_iter().map(wait).collect();
+    for call in &mut view.calls {
+        call.request = relations.requests.remove(&call.id);
+    }
+}
+
+fn location(call: &vm::WaitingCall) -> LineView {
+    LineView {
+        file: call.file.clone(),
+        line: call.position.line,
+        column: call.position.column,
+        text: call.text.clone(),
+    }
 }
 
 pub(super) fn stacks(stacks: &[vm::WaitingStack]) -> Vec<api::StackView> {
     let frame = |frame: &vm::WaitingCall| api::FrameView {
         function: frame.function.clone(),
-        at: LineView {
-            file: frame.file.clone(),
-            line: frame.position.line,
-            column: frame.position.column,
-            text: frame.text.clone(),
-        },
+        at: location(frame),
     };
     let stack = |stack: &vm::WaitingStack| api::StackView {
         waits_for: stack.waits_for.clone(),
@@ -158,55 +183,69 @@ pub fn summary(instance: &Instance, shard: ShardId) -> InstanceSummary {
     }
 }
 
-/// Converts the migration result of a worker.
-pub fn migrated(migration: Migration) -> MigratedView {
-    let waits = migration.waits.into_iter().map(|wait| {
-        let preview = wait.preview;
-        let (to, stays) = match preview.to {
-            Ok(to) => (Some(to), None),
-            Err(stays) => (None, Some(stays)),
-        };
-        WaitView {
-            at: preview.at,
-            text: wait.text,
-            to,
-            accept: stays
-                .as_ref()
-                .and_then(Blocker::accept_value)
-                .map(str::to_owned),
-            why: stays.map(|stays| stays.to_string()),
-            remedy: wait.remedy,
-            instances: preview.instances,
-            examples: preview.examples,
-            states: preview
-                .states
-                .map(|(before, after)| ChangedStates { before, after }),
-        }
-    });
-    MigratedView {
-        name: migration.name,
-        moved: migration.moved,
-        restarted: migration.restarted,
-        waits: waits.collect(),
-    }
-}
-
-/// Converts the `accept` values of a migration request to the VM's flags.
-#[must_use]
-pub fn accepted(checks: &[Accept]) -> AcceptedRisks {
-    AcceptedRisks {
-        order: checks.contains(&Accept::Order),
-        lost: checks.contains(&Accept::Lost),
-        shape: checks.contains(&Accept::Shape),
-        keys: checks.contains(&Accept::Keys),
-        undo: checks.contains(&Accept::Undo),
-        back: false,
-    }
-}
-
 /// Converts a history step.
 pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayError> {
-    let (input, from, message) = match &record.input {
+    let (input, from, message) = describe_input(record)?;
+    let (mut outcome, error): (&str, _) = turn_outcome(&record.outcome);
+    let (mut attempt, mut call) = (None, None);
+    match &record.input {
+        TurnInput::Attempt { note, .. } => {
+            let (error, retry_ms) = cluster::parse_attempt_note(note);
+            attempt = Some(AttemptView {
+                error: error.to_owned(),
+                retry_ms,
+            });
+            outcome = note;
+        }
+        TurnInput::Reply { call: id, .. } | TurnInput::Progress { call: id, .. } => {
+            call = Some(StepCallView {
+                id: call_id(id),
+                started_ms: None,
+            });
+        }
+        _ => {}
+    }
+    let trace = Some(&record.stamp.trace).filter(|trace| trace.is_sampled());
+    let mut notes = record.console.clone();
+    notes.extend(error.map(|error| {
+        let location = error.stack.first();
+        let location = location.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
+        let location = location.unwrap_or_default();
+        format!("[{}] {}{location}", error.code, error.message)
+    }));
+    Ok(HistoryEvent {
+        step,
+        run: record.run.to_string(),
+        at_ms: record.time_ms,
+        input: input.to_owned(),
+        id: Some(record.stamp.id.to_string()),
+        from: from.map(ToString::to_string),
+        message: message.filter(|message| message.as_str() != "null"),
+        outcome: outcome.to_owned(),
+        notes,
+        effects_hash: transport::hex(&record.effects_hash),
+        trace: trace.map(|trace| transport::hex(&trace.trace_id)),
+        call,
+        attempt,
+        error: error.map(failure),
+    })
+}
+
+/// The names of the kinds of input.
+pub(super) const INPUTS: [&str; 12] = [
+    "start", "restart", "message", "reply", "timer", "idle", "kill", "cancel", "value", "progress",
+    "attempt", "moved",
+];
+
+/// The kind, sender and body of an input.
+type Input<'a> = (
+    &'static str,
+    Option<&'a transport::Address>,
+    Option<JsonText>,
+);
+
+pub(super) fn describe_input(record: &HistoryRecord) -> Result<Input<'_>, GatewayError> {
+    Ok(match &record.input {
         TurnInput::Start { config, .. } => ("start", None, Some(value(config)?)),
         TurnInput::Restart { states, .. } => {
             let states = states.iter().flatten();
@@ -232,33 +271,6 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayE
             let program = Data::text(program.to_string());
             ("moved", None, Some(JsonText::of(program.to_json())))
         }
-    };
-    let (mut outcome, error): (&str, _) = turn_outcome(&record.outcome);
-    if let TurnInput::Attempt {
-        note: defined_property,
-        ..
-    } = &record.input
-    {
-        outcome = defined_property;
-    }
-    let mut notes = record.console.clone();
-    notes.extend(error.map(|error| {
-        let location = error.stack.first();
-        let location = location.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
-        let location = location.unwrap_or_default();
-        format!("[{}] {}{location}", error.code, error.message)
-    }));
-    Ok(HistoryEvent {
-        step,
-        run: record.run.to_string(),
-        at_ms: record.time_ms,
-        input: input.to_owned(),
-        id: Some(record.stamp.id.to_string()),
-        from: from.map(ToString::to_string),
-        message: message.filter(|message| message.as_str() != "null"),
-        outcome: outcome.to_owned(),
-        notes,
-        effects_hash: transport::hex(&record.effects_hash),
     })
 }
 

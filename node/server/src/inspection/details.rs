@@ -14,6 +14,8 @@ use super::Inspection;
 use crate::gateway::queries::{LabelsOf, NextTimer};
 use crate::gateway::{Consistency, GatewayError};
 
+pub use open_calls::call_id;
+
 /// The details of an instance beyond its stored record.
 #[derive(Clone, Debug, Default)]
 pub struct InstanceDetails {

@@ -9,6 +9,8 @@ mod forks;
 mod history_point;
 mod past_states;
 mod recordings;
+mod relations;
+mod runs;
 mod stories;
 
 use std::sync::Arc;
@@ -18,11 +20,12 @@ use tokio::sync::Semaphore;
 use crate::gateway::Gateway;
 pub use consistent_cut::{CutSelection, InstanceAtCut};
 pub use debug::{SearchMode, SearchResult};
-pub use details::InstanceDetails;
+pub use details::{InstanceDetails, call_id};
 pub use forks::ForkChanges;
 pub use history_point::HistoryPoint;
 pub use past_states::{PastStates, PastStep, StepRange, Verified};
 pub use recordings::RecordingOptions;
+pub use relations::Relations;
 pub use stories::Story;
 
 /// Reads instances and replays their history.

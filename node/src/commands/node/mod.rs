@@ -79,6 +79,7 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
         shards,
         round_trip_ms,
         log_format,
+        console,
         http_allow,
         http_hosts
     );
@@ -89,6 +90,7 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
     }
     take_optional!(
         otlp,
+        trace_url,
         public_url,
         secrets,
         direct,

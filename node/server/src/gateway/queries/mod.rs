@@ -2,6 +2,7 @@
 //!
 //! Nodes identify queries and responses by numeric tags, which must never change.
 
+mod details;
 pub(crate) mod expression;
 mod flow;
 mod isolation;
@@ -27,6 +28,7 @@ use super::queries::select::{Select, Selected};
 use super::reply_status::{ReplyStatus, reply_status};
 pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
 
+pub use details::{Deploys, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
 
 /// A read-only query on a shard's state.

@@ -147,6 +147,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         Backlogs QuotaUsage StoredBytes
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests
+        Mailbox Links RequestBodies SendTimes Deploys
     }
 }
 

@@ -3,6 +3,7 @@
 //! The middleware authorizes only the worker named in the path. A handler that returns data of other workers must check
 //! each of those workers with [`Caller`].
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use api::Problem;
@@ -70,6 +71,21 @@ impl FromRequestParts<Context> for Caller {
 }
 
 impl Caller {
+    /// Returns the client's name; `None` on an unsecured node.
+    pub(in crate::http) fn name(&self) -> Option<&str> {
+        self.0.as_ref().map(|known| known.client.name.as_str())
+    }
+
+    /// Returns the namespaces in which the client has a permission. A permission for all namespaces yields `known`.
+    pub(in crate::http) fn namespaces<'a>(&'a self, known: BTreeSet<&'a str>) -> BTreeSet<&'a str> {
+        let Some(caller) = &self.0 else { return known };
+        let mut granted: BTreeSet<&str> = caller.client.namespaces().collect();
+        if granted.remove("*") {
+            granted.extend(known);
+        }
+        granted
+    }
+
     pub(in crate::http) fn may_read(&self, owner: &Address) -> bool {
         self.may(Permission::Read, owner)
     }

@@ -17,8 +17,8 @@ use cluster::record::{HistoryRecord, InstanceStatus, RequestState, TurnInput};
 use transport::Address;
 use vm::{CallId, Data, Worker};
 
-use crate::gateway::queries::{History, Requests};
-use crate::gateway::{Consistency, Delivery, GatewayError};
+use crate::gateway::queries::{History, RequestBodies, Requests};
+use crate::gateway::{Consistency, Delivery, GatewayError, outcomes};
 use crate::inspection::Inspection;
 
 /// How long a read of an instance waits for the details of its calls. After that, their status is `unknown`.
@@ -46,6 +46,37 @@ impl Inspection {
         });
         let shown = futures::future::join_all(shown).await;
         shown.into_iter().flatten().collect()
+    }
+
+    /// Returns the request of each open call that can be read in time, by the call's public id.
+    pub(in crate::inspection) async fn open_requests(
+        &self,
+        view: &InstanceView,
+        run: &Worker,
+    ) -> BTreeMap<String, api::JsonText> {
+        let services = calls_by_service(&view.address, run).into_iter();
+        let reads = services.map(|(service, calls)| async move {
+            let shard = self
+                .gateway
+                .shard_of(holder(&view.address, &service))
+                .ok()?;
+            let read =
+                self.gateway
+                    .query_shard(shard, RequestBodies(calls.clone()), Consistency::Local);
+            let bodies = tokio::time::timeout(DETAILS_DEADLINE, read)
+                .await
+                .ok()?
+                .ok()?;
+            Some(calls.into_iter().zip(bodies))
+        });
+        let bodies = futures::future::join_all(reads)
+            .await
+            .into_iter()
+            .flatten()
+            .flatten();
+        bodies
+            .filter_map(|(call, body)| Some((call_id(&call), outcomes::value(&body?).ok()?)))
+            .collect()
     }
 
     async fn calls_of(
@@ -159,7 +190,7 @@ impl Inspection {
         let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
         let services = run.map(|run| calls_by_service(caller, &run));
         let found = services.into_iter().flatten().find_map(|(service, calls)| {
-            let call = calls.into_iter().find(|call| id_of(call) == id)?;
+            let call = calls.into_iter().find(|call| call_id(call) == id)?;
             Some((call, service))
         });
         found.ok_or_else(|| {
@@ -199,13 +230,14 @@ fn ordinal(call: &CallId) -> u64 {
 }
 
 /// Returns the public id of a call. It includes part of the run id, so a stale id never matches a call of a later run.
-fn id_of(call: &CallId) -> String {
+#[must_use]
+pub fn call_id(call: &CallId) -> String {
     format!("{}-{}", transport::hex(&call.run[12..]), ordinal(call))
 }
 
 fn bare_view(call: &CallId, service: &Address, status: &str) -> CallView {
     CallView {
-        id: id_of(call),
+        id: call_id(call),
         service: service.name().to_owned(),
         status: status.to_owned(),
         ..CallView::default()

@@ -1,0 +1,54 @@
+//! Reads the messages that are queued for an instance.
+
+use serde::{Deserialize, Serialize};
+use transport::Address;
+
+use super::instances::record;
+use crate::keys::{self, QueryError, decode, number_of};
+use crate::limits::PAGE_ROWS_MAX;
+use crate::message::Message;
+use crate::store::{Pair, StateRead};
+
+/// A message in a mailbox.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueuedMessage {
+    /// Its position in the mailbox. Positions increase, with gaps.
+    pub number: u64,
+    /// Whether the instance has seen the message and deferred it to a later wait.
+    pub is_deferred: bool,
+    /// The message.
+    pub message: Message,
+}
+
+/// Returns up to `limit` queued messages from position `from`, and whether more follow. `None` if the instance does not
+/// exist.
+pub fn mailbox(
+    reader: &dyn StateRead,
+    address: &Address,
+    from: u64,
+    limit: usize,
+) -> Result<Option<(Vec<QueuedMessage>, bool)>, QueryError> {
+    let Some(record) = record(reader, address)? else {
+        return Ok(None);
+    };
+    let key = |number: u64| keys::mailbox(record.slot, number.max(record.mailbox.first));
+    let until = key(u64::MAX);
+    let page = super::page(reader, &key(from), Some(&until), limit.min(PAGE_ROWS_MAX))?;
+    let queued = |(key, bytes): &Pair| {
+        let number = number_of(key)?;
+        Ok(QueuedMessage {
+            number,
+            is_deferred: number < record.mailbox.offered,
+            message: decode(key, bytes)?,
+        })
+    };
+    let messages: Vec<QueuedMessage> =
+        page.iter().map(queued).collect::<Result<_, QueryError>>()?;
+    let has_more = match messages.last() {
+        Some(last) => !reader
+            .scan(&key(last.number + 1), Some(&until), 1)?
+            .is_empty(),
+        None => false,
+    };
+    Ok(Some((messages, has_more)))
+}

@@ -1,0 +1,100 @@
+//! Types for the runs, mailbox and open waits of an instance.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{ErrorView, JsonText, LineView};
+
+/// An open wait of a run.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct OpenWaitView {
+    /// What the run waits for, such as `a message` or `a reply from Bank`.
+    pub waits_for: String,
+    /// The location of the wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<LineView>,
+    /// The time at which the wait ends or times out, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ms: Option<u64>,
+}
+
+/// A page of an instance's mailbox.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct MailboxPage {
+    /// The messages, oldest first.
+    pub messages: Vec<MailboxMessage>,
+    /// The value of `cursor` for the next page; absent on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+/// A message that an instance has not processed yet.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct MailboxMessage {
+    /// The message id.
+    pub id: String,
+    /// The sender; absent for a client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// The time at which the message was sent, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The message body.
+    pub message: JsonText,
+    /// Whether the message matched none of the current waits. It is offered again when they change.
+    pub deferred: bool,
+}
+
+/// A page of an instance's runs.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RunPage {
+    /// The runs that have retained history, newest first.
+    pub runs: Vec<RunView>,
+    /// The value of `cursor` for the next page; absent on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+/// One execution of an instance.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RunView {
+    /// The id of the run.
+    pub run: String,
+    /// The hash of the program on which the run started; absent if its first step was pruned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
+    /// The run's first retained step.
+    pub first_step: u64,
+    /// The run's last step.
+    pub last_step: u64,
+    /// The time of `first_step`, in Unix milliseconds.
+    pub started_ms: u64,
+    /// The time at which the run ended, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_ms: Option<u64>,
+    /// A status of an instance, or `restarted` for a run that a restart replaced.
+    pub status: String,
+    /// The error that ended the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ErrorView>,
+}
+
+/// The call to which a reply or progress report belongs.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct StepCallView {
+    /// The call's id.
+    pub id: String,
+    /// The time at which the instance made the call, in Unix milliseconds. Absent if the request's record was pruned,
+    /// and if a worker replied in a later step than the one that received the call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_ms: Option<u64>,
+}
+
+/// A failed attempt to call a service.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AttemptView {
+    /// Why the attempt failed.
+    pub error: String,
+    /// The delay before the next attempt, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_ms: Option<u64>,
+}

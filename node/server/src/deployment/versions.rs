@@ -1,0 +1,135 @@
+//! Lists the programs that were deployed for a worker, and records who deployed them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use api::VersionView;
+use cluster::message::ProgramId;
+use cluster::system::{DeployedBy, SystemCommand};
+use tokio::time::Instant;
+use transport::{Address, Namespace};
+use vm::Program;
+
+use super::Deployment;
+use super::replaced::COUNT_WITHIN;
+use crate::gateway::queries::Deploys;
+use crate::gateway::{Consistency, GatewayError};
+
+/// The number of listed versions without running instances. Each must be decoded for its file name.
+const VERSIONS_MAX: usize = 50;
+
+impl Deployment {
+    /// Records the client that has just deployed these workers. A failure is logged, because the deploy has succeeded.
+    pub async fn record_deployer(
+        &self,
+        namespace: &Namespace,
+        workers: Vec<(String, ProgramId)>,
+        client: Option<&str>,
+    ) {
+        let Some(client) = client else { return };
+        let command = SystemCommand::RecordDeployer(DeployedBy {
+            namespace: namespace.clone(),
+            workers,
+            client: client.to_owned(),
+        });
+        if let Err(error) = self.record(command).await {
+            tracing::warn!(%error, client, "cannot record who deployed the scripts");
+        }
+    }
+
+    /// Returns the versions of a worker, newest first.
+    ///
+    /// # Errors
+    /// If the worker was never deployed and has no running instances, or a shard cannot be read.
+    pub async fn versions(&self, name: &Address) -> Result<Vec<VersionView>, GatewayError> {
+        let counted = self.count(name, Instant::now() + COUNT_WITHIN).await;
+        let (current, system) = (self.gateway.serving(name).await?, self.gateway.system());
+        // Semantics versions 1 and 2 did not record deploys, and child workers have none.
+        let in_use = counted.by_program.keys().copied().chain(current);
+        let installed = in_use.filter_map(|id| Some((id, system.programs.get(&id)?.installed_ms)));
+        let installed: Vec<(ProgramId, u64)> = installed.collect();
+        let (mut versions, mut seen) = (Vec::new(), BTreeSet::new());
+        for (id, deployed_ms) in self.deploys(name).await?.into_iter().chain(installed) {
+            let running = counted.by_program.get(&id).copied().unwrap_or(0);
+            if !seen.insert(id) || (versions.len() >= VERSIONS_MAX && running == 0) {
+                continue;
+            }
+            let version = (name.namespace().clone(), name.name().to_owned(), id);
+            versions.push(VersionView {
+                program: id.to_string(),
+                file: self.gateway.program(id, name).await?.source().name.clone(),
+                deployed_ms,
+                deployed_by: system.deployers.get(&version).cloned(),
+                current: current == Some(id),
+                running,
+                is_more: counted.is_more,
+            });
+        }
+        if versions.is_empty() {
+            self.gateway.require_worker(name).await?;
+        }
+        versions.sort_by_key(|version| std::cmp::Reverse(version.deployed_ms));
+        Ok(versions)
+    }
+
+    /// Returns the version of a worker whose hash starts with `hash`.
+    ///
+    /// # Errors
+    /// If no version or several match. Programs of other namespaces never match.
+    pub async fn version(&self, name: &Address, hash: &str) -> Result<Arc<Program>, GatewayError> {
+        let (system, prefix) = (self.gateway.system(), hash.to_ascii_lowercase());
+        let mut found = Vec::new();
+        let is_long_enough = prefix.len() >= 6;
+        for id in system
+            .programs
+            .keys()
+            .filter(|id| is_long_enough && id.to_string().starts_with(&prefix))
+        {
+            let program = self.gateway.program(*id, name).await?;
+            if program.worker(name.name()).is_some()
+                && self.was_deployed(name, *id, &program).await?
+            {
+                found.push(program);
+            }
+        }
+        match found.pop() {
+            Some(program) if found.is_empty() => Ok(program),
+            _ => Err(GatewayError::NotFound(format!(
+                "`{hash}` does not identify a version of {name}; use at least 6 digits of a hash from \
+                 `troupe versions {name}`"
+            ))),
+        }
+    }
+
+    async fn was_deployed(
+        &self,
+        name: &Address,
+        id: ProgramId,
+        program: &Program,
+    ) -> Result<bool, GatewayError> {
+        for worker in program.workers().filter(|worker| worker.exported) {
+            let exported = Address::bare(name.namespace().clone(), &worker.name)?;
+            if self.gateway.serving(&exported).await? == Some(id)
+                || self
+                    .deploys(&exported)
+                    .await?
+                    .iter()
+                    .any(|(program, _)| *program == id)
+            {
+                return Ok(true);
+            }
+        }
+        let counted = self.count(name, Instant::now() + COUNT_WITHIN).await;
+        Ok(counted.by_program.contains_key(&id))
+    }
+
+    async fn deploys(&self, name: &Address) -> Result<Vec<(ProgramId, u64)>, GatewayError> {
+        if !self.gateway.supports(vm::semantics::exposes_details) {
+            return Ok(Vec::new());
+        }
+        let home = self.gateway.shard_of(name)?;
+        self.gateway
+            .query_shard(home, Deploys(name.clone()), Consistency::Linearisable)
+            .await
+    }
+}

@@ -1,0 +1,149 @@
+//! Serves the web console at `/console`, and the two routes from which it learns about the node.
+//!
+//! The files are public. The console reads all data through the API, with its user's token.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+
+use api::{InfoView, NamespacePage, Problem};
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderValue, Uri, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use transport::NodeId;
+
+use super::authorization::Caller;
+use super::{Context, problems};
+use crate::gateway::GatewayError;
+
+/// The text in `index.html` that each response replaces with a new nonce.
+const NONCE_PLACEHOLDER: &str = "__CSP_NONCE__";
+
+const NOT_BUILT: &str = "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Troupe</title>\
+    <h1>This build has no console</h1><p>The binary was built without the web console, which needs Node.js 20.19 or \
+    newer and npm at build time. Install them and build Troupe again with <code>TROUPE_CONSOLE_BUILD=require</code>, \
+    or use a Troupe package or image. The HTTP API and the command line work without it.</p></html>";
+
+pub(super) fn router() -> Router<Context> {
+    let redirect = get(|| async { Redirect::temporary("/console/") });
+    Router::new()
+        .route("/", redirect.clone())
+        .route("/console", redirect)
+        .route("/console/", get(serve))
+        .route("/console/{*path}", get(serve))
+}
+
+/// Serves a file. Any other path outside `assets/` is a screen, which the page renders from its URL.
+async fn serve(uri: Uri, headers: HeaderMap) -> Response {
+    let path = uri.path().strip_prefix("/console/").unwrap_or_default();
+    let mut response = match console::file(path).filter(|_| path != console::PAGE) {
+        Some(file) => static_file(file, &headers),
+        None if path.starts_with("assets/") => problems::not_found(uri).await,
+        None => page(),
+    };
+    let headers = response.headers_mut();
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    headers.insert(
+        header::REFERRER_POLICY,
+        HeaderValue::from_static("no-referrer"),
+    );
+    response
+}
+
+fn static_file(file: &'static console::File, request: &HeaderMap) -> Response {
+    // The names in `assets/` contain a content hash.
+    let caching = match file.path.starts_with("assets/") {
+        true => "public, max-age=31536000, immutable",
+        false => "no-cache",
+    };
+    let headers = [
+        (header::CONTENT_TYPE, file.content_type),
+        (header::CACHE_CONTROL, caching),
+        (header::VARY, "accept-encoding"),
+    ];
+    let accepted = request
+        .get(header::ACCEPT_ENCODING)
+        .and_then(|value| value.to_str().ok());
+    if accepted.is_some_and(|accepted| accepted.split(',').any(|coding| coding.trim() == "gzip")) {
+        return (headers, [(header::CONTENT_ENCODING, "gzip")], file.gzip).into_response();
+    }
+    match decompress(file) {
+        Ok(content) => (headers, content).into_response(),
+        Err(error) => failure(&error),
+    }
+}
+
+fn page() -> Response {
+    let html = match console::file(console::PAGE).map(decompress) {
+        Some(Ok(html)) => String::from_utf8_lossy(&html).into_owned(),
+        Some(Err(error)) => return failure(&error),
+        None => NOT_BUILT.to_owned(),
+    };
+    let mut nonce = [0; 16];
+    if let Err(error) = getrandom::fill(&mut nonce) {
+        return failure(&error);
+    }
+    let nonce = transport::hex(&nonce);
+    let policy = format!(
+        "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-{nonce}'; img-src 'self' data:; \
+         font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    );
+    let headers = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    (
+        headers,
+        [(header::CONTENT_SECURITY_POLICY, policy)],
+        html.replace(NONCE_PLACEHOLDER, &nonce),
+    )
+        .into_response()
+}
+
+fn decompress(file: &console::File) -> std::io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    flate2::read::GzDecoder::new(file.gzip).read_to_end(&mut content)?;
+    Ok(content)
+}
+
+fn failure(error: &dyn std::fmt::Display) -> Response {
+    let problem: Problem = GatewayError::Unavailable {
+        detail: format!("cannot serve the console: {error}"),
+        unknown: false,
+    }
+    .problem();
+    problems::response(&problem)
+}
+
+/// `GET /v1/info`
+pub(super) async fn info(State(context): State<Context>) -> Result<Json<InfoView>, GatewayError> {
+    let gateway = context.gateway()?;
+    let system = gateway.system();
+    let member = system.members.get(&NodeId(gateway.groups().local()));
+    Ok(Json(InfoView {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        cluster: context.cluster.clone(),
+        node: member.map(|member| member.name.clone()).unwrap_or_default(),
+        trace_url: context.trace_url.clone(),
+    }))
+}
+
+/// `GET /v1/namespaces`
+pub(super) async fn namespaces(
+    State(context): State<Context>,
+    caller: Caller,
+) -> Result<Json<NamespacePage>, GatewayError> {
+    let system = context.gateway()?.system();
+    let deployed = system.names.keys().map(|(namespace, _)| namespace.as_str());
+    let known: BTreeSet<&str> = deployed.chain(["default"]).collect();
+    let namespaces = caller
+        .namespaces(known)
+        .into_iter()
+        .map(str::to_owned)
+        .collect();
+    Ok(Json(NamespacePage { namespaces }))
+}

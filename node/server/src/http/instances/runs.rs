@@ -1,0 +1,141 @@
+//! `GET …/{key}/runs` and `…/{key}/mailbox`: the earlier runs of an instance, and the messages queued for it.
+
+use api::{MailboxMessage, MailboxPage, RunPage, RunView};
+use axum::Json;
+use axum::extract::State;
+use cluster::query::{InstanceView, QueuedMessage};
+use cluster::record::{HistoryRecord, TurnInput, TurnOutcome};
+use serde::Deserialize;
+
+use super::instance_address;
+use crate::gateway::queries::Mailbox;
+use crate::gateway::replaying::program_of;
+use crate::gateway::{Consistency, GatewayError, outcomes};
+use crate::http::request::{PAGE_MAX, Parameters, PathParameters, page_default};
+use crate::http::{Context, views};
+
+/// The number of runs on a page. Each takes several reads.
+const RUNS_MAX: usize = 50;
+
+/// `?limit=&cursor=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct PageParameters {
+    /// The maximum number of items on the page (default 100; at most 50 runs).
+    #[serde(default = "page_default")]
+    limit: usize,
+    /// `next` of the previous page.
+    cursor: Option<u64>,
+}
+
+pub(in crate::http) async fn list(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<PageParameters>,
+) -> Result<Json<RunPage>, GatewayError> {
+    let (gateway, address) = (context.gateway()?, instance_address(&context, &path).await?);
+    let Some(shown) = gateway
+        .instance(&address, Consistency::Linearisable)
+        .await?
+    else {
+        return Err(gateway.unknown_instance(&address).await);
+    };
+    let view = shown.view;
+    let last = parameters
+        .cursor
+        .map_or(view.step, |cursor| cursor.min(view.step));
+    let runs = context
+        .inspection()?
+        .runs(&view, last, parameters.limit.clamp(1, RUNS_MAX))
+        .await?;
+    let oldest = runs.last().map(|((first, _), _)| *first);
+    let next = oldest.filter(|first| *first > view.history_first.max(1));
+    Ok(Json(RunPage {
+        runs: runs
+            .iter()
+            .map(|(first, last)| run_view(&view, first, last))
+            .collect(),
+        next: next.map(|first| (first - 1).to_string()),
+    }))
+}
+
+fn run_view(
+    instance: &InstanceView,
+    (first_step, first): &(u64, HistoryRecord),
+    (last_step, last): &(u64, HistoryRecord),
+) -> RunView {
+    let (status, ended_ms, error) = match last.run == instance.run {
+        true => (
+            views::status(instance),
+            instance.ended_ms,
+            instance.error.as_ref(),
+        ),
+        false => {
+            let (status, error) = match (&last.outcome, &last.input) {
+                (TurnOutcome::Failed(error), _) if error.code == vm::CANCELLED => {
+                    ("cancelled", Some(error))
+                }
+                (TurnOutcome::Failed(error) | TurnOutcome::Trapped(error), _) => {
+                    ("failed", Some(error))
+                }
+                (TurnOutcome::Completed, _) => ("completed", None),
+                (TurnOutcome::Killed, TurnInput::Cancel { .. }) => ("cancelled", None),
+                (TurnOutcome::Killed, _) => ("killed", None),
+                _ => ("restarted", None),
+            };
+            (status.to_owned(), Some(last.time_ms), error)
+        }
+    };
+    RunView {
+        run: last.run.to_string(),
+        program: program_of(first).map(|program| program.to_string()),
+        first_step: *first_step,
+        last_step: *last_step,
+        started_ms: first.time_ms,
+        ended_ms,
+        status,
+        error: error.map(outcomes::failure),
+    }
+}
+
+pub(in crate::http) async fn mailbox(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<PageParameters>,
+) -> Result<Json<MailboxPage>, GatewayError> {
+    let (gateway, address) = (context.gateway()?, instance_address(&context, &path).await?);
+    if !gateway.supports(vm::semantics::exposes_details) {
+        return Err(gateway.upgrade_in_progress());
+    }
+    let query = Mailbox {
+        address: address.clone(),
+        from: parameters.cursor.unwrap_or(0),
+        limit: parameters.limit.clamp(1, PAGE_MAX),
+    };
+    let read = gateway.query_shard(
+        gateway.shard_of(&address)?,
+        query,
+        Consistency::Linearisable,
+    );
+    let Some((queued, has_more)) = read.await? else {
+        return Err(gateway.unknown_instance(&address).await);
+    };
+    Ok(Json(MailboxPage {
+        messages: queued.iter().map(message_view).collect::<Result<_, _>>()?,
+        next: queued
+            .last()
+            .filter(|_| has_more)
+            .map(|last| (last.number + 1).to_string()),
+    }))
+}
+
+fn message_view(queued: &QueuedMessage) -> Result<MailboxMessage, GatewayError> {
+    let message = &queued.message;
+    Ok(MailboxMessage {
+        id: message.stamp.id.to_string(),
+        from: message.from.as_ref().map(ToString::to_string),
+        at_ms: message.stamp.time.millis(),
+        message: outcomes::value(&message.body)?,
+        deferred: queued.is_deferred,
+    })
+}

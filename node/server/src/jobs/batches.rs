@@ -1,0 +1,275 @@
+//! Batches: one action on many instances.
+//!
+//! A batch first stores the set of instances, so that it acts on exactly the set that a dry run showed. Each action has
+//! an idempotency key, so a node that takes over the batch restarts or ends no instance twice.
+
+use std::collections::BTreeSet;
+
+use api::{BatchAction, BatchFailure, BatchView, InstanceFilter, StartBatch};
+use bytes::Bytes;
+use cluster::system::{Job, JobStatus};
+use futures::{StreamExt, stream};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Duration, Instant};
+use transport::{Address, Namespace};
+
+use super::checkpoint::{Checkpoints, Progress, encode};
+use super::{Jobs, is_transient, view};
+use crate::gateway::{Delivery, GatewayError, KillCall};
+
+/// Limits on a selection, which every node holds in memory.
+const SELECTED_MAX: usize = 50_000;
+const SELECTION_BYTES_MAX: usize = 4 << 20;
+const LISTED_MAX: usize = 1000;
+const FAILURES_MAX: usize = 1000;
+const EXAMPLES: usize = 10;
+/// The number of concurrent actions. More would delay client requests.
+const CONCURRENT: usize = 32;
+const CHECKPOINT_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Request {
+    action: BatchAction,
+    filter: Option<InstanceFilter>,
+    dry_run: bool,
+}
+
+impl Jobs {
+    /// Starts a batch.
+    ///
+    /// # Errors
+    /// If the request is invalid, or the system group has no leader in time.
+    pub async fn start_batch(
+        &self,
+        namespace: &Namespace,
+        start: StartBatch,
+        client: Option<&str>,
+    ) -> Result<BatchView, GatewayError> {
+        let (filter, selection) = match (start.filter, start.instances.is_empty(), start.selection)
+        {
+            (Some(filter), true, None) => {
+                // Reject an invalid filter now, rather than in the background.
+                self.gateway
+                    .find_instances(namespace, &filter, None)
+                    .await?;
+                (Some(filter), None)
+            }
+            (None, false, None) => (None, Some(listed(namespace, &start.instances)?)),
+            (None, true, Some(id)) => self.selection_of(namespace, &id).await?,
+            _ => {
+                let detail = "a batch needs exactly one of `filter`, `instances` and `selection`";
+                return Err(GatewayError::BadRequest(detail.to_owned()));
+            }
+        };
+        let request = super::Request::Batch(Request {
+            action: start.action,
+            filter,
+            dry_run: start.dry_run,
+        });
+        let job = self.start((namespace, client), &request, selection).await?;
+        self.batch(namespace, &job.definition.id.to_string()).await
+    }
+
+    async fn selection_of(
+        &self,
+        namespace: &Namespace,
+        id: &str,
+    ) -> Result<(Option<InstanceFilter>, Option<Bytes>), GatewayError> {
+        let job = self.find(namespace, id).await?;
+        match super::Request::of(&job) {
+            Some(super::Request::Batch(request))
+                if request.dry_run && job.definition.selection.is_some() =>
+            {
+                Ok((request.filter, job.definition.selection))
+            }
+            _ => Err(GatewayError::BadRequest(format!(
+                "job `{id}` is not a completed dry run of a batch"
+            ))),
+        }
+    }
+
+    /// Returns a batch.
+    ///
+    /// # Errors
+    /// If the namespace has no such batch.
+    pub async fn batch(&self, namespace: &Namespace, id: &str) -> Result<BatchView, GatewayError> {
+        let found = batch_view(&self.find(namespace, id).await?);
+        found.ok_or_else(|| GatewayError::NotFound(format!("job `{id}` is not a batch")))
+    }
+
+    /// Returns the retained batches of a namespace, newest first, without their failures.
+    #[must_use]
+    pub fn batches(&self, namespace: &Namespace) -> Vec<BatchView> {
+        let jobs = self.list(namespace);
+        let batches = jobs.iter().filter_map(batch_view);
+        batches
+            .map(|batch| BatchView {
+                failures: Vec::new(),
+                ..batch
+            })
+            .collect()
+    }
+
+    pub(super) async fn run_batch(
+        &self,
+        job: &Job,
+        request: &Request,
+        checkpoints: &mut Checkpoints<'_>,
+    ) -> Result<(), GatewayError> {
+        let stored = job.definition.selection.as_ref();
+        let selection = match stored {
+            Some(selection) => selection.clone(),
+            None => {
+                self.select(
+                    &job.definition.namespace,
+                    &request.filter.clone().unwrap_or_default(),
+                )
+                .await?
+            }
+        };
+        let instances: Vec<String> = serde_json::from_slice(&selection).map_err(|error| {
+            GatewayError::BadRequest(format!("cannot read the selection: {error}"))
+        })?;
+        checkpoints.progress.total = instances.len() as u64;
+        checkpoints.progress.examples = instances.iter().take(EXAMPLES).cloned().collect();
+        checkpoints
+            .save(JobStatus::Running, stored.is_none().then_some(selection))
+            .await?;
+        if request.dry_run {
+            return Ok(());
+        }
+        let remaining = instances
+            .into_iter()
+            .skip(checkpoints.progress.done as usize);
+        let actions = stream::iter(remaining).map(|instance| async move {
+            let result = self.act(job, request.action, &instance).await;
+            (instance, result)
+        });
+        let mut results = actions.buffered(CONCURRENT);
+        let mut due = Instant::now() + CHECKPOINT_EVERY;
+        while let Some((instance, result)) = results.next().await {
+            match result {
+                Err(error) if is_transient(&error) => {
+                    checkpoints.save(JobStatus::Running, None).await?;
+                    return Err(error);
+                }
+                result => count(&mut checkpoints.progress, instance, result),
+            }
+            if Instant::now() >= due {
+                checkpoints.save(JobStatus::Running, None).await?;
+                due = Instant::now() + CHECKPOINT_EVERY;
+            }
+        }
+        Ok(())
+    }
+
+    async fn select(
+        &self,
+        namespace: &Namespace,
+        filter: &InstanceFilter,
+    ) -> Result<Bytes, GatewayError> {
+        let (mut selected, mut cursor) = (BTreeSet::new(), None);
+        loop {
+            let (page, next) = self
+                .gateway
+                .find_instances(namespace, filter, cursor.as_deref())
+                .await?;
+            selected.extend(page.iter().map(plain));
+            cursor = next;
+            if cursor.is_none() || selected.len() > SELECTED_MAX {
+                break;
+            }
+        }
+        let selection = encode(&selected);
+        if selected.len() > SELECTED_MAX || selection.len() > SELECTION_BYTES_MAX {
+            return Err(GatewayError::BadRequest(format!(
+                "the filter matches more than a batch can hold ({SELECTED_MAX} instances or {} MiB of keys); narrow \
+                 it, or act on a whole worker with `--all`",
+                SELECTION_BYTES_MAX >> 20
+            )));
+        }
+        Ok(selection)
+    }
+
+    async fn act(
+        &self,
+        job: &Job,
+        action: BatchAction,
+        instance: &str,
+    ) -> Result<(), GatewayError> {
+        let target = Address::parse(job.definition.namespace.clone(), instance)?;
+        let digest = blake3::hash(instance.as_bytes()).to_hex();
+        let delivery = Delivery {
+            idempotency_key: Some(format!("batch-{}-{digest}", job.definition.id)),
+            ..Delivery::default()
+        };
+        match action {
+            BatchAction::Pause => self.gateway.pause(&target, true, &delivery).await,
+            BatchAction::Resume => self.gateway.pause(&target, false, &delivery).await,
+            BatchAction::Restart => self.gateway.restart(&target, &delivery).await,
+            BatchAction::Cancel | BatchAction::Kill => {
+                let undo = action == BatchAction::Cancel;
+                self.gateway
+                    .kill(&KillCall {
+                        target,
+                        undo,
+                        delivery,
+                    })
+                    .await
+                    .map(drop)
+            }
+        }
+    }
+}
+
+fn count(progress: &mut Progress, instance: String, result: Result<(), GatewayError>) {
+    progress.done += 1;
+    match result.map_err(|error| error.problem()) {
+        Ok(()) => progress.succeeded += 1,
+        Err(problem) if progress.failures.len() < FAILURES_MAX => {
+            progress.failures.push(BatchFailure {
+                instance,
+                code: problem.code,
+                message: problem.detail,
+            })
+        }
+        Err(_) => {}
+    }
+}
+
+/// Validates and encodes the instances that a request lists.
+fn listed(namespace: &Namespace, instances: &[String]) -> Result<Bytes, GatewayError> {
+    if instances.len() > LISTED_MAX {
+        let detail =
+            format!("a batch can list at most {LISTED_MAX} instances; use a filter for more");
+        return Err(GatewayError::BadRequest(detail));
+    }
+    let parse = |text: &String| Ok(plain(&Address::parse(namespace.clone(), text)?));
+    let instances: BTreeSet<String> = instances
+        .iter()
+        .map(parse)
+        .collect::<Result<_, GatewayError>>()?;
+    Ok(encode(&instances))
+}
+
+fn plain(address: &Address) -> String {
+    format!("{}/{}", address.name(), address.key().unwrap_or("default"))
+}
+
+fn batch_view(job: &Job) -> Option<BatchView> {
+    let super::Request::Batch(request) = super::Request::of(job)? else {
+        return None;
+    };
+    let progress = Progress::of(job);
+    Some(BatchView {
+        job: view(job, &progress),
+        action: request.action,
+        dry_run: request.dry_run,
+        filter: request.filter,
+        selected: progress.total,
+        succeeded: progress.succeeded,
+        failed: progress.done.saturating_sub(progress.succeeded),
+        examples: progress.examples,
+        failures: progress.failures,
+    })
+}

@@ -1,0 +1,152 @@
+//! Migration jobs. Repeating a migration completes it, so a checkpoint serves only to report progress.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use api::{MigrateRequest, MigrationView, StartMigration};
+use cluster::system::{Job, JobStatus};
+use serde::{Deserialize, Serialize};
+use transport::{Address, Namespace};
+
+use super::checkpoint::{Checkpoints, Progress};
+use super::{Jobs, view};
+use crate::deployment::{MigrationOptions, with_children};
+use crate::gateway::GatewayError;
+
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Request {
+    worker: String,
+    program: String,
+    options: MigrateRequest,
+    /// Whether the program was not the deployed one, which makes the migration a rollback.
+    is_rollback: bool,
+}
+
+impl Jobs {
+    /// Starts a migration to a version of a worker. Unless it is a dry run, that version is deployed first.
+    ///
+    /// # Errors
+    /// If the request is invalid, the version is unknown, or a raft group has no leader in time.
+    pub async fn start_migration(
+        &self,
+        namespace: &Namespace,
+        start: StartMigration,
+        client: Option<&str>,
+    ) -> Result<MigrationView, GatewayError> {
+        let name = self
+            .gateway
+            .address(namespace.as_str(), &start.worker, None)?;
+        let options = MigrateRequest {
+            dry_run: start.dry_run,
+            accept: start.accept,
+            place: start.place,
+            restart: start.restart,
+        };
+        MigrationOptions::parse(&options)?;
+        let current = self.gateway.require_worker(&name).await?.to_string();
+        let program = self
+            .deployment
+            .version(&name, start.program.as_ref().unwrap_or(&current))
+            .await?;
+        let request = Request {
+            worker: name.name().to_owned(),
+            program: program.hash().to_string(),
+            is_rollback: program.hash().to_string() != current,
+            options,
+        };
+        if request.is_rollback && !request.options.dry_run {
+            self.deployment.reactivate(&name, &program, client).await?;
+        }
+        let job = self
+            .start(
+                (namespace, client),
+                &super::Request::Migration(request),
+                None,
+            )
+            .await?;
+        self.migration(namespace, &job.definition.id.to_string())
+            .await
+    }
+
+    /// Returns a migration.
+    ///
+    /// # Errors
+    /// If the namespace has no such migration.
+    pub async fn migration(
+        &self,
+        namespace: &Namespace,
+        id: &str,
+    ) -> Result<MigrationView, GatewayError> {
+        let found = migration_view(&self.find(namespace, id).await?);
+        found.ok_or_else(|| GatewayError::NotFound(format!("job `{id}` is not a migration")))
+    }
+
+    /// Returns the retained migrations of a namespace, newest first.
+    #[must_use]
+    pub fn migrations(&self, namespace: &Namespace) -> Vec<MigrationView> {
+        self.list(namespace)
+            .iter()
+            .filter_map(migration_view)
+            .collect()
+    }
+
+    pub(super) async fn run_migration(
+        &self,
+        job: &Job,
+        request: &Request,
+        checkpoints: &mut Checkpoints<'_>,
+    ) -> Result<(), GatewayError> {
+        let name = Address::bare(job.definition.namespace.clone(), &request.worker)?;
+        let program = self.deployment.version(&name, &request.program).await?;
+        let names = with_children(&name, &program)?;
+        let mut options = MigrationOptions::parse(&request.options)?;
+        options.accepted.back = request.is_rollback;
+        let (dry_run, moved_before) = (request.options.dry_run, checkpoints.progress.succeeded);
+        checkpoints.progress.total = (names.len() * self.gateway.shards().len()) as u64;
+        let mut migrating = Box::pin(
+            self.deployment
+                .migrate_workers(&names, &program, &options, dry_run),
+        );
+        let migrated = loop {
+            if let Ok(result) = tokio::time::timeout(REPORT_EVERY, &mut migrating).await {
+                break result?;
+            }
+            checkpoints.progress.done = options.progress.shards.load(Ordering::Relaxed);
+            checkpoints.progress.succeeded =
+                moved_before + options.progress.moved.load(Ordering::Relaxed);
+            checkpoints.save(JobStatus::Running, None).await?;
+        };
+        let progress = &mut checkpoints.progress;
+        progress.succeeded = moved_before + options.progress.moved.load(Ordering::Relaxed);
+        progress.migrated = migrated.into_iter().map(Into::into).collect();
+        progress.done = progress.total;
+        // A shard stops migrating once a later deploy has replaced the target.
+        let current = self.gateway.serving(&name).await?.map(|id| id.to_string());
+        if !dry_run && current.as_ref() != Some(&request.program) {
+            return Err(GatewayError::BadRequest(format!(
+                "{name} was deployed again or undeployed during the migration; start a new migration"
+            )));
+        }
+        Ok(())
+    }
+}
+
+fn migration_view(job: &Job) -> Option<MigrationView> {
+    let super::Request::Migration(request) = super::Request::of(job)? else {
+        return None;
+    };
+    let progress = Progress::of(job);
+    Some(MigrationView {
+        job: view(job, &progress),
+        worker: request.worker,
+        program: request.program,
+        dry_run: request.options.dry_run,
+        restart: request.options.restart,
+        shards: progress.total,
+        shards_done: progress.done,
+        moved: progress.succeeded,
+        migrated: progress.migrated,
+    })
+}

@@ -1,0 +1,147 @@
+//! Arguments of `troupe dev` and `troupe node`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueHint};
+use server::telemetry::LogFormat;
+
+/// `troupe dev`
+#[derive(Debug, Args)]
+pub struct DevArguments {
+    /// Scripts to deploy at startup and whenever they change
+    #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub files: Vec<PathBuf>,
+    /// NATS server through which workers call external services, as nats://HOST:PORT; `embedded` runs without one
+    #[arg(long, default_value = "embedded", value_name = "URL")]
+    pub bus: String,
+    /// Cluster name to use on the --bus server, which selects the services to call. Startup fails if nodes of that
+    /// cluster are running there
+    #[arg(long, default_value = "dev", value_name = "NAME")]
+    pub cluster: String,
+    /// Address to listen on for HTTP
+    #[arg(
+        long,
+        env = "TROUPE_HTTP",
+        default_value = "127.0.0.1:7070",
+        value_name = "ADDR"
+    )]
+    pub http: String,
+    /// Allow access from other machines without authentication; every client gets full permissions
+    #[arg(long, env = "TROUPE_OPEN")]
+    pub open: bool,
+    /// Directory in which the node stores its log and state
+    #[arg(long, env = "TROUPE_DATA", default_value = ".troupe", value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub data: PathBuf,
+    /// Hosts that workers may send HTTP requests to, such as api.example.com or *.example.com:8443
+    #[arg(
+        long,
+        env = "TROUPE_HTTP_ALLOW",
+        value_name = "HOST,…",
+        value_delimiter = ',',
+        default_value = "*"
+    )]
+    pub http_allow: Vec<String>,
+    /// Base URL at which other systems reach this node, such as a tunnel's address; used in `webhook` callback URLs
+    #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
+    pub public_url: Option<String>,
+    /// Send traces to this OTLP endpoint (gRPC), such as http://127.0.0.1:4317
+    #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
+    pub otlp: Option<String>,
+    /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}
+    #[arg(long, env = "TROUPE_TRACE_URL", value_name = "URL")]
+    pub trace_url: Option<String>,
+}
+
+/// `troupe node`. Flags override environment variables, which override the configuration file.
+#[derive(Debug, Default, Args)]
+pub struct NodeArguments {
+    /// Read settings from this TOML file
+    #[arg(long, value_name = "FILE", env = "TROUPE_CONFIG", value_hint = ValueHint::FilePath)]
+    pub config: Option<PathBuf>,
+    /// Cluster name; nodes with the same name on the same bus form a cluster
+    #[arg(long, env = "TROUPE_CLUSTER", value_name = "NAME")]
+    pub cluster: Option<String>,
+    /// Display name of this node [default: the host name]
+    #[arg(long, env = "TROUPE_NAME", value_name = "NAME")]
+    pub name: Option<String>,
+    /// NATS server that connects nodes and services, as nats://HOST:PORT, or `embedded` for a single node without NATS
+    #[arg(long, env = "TROUPE_BUS", value_name = "URL")]
+    pub bus: Option<String>,
+    /// Address to listen on for direct connections between nodes, which are faster than NATS and work while it is down
+    #[arg(long, env = "TROUPE_DIRECT", value_name = "ADDR")]
+    pub direct: Option<String>,
+    /// HOST or HOST:PORT at which other nodes reach this node directly [default: the --direct address; if that is a
+    /// wildcard such as 0.0.0.0, the host is --name]
+    #[arg(long, env = "TROUPE_DIRECT_ADVERTISE", value_name = "ADDR")]
+    pub direct_advertise: Option<String>,
+    /// PEM certificate for direct connections; requires --direct-key and --direct-authority
+    #[arg(long, env = "TROUPE_DIRECT_CERTIFICATE", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub direct_certificate: Option<PathBuf>,
+    /// PEM private key for direct connections
+    #[arg(long, env = "TROUPE_DIRECT_KEY", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub direct_key: Option<PathBuf>,
+    /// PEM certificate of the CA that signed the certificates of all nodes
+    #[arg(long, env = "TROUPE_DIRECT_AUTHORITY", value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub direct_authority: Option<PathBuf>,
+    /// Directory in which the node stores its log and state
+    #[arg(long, env = "TROUPE_DATA", value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub data: Option<PathBuf>,
+    /// Address to listen on for HTTP
+    #[arg(long, env = "TROUPE_HTTP", value_name = "ADDR")]
+    pub http: Option<String>,
+    /// Host names to accept in requests that a proxy forwards, such as troupe.example.com
+    #[arg(
+        long,
+        env = "TROUPE_HTTP_HOSTS",
+        value_name = "HOST,…",
+        value_delimiter = ','
+    )]
+    pub http_hosts: Option<Vec<String>>,
+    /// Base URL at which other systems reach the cluster; used in `webhook` callback URLs [default: the --http address]
+    #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
+    pub public_url: Option<String>,
+    /// Directory created by `troupe secrets new`; clients must then authenticate with a token listed in its access.toml
+    #[arg(long, env = "TROUPE_SECRETS", value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub secrets: Option<PathBuf>,
+    /// Allow access from other machines without authentication; every client gets full permissions
+    #[arg(long, env = "TROUPE_OPEN")]
+    pub open: bool,
+    /// Number of nodes that must be present before a new cluster forms
+    #[arg(long, env = "TROUPE_EXPECT", value_name = "N")]
+    pub expect: Option<u32>,
+    /// Number of shards (partitions of the instances) in a new cluster [default: 16]. It cannot be changed later, so
+    /// allow two or three shards for each node that the cluster may ever have
+    #[arg(long, env = "TROUPE_SHARDS", value_name = "N")]
+    pub shards: Option<u32>,
+    /// Longest expected network round trip between nodes, in milliseconds, from 40 to 300 [default: 40]. A higher value
+    /// makes failover proportionally slower
+    #[arg(long, env = "TROUPE_ROUND_TRIP_MS", value_name = "MS")]
+    pub round_trip_ms: Option<u64>,
+    /// Send traces to this OTLP endpoint (gRPC)
+    #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
+    pub otlp: Option<String>,
+    /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}
+    #[arg(long, env = "TROUPE_TRACE_URL", value_name = "URL")]
+    pub trace_url: Option<String>,
+    /// Hosts that workers may send HTTP requests to, such as api.example.com, *.example.com:8443 or *
+    #[arg(
+        long,
+        env = "TROUPE_HTTP_ALLOW",
+        value_name = "HOST,…",
+        value_delimiter = ','
+    )]
+    pub http_allow: Option<Vec<String>>,
+    /// Whether to serve the web console at /console [default: true]
+    #[arg(long, env = "TROUPE_CONSOLE", value_name = "BOOL")]
+    pub console: Option<bool>,
+    /// Log format
+    #[arg(long, env = "TROUPE_LOG_FORMAT", value_enum, value_name = "FORMAT")]
+    pub log_format: Option<LogFormat>,
+    /// Recover the system group (the Raft group that stores cluster metadata) from this node alone, after most nodes
+    /// are permanently lost. Pass it for one start only; see `troupe cluster recover --help`
+    #[arg(long)]
+    pub recover_system: bool,
+    /// Print the effective settings as TOML and exit
+    #[arg(long)]
+    pub print_config: bool,
+}
