@@ -1,5 +1,8 @@
 //! Tests operator tasks: pausing, counting, metrics, `troupe doctor`, loss of quorum, and the gateway's limits.
 
+mod console;
+mod details;
+mod jobs;
 mod partial_results;
 mod rebalance;
 mod restarts;
