@@ -9,7 +9,8 @@
 #   docker compose exec troupe troupe cluster status          commands in a container use the administrator's token
 #   docker compose exec troupe cat /secrets/admin.token       print the token, for `TROUPE_TOKEN_FILE` on the host
 #
-# Traces are at http://localhost:16686. TROUPE_PORTS and JAEGER_PORT select other host ports.
+# Every node serves the console at /console; sign in with that token. Traces are at http://localhost:16686.
+# TROUPE_PORTS and JAEGER_PORT select other host ports.
 #
 # `stop` and `up` preserve the data. `down` discards the cluster, because its data volumes are anonymous and new
 # containers cannot find them. They stay on disk until `down --volumes` or `docker volume prune`.
@@ -57,6 +58,8 @@ services:
       TROUPE_CLUSTER: demo
       TROUPE_BUS: nats://nats:4222
       TROUPE_OTLP: http://jaeger:4317
+      # The console links to traces at this address, which the browser resolves.
+      TROUPE_TRACE_URL: "http://localhost:${JAEGER_PORT:-16686}/trace/{trace}"
       # The number of nodes that bootstrap the cluster. Further nodes join it.
       TROUPE_EXPECT: "3"
       TROUPE_SECRETS: /secrets

@@ -7,7 +7,13 @@
 
 ARG BINARY=compiled
 
+FROM node:22-bookworm-slim AS node
+
 FROM rust:1.95-bookworm AS compiled
+# The web console is built with npm.
+COPY --from=node /usr/local /opt/node
+ENV PATH=/opt/node/bin:$PATH \
+    TROUPE_CONSOLE_BUILD=require
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked --package troupe --bin troupe \

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Packages a binary with deploy/package and tests the result outside the repository: unpacks the archive and the Debian
-# package, checks the man pages, the completions and the systemd unit, and runs the demo.
+# package, checks the man pages, the completions and the systemd unit, loads the console, and runs the demo.
 #
 #   tests/package.sh [BINARY]       default: target/debug/troupe
 #
@@ -17,7 +17,8 @@ case ${1:-} in
 esac
 binary=$(realpath "${1:-${CARGO_TARGET_DIR:-target}/debug/troupe}")
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+node=
+trap '[ -z "$node" ] || kill "$node"; rm -rf "$work"' EXIT
 started=$SECONDS
 
 ok() { printf '%3d s  ok: %s\n' $((SECONDS - started)) "$*"; }
@@ -113,10 +114,31 @@ check_debug_information() {
   ok "debug information: troupe::main is at ${location##*/}"
 }
 
+# Loads the console's page, its first script and its licence notices from the packaged binary.
+check_console() {
+  local url='' script fetch=(curl --fail --silent --show-error --location --compressed --noproxy '*')
+  (cd "$work" && exec env -i PATH=/usr/bin:/bin "$archive/bin/troupe" dev --http 127.0.0.1:0) >"$work/dev.log" 2>&1 &
+  node=$!
+  for _ in $(seq 600); do
+    url=$(sed -n 's/^console at //p' "$work/dev.log")
+    [ -z "$url" ] || break
+    sleep 0.1
+  done
+  [ -n "$url" ] || fail "troupe dev printed no link to the console: $(cat "$work/dev.log")"
+  script=$("${fetch[@]}" "$url" | sed -n 's|.*<script[^>]* src="/console\([^"]*\)".*|\1|p')
+  [ -n "$script" ] || fail "the binary has no console"
+  "${fetch[@]}" --output "$work/script.js" "$url$script" || fail "cannot load $script"
+  [[ $("${fetch[@]}" "$url/licenses.txt") == *react-dom* ]] || fail "the console's notices do not name react-dom"
+  kill "$node" && wait "$node"
+  node=
+  ok "the console"
+}
+
 deploy/package --quick --binary "$binary" --to "$work/out"
 ok "packaged"
 check_archive
 check_debian_package
 check_debug_information
+check_console
 (cd "$work" && env -i PATH=/usr/bin:/bin "$archive/bin/troupe" demo --seconds 2) || fail "the demo failed"
 ok "the demo"

@@ -3,7 +3,8 @@
 #
 #   tests/checks/lint.sh shellcheck|ruff|mypy|oxlint|tsc
 #
-# The type checkers (mypy, tsc) skip tests and their fixtures.
+# The type checkers (mypy, tsc) skip tests and their fixtures. ./test type-checks the console separately, after the
+# build, because its API types are generated from the binary.
 # Exit code: 0 if the files pass, 1 if not, 2 for invalid usage, 3 if the tool is not available.
 
 set -euo pipefail
@@ -64,7 +65,7 @@ check() {
       ;;
     oxlint) ! select_files "$(matching "$scripts")" || "$tool" --deny-warnings --format unix "${files[@]}" ;;
     tsc)
-      ! select_files "$(sources '\.[cm]?ts$' | grep -v "^$runtime/")" || tsc || return
+      ! select_files "$(sources '\.[cm]?ts$' | grep -vE "^($runtime|node/console)/")" || tsc || return
       # The runtime's files implement the globals that scripts see, and have globals of their own.
       "$tool" --pretty false --project "$runtime" || return
       # JavaScript has no syntax for parameter types, so they may be left out.

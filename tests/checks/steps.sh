@@ -46,7 +46,8 @@ run() { # title, log name, command and arguments
 # Runs `cargo test`. If at most three tests fail and all of them only timed out, runs each once more on its own.
 # A test that then passes is counted as flaky, not as passed.
 run_retrying_timeouts() { # title, log name, arguments of cargo test
-  local title=$1 log=$logs/$2.log retry_log=$logs/$2-retry.log timeouts name remaining
+  local title=$1 log=$logs/$2.log retry_log=$logs/$2-retry.log arguments=("${@:3}") timeouts name remaining
+  [[ " ${arguments[*]} " == *" -- "* ]] || arguments+=(--)
   run "$title" "$2" cargo test --no-fail-fast "${@:3}" && return
   mapfile -t timeouts < <(awk -f tests/checks/timeouts.awk "$log")
   remaining=${#timeouts[@]}
@@ -55,7 +56,7 @@ run_retrying_timeouts() { # title, log name, arguments of cargo test
   for name in "${timeouts[@]}"; do
     section "retrying after a timeout: $name"
     # Cargo also succeeds if the name matches no test, so require a result that counts one.
-    if cargo test "${@:3}" -- --exact "$name" 2>&1 | tee -a "$retry_log" "$retry_log.last" | condense &&
+    if cargo test "${arguments[@]}" --exact "$name" 2>&1 | tee -a "$retry_log" "$retry_log.last" | condense &&
       grep -q '^test result: ok\. [1-9]' "$retry_log.last"; then
       flaky+=("$name (log: $log)")
       failed=$((failed - 1))

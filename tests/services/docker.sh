@@ -97,7 +97,7 @@ case $action in
   compose)
     find_compose || unavailable "Compose is not installed; run tests/services/docker.sh"
     ;;
-  rust) get_images rust:1.95-bookworm ;;
+  rust) get_images rust:1.95-bookworm node:22-bookworm-slim ;;
   stop) stop_engine ;;
   client)
     engine_is_running || {

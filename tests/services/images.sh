@@ -1,5 +1,5 @@
 # Pulls the images that deploy/Dockerfile and docker-compose.yml use. If no image registry is reachable, builds
-# substitutes with the same names from Debian packages, the local Rust toolchain and the cached servers, so that those
+# substitutes with the same names from Debian packages, the local Rust and Node.js, and the cached servers, so that those
 # files run unchanged. Sourced by docker.sh.
 # shellcheck shell=bash disable=SC2154 # lib.sh defines the variables.
 
@@ -14,6 +14,7 @@ get_images() { # images
     case $image in
       debian:*) make_debian "$image" ;;
       rust:*) make_rust "$image" ;;
+      node:*) make_node "$image" ;;
       nats:*) make_static "$image" "$("$services_dir/nats.sh" --print-path)" nats-server ;;
       jaegertracing/*) make_static "$image" "$("$services_dir/jaeger.sh" --print-path)" jaeger ;;
     esac
@@ -75,6 +76,19 @@ DOCKERFILE
   # Installing packages regenerates the CA bundle, so restore this machine's.
   echo 'COPY ca-certificates.crt /etc/ssl/certs/ca-certificates.crt' >>"$directory/Dockerfile"
   build_image "$1" "$directory"
+}
+
+# Provides only /usr/local, which is all that deploy/Dockerfile uses of the image.
+make_node() { # image
+  local directory
+  have npm || unavailable "cannot pull $1, and Node.js is not installed to build a substitute"
+  directory=$(build_context)
+  install -D "$(node --print process.execPath)" "$directory/usr/local/bin/node"
+  mkdir -p "$directory/usr/local/lib/node_modules"
+  cp -rL "$(dirname "$(dirname "$(realpath "$(command -v npm)")")")" "$directory/usr/local/lib/node_modules/npm"
+  ln -s ../lib/node_modules/npm/bin/npm-cli.js "$directory/usr/local/bin/npm"
+  tar -C "$directory" -c . | docker import - "$1" >/dev/null
+  rm -rf "$directory"
 }
 
 make_static() { # image, path of a static binary, its name in the image
