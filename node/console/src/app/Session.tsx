@@ -1,0 +1,30 @@
+// Finds out who the client is, and shows the sign-in form if the node requires a token.
+import { Center, Loader } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { type ReactNode, useSyncExternalStore } from "react";
+import { api, rejected } from "../api/client";
+import { IdentityContext } from "../api/permissions";
+import { ErrorAlert } from "../components/ErrorAlert";
+import { SignIn } from "./SignIn";
+
+export function Session({ children }: { children: ReactNode }): ReactNode {
+  const isRejected = useSyncExternalStore(rejected.subscribe, rejected.get);
+  const identity = useQuery({
+    queryKey: ["shared", "identity"],
+    queryFn: () => api.GET("/v1/whoami"),
+    enabled: !isRejected,
+    // Notices an expired token or a lost node on screens that do not poll, and the node's return.
+    refetchInterval: ({ state }) => (state.error ? 2000 : 10_000),
+  });
+  if (isRejected) return <SignIn />;
+  if (identity.data) return <IdentityContext value={identity.data}>{children}</IdentityContext>;
+  return (
+    <Center component="main" h="100dvh" p="md">
+      {identity.error ? (
+        <ErrorAlert error={identity.error} onRetry={identity.refetch} />
+      ) : (
+        <Loader size="sm" role="status" aria-label="Loading" />
+      )}
+    </Center>
+  );
+}
