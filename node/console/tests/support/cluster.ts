@@ -93,6 +93,7 @@ export class Cluster {
       secrets: this.#secrets,
       expect: this.nodes.length,
       shards: 4,
+      trace_url: TRACE_URL,
     };
     const config = path.join(this.#directory, `${name}.toml`);
     writeFileSync(
