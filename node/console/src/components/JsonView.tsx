@@ -11,14 +11,18 @@ const PAGE_CHARACTERS = 400;
 /** Objects and arrays with more entries start folded. */
 const MAX_UNFOLDED = 30;
 
+export type JsonPath = (string | number)[];
+
 interface NodeProps<Value> {
   name?: string;
   value: Value;
   /** The number of levels that start unfolded. */
   depth: number;
+  path: JsonPath;
+  action?: JsonViewProps["action"];
 }
 
-function Leaf({ name, value }: NodeProps<unknown>): ReactNode {
+function Leaf({ name, value, path, action }: NodeProps<unknown>): ReactNode {
   const [limit, setLimit] = useState(PAGE_CHARACTERS);
   const hidden = typeof value === "string" ? value.length - limit : 0;
   return (
@@ -32,30 +36,43 @@ function Leaf({ name, value }: NodeProps<unknown>): ReactNode {
           Show more ({plural(hidden, "character")} left)
         </button>
       )}
+      {action && <span className={classes.action}>{action(path)}</span>}
     </div>
   );
 }
 
-function Branch({ name, value, depth }: NodeProps<object>): ReactNode {
+function Branch({ name, value, depth, path, action }: NodeProps<object>): ReactNode {
   const keys = useMemo(() => (Array.isArray(value) ? undefined : Object.keys(value)), [value]);
   const size = keys?.length ?? (value as unknown[]).length;
   const [toggled, setToggled] = useState<boolean>();
   const [limit, setLimit] = useState(PAGE_ENTRIES);
-  if (size === 0) return <Leaf name={name} value={value} depth={0} />;
+  if (size === 0) return <Leaf name={name} value={value} depth={0} path={path} action={action} />;
   const isOpen = toggled ?? (depth > 0 && size <= MAX_UNFOLDED);
   const count = plural(size, keys ? "field" : "item");
   const entry = (_: unknown, index: number): ReactNode => {
     const key = keys?.[index] ?? String(index);
     const shown = key.length > PAGE_CHARACTERS ? `${key.slice(0, PAGE_CHARACTERS)}…` : key;
-    return <Node key={key} name={shown} value={(value as Record<string, unknown>)[key]} depth={depth - 1} />;
+    return (
+      <Node
+        key={key}
+        name={shown}
+        value={(value as Record<string, unknown>)[key]}
+        depth={depth - 1}
+        path={[...path, keys ? key : index]}
+        action={action}
+      />
+    );
   };
   return (
     <div>
-      <button type="button" className={classes.toggle} aria-expanded={isOpen} onClick={() => setToggled(!isOpen)}>
-        {isOpen ? <ChevronDown size={12} /> : <ChevronRight size={12} />}
-        {name !== undefined && `${name}: `}
-        <span className={classes.summary}>{isOpen ? count : `${count} ${previewJson(value, 80)}`}</span>
-      </button>
+      <div className={classes.heading}>
+        <button type="button" className={classes.toggle} aria-expanded={isOpen} onClick={() => setToggled(!isOpen)}>
+          {isOpen ? <ChevronDown size={12} /> : <ChevronRight size={12} />}
+          {name !== undefined && `${name}: `}
+          <span className={classes.summary}>{isOpen ? count : `${count} ${previewJson(value, 80)}`}</span>
+        </button>
+        {action && <span className={classes.action}>{action(path)}</span>}
+      </div>
       {isOpen && (
         <div className={classes.children}>
           {Array.from({ length: Math.min(size, limit) }, entry)}
@@ -84,13 +101,15 @@ export interface JsonViewProps {
   /** The number of levels that start unfolded. */
   depth?: number;
   maxHeight?: number | string;
+  /** Rendered at the end of each row. The path of the root is empty. */
+  action?: (path: JsonPath) => ReactNode;
 }
 
-export function JsonView({ value, label = "Value", depth = 2, maxHeight }: JsonViewProps): ReactNode {
+export function JsonView({ value, label = "Value", depth = 2, maxHeight, action }: JsonViewProps): ReactNode {
   return (
     <div className={classes.view} role="group" aria-label={label}>
       <div className={`${classes.tree} mono`} style={{ maxHeight }} tabIndex={maxHeight ? 0 : undefined}>
-        <Node value={value} depth={depth} />
+        <Node value={value} depth={depth} path={[]} action={action} />
       </div>
       <CopyIcon value={() => prettyJson(value)} label="Copy JSON" pos="absolute" top={0} right={0} />
     </div>
