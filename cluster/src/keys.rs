@@ -3,6 +3,7 @@
 //! The first byte of a key identifies its family. Numbers are big-endian, so byte order equals numeric order. Strings
 //! are escaped and terminated, so they never run into the next part.
 
+pub(crate) mod index;
 mod reading;
 
 use bytes::Bytes;
@@ -74,6 +75,7 @@ pub(crate) const LABELS: u8 = b'X';
 pub(crate) const LABELLED: u8 = b'Y';
 pub(crate) const WEBHOOK_SECRET: u8 = b'Q';
 pub(crate) const PENDING_MIGRATION: u8 = b'Z';
+pub(crate) const INDEX: u8 = b'3';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].

@@ -12,9 +12,11 @@ mod instances;
 mod isolation;
 mod kinds;
 mod labels;
+pub mod listing;
 mod mailbox;
 mod messages;
 mod output;
+pub mod overview;
 mod past_settings;
 mod programs;
 pub(crate) mod receipts;
@@ -26,7 +28,7 @@ mod step_times;
 
 pub use crate::keys::QueryError;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
-pub use dead_letters::{dead_letter, dead_letters};
+pub use dead_letters::{LetterCounts, LetterFilter, count_dead_letters, dead_letter, dead_letters};
 pub use history::{HistorySize, history_size};
 pub use instance_counts::{backlog, instance_counts, instances_by_status};
 pub(crate) use instances::frame_before;
@@ -37,7 +39,9 @@ pub use instances::{
 pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
 pub use kinds::kind;
+pub(crate) use labels::labels_of_slot;
 pub use labels::{Label, labelled, labels};
+pub(crate) use listing::index_progress;
 pub use mailbox::{QueuedMessage, mailbox};
 pub use messages::{WebhookSecret, is_open_request, message, reply, story, webhook_secret};
 pub use output::{OutputItem, OutputPage, output};
@@ -47,7 +51,9 @@ pub use programs::{
 };
 pub use receipts::request_of_step;
 pub use schedules::{schedule_is_paused, scheduled_run};
-pub use services::requests_waiting;
+pub use services::{
+    OpenRequest, RequestPage, ServiceBacklog, open_requests, requests_waiting, service_backlog,
+};
 pub use settings::{limits, semantics};
 pub use sources::sources;
 pub use step_times::{PointInTime, executed_at, last_step_at};

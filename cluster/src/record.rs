@@ -4,6 +4,7 @@
 
 mod display_status;
 mod failure;
+mod index;
 mod isolation;
 mod labels;
 pub(crate) mod limiter;
@@ -23,6 +24,8 @@ use crate::message::{Body, Message, ProgramId};
 pub(crate) use display_status::CountProgress;
 pub use display_status::{DisplayStatus, InstanceCounts};
 pub use failure::{Failure, StackLine};
+pub(crate) use index::OpenActivity;
+pub use index::{Activity, ProblemKey, ProblemMember};
 pub use isolation::{Allowance, ControlRecord, Fence, LaneRecord, Quota, QuotaRecord};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;

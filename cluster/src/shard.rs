@@ -173,6 +173,8 @@ pub(crate) struct Records {
     /// Instructions that each job of the command is charged beyond `delivery_instructions`.
     pub(crate) surcharge: u64,
     pub(crate) quotas: Table<Namespace, QuotaRecord>,
+    pub(crate) index: state::index::Index,
+    pub(crate) activity: state::activity::ActivityCounters,
     pub(crate) actions: Vec<Action>,
     /// Error replies that the current command owes to calls that will never be answered.
     pub(crate) error_replies: Vec<Message>,
@@ -239,6 +241,8 @@ impl Records {
             },
             surcharge: 0,
             quotas: Table::load(&*store, keys::QUOTAS)?,
+            index: state::index::Index::load(&*store)?,
+            activity: state::activity::ActivityCounters::load(&*store)?,
             actions: Vec::new(),
             error_replies: Vec::new(),
             tracked: None,

@@ -8,6 +8,7 @@ mod dead_letters;
 mod deploy;
 mod getting_started;
 mod jobs;
+mod lists;
 mod node;
 mod past;
 mod quota;
@@ -16,9 +17,8 @@ mod secrets;
 
 use std::path::PathBuf;
 
-use ::cluster::record::DisplayStatus;
 use bench::BenchArguments;
-use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 use server::config::expand_home;
 
@@ -31,6 +31,7 @@ pub use dead_letters::{
 pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
+pub use lists::{ActivityArguments, ListArguments, ProblemsArguments, ServicesArguments};
 pub use node::{DevArguments, NodeArguments};
 pub use past::{
     DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments,
@@ -103,7 +104,7 @@ pub enum Command {
     Batch(BatchArguments),
     /// List, follow or cancel migrations and batches
     Jobs(JobsArguments),
-    /// List the external services that deployed scripts call over NATS, and whether each is connected
+    /// List the external services that deployed scripts call over NATS and whether each is connected, or the open requests to one
     Services(ServicesArguments),
     /// List, pause, resume, trigger or backfill the cron schedules of workers
     Schedules(SchedulesArguments),
@@ -134,6 +135,10 @@ pub enum Command {
     Calls(CallsCommand),
     /// List instances or deployed workers
     List(ListArguments),
+    /// Group the failed and backing-off instances by worker, error code and line
+    Problems(ProblemsArguments),
+    /// Show the turns, starts and failures per minute
+    Activity(ActivityArguments),
     /// Show the status and state of an instance
     Get(GetArguments),
     /// Print the result of a completed run
@@ -413,14 +418,6 @@ pub struct DeliveryArguments {
     pub wait: Wait,
 }
 
-/// `troupe services`
-#[derive(Debug, Args)]
-pub struct ServicesArguments {
-    #[command(flatten)]
-    #[allow(missing_docs)]
-    pub client: ClientArguments,
-}
-
 /// `troupe start`
 #[derive(Debug, Args)]
 pub struct StartArguments {
@@ -541,31 +538,6 @@ pub struct GetArguments {
     /// Arguments for --query as a JSON array; the query function receives the state, followed by these arguments
     #[arg(long, value_name = "JSON", requires = "query", default_value = "[]")]
     pub args: String,
-}
-
-/// `troupe list`
-#[derive(Debug, Args)]
-pub struct ListArguments {
-    /// List only instances of this worker
-    pub name: Option<String>,
-    /// List only instances with this status
-    #[arg(long, value_name = "STATUS", value_parser = PossibleValuesParser::new(DisplayStatus::ALL.map(DisplayStatus::as_str).into_iter().chain(["cancelled"])))]
-    pub status: Option<String>,
-    /// List only instances with this label (see the worker's `labels` option); repeat to require several
-    #[arg(long = "where", value_name = "LABEL=VALUE", value_parser = label)]
-    pub labels: Vec<(String, String)>,
-    /// Count the instances of each worker by status
-    #[arg(long, conflicts_with_all = ["status", "labels", "limit"])]
-    pub count: bool,
-    /// List deployed workers instead of instances
-    #[arg(long, conflicts_with_all = ["name", "status", "labels", "limit", "count"])]
-    pub deployed: bool,
-    /// Maximum number of instances to list
-    #[arg(long, default_value_t = 100, value_name = "N")]
-    pub limit: usize,
-    #[command(flatten)]
-    #[allow(missing_docs)]
-    pub client: ClientArguments,
 }
 
 /// `troupe result`

@@ -291,6 +291,22 @@ fn problem(response: &mut ureq::http::Response<ureq::Body>) -> anyhow::Error {
     }
 }
 
+/// Appends the query parameters that have a value to a path.
+#[must_use]
+pub fn with_query<'a>(
+    path: &str,
+    parameters: impl IntoIterator<Item = (&'a str, Option<String>)>,
+) -> String {
+    let mut path = path.to_owned();
+    for (name, value) in parameters {
+        if let Some(value) = value {
+            let separator = if path.contains('?') { '&' } else { '?' };
+            path.push_str(&format!("{separator}{name}={}", segment(&value)));
+        }
+    }
+    path
+}
+
 /// Percent-encodes a path segment, except for unreserved characters (RFC 3986, section 2.3).
 #[must_use]
 pub fn segment(text: &str) -> String {

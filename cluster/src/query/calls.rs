@@ -24,15 +24,25 @@ pub struct RequestStatus {
 
 /// Returns the status of a call's request, if this shard has it.
 pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestStatus>, QueryError> {
-    let Some(request) = request_of_call(reader, call)? else {
-        return Ok(None);
-    };
-    Ok(Some(RequestStatus {
+    let request = request_of_call(reader, call)?;
+    request
+        .map(|request| status_of(reader, &request))
+        .transpose()
+}
+
+pub(super) fn status_of(
+    reader: &dyn StateRead,
+    request: &RequestRecord,
+) -> Result<RequestStatus, QueryError> {
+    Ok(RequestStatus {
         state: request.state,
         attempts: request.attempts,
-        last_error: read(reader, &keys::call_error(call))?,
+        last_error: match request.message.intent.call_id() {
+            Some(call) => read(reader, &keys::call_error(&call))?,
+            None => None,
+        },
         expires_ms: request.expires_ms,
-    }))
+    })
 }
 
 /// Returns the body of a call's request, if this shard has it.

@@ -70,7 +70,7 @@ pub fn instances_by_status(
     Ok(Some(found))
 }
 
-fn is_complete(reader: &dyn StateRead) -> Result<bool, QueryError> {
+pub(super) fn is_complete(reader: &dyn StateRead) -> Result<bool, QueryError> {
     let key = [keys::INSTANCE_COUNTS];
     match reader.get(&key)? {
         Some(bytes) => Ok(decode::<CountProgress>(&key, &bytes)? == CountProgress::All),

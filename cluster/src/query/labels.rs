@@ -59,7 +59,14 @@ pub fn labels(reader: &dyn StateRead, address: &Address) -> Result<LabelsRecord,
     let Some(instance) = record(reader, address)? else {
         return Ok(LabelsRecord::default());
     };
-    let key = keys::labels(instance.slot);
+    labels_of_slot(reader, instance.slot)
+}
+
+pub(crate) fn labels_of_slot(
+    reader: &dyn StateRead,
+    slot: u64,
+) -> Result<LabelsRecord, QueryError> {
+    let key = keys::labels(slot);
     let bytes = reader.get(&key)?;
     bytes.map_or_else(|| Ok(LabelsRecord::default()), |bytes| decode(&key, &bytes))
 }

@@ -109,14 +109,25 @@ impl InstanceCounts {
     }
 }
 
-/// The progress of counting a shard's existing instances.
+/// The progress of counting or indexing a shard's existing instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum CountProgress {
-    /// No instances are counted, because the active semantics version predates instance counts.
+    /// No instances are counted, because the active semantics version predates the feature.
     #[default]
     None,
     /// The instances before this key are counted.
     Before(Vec<u8>),
     /// All are counted.
     All,
+}
+
+impl CountProgress {
+    /// Returns whether the instance with this store key is counted.
+    pub(crate) fn covers(&self, key: &[u8]) -> bool {
+        match self {
+            CountProgress::None => false,
+            CountProgress::Before(until) => key < until.as_slice(),
+            CountProgress::All => true,
+        }
+    }
 }

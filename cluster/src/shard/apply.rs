@@ -29,6 +29,7 @@ impl Shard {
             "entries are applied in order"
         );
         records.now_ms = entry.stamp.time_ms.max(records.meta.time_ms);
+        records.close_minute()?;
         records.meta.time_ms = records.now_ms;
         records.entropy = entry.stamp.entropy;
         #[cfg(feature = "mutants")]
@@ -41,7 +42,7 @@ impl Shard {
             self.workers.outbox.records.slice = None;
             outcomes.push(self.apply_command(command)?);
         }
-        self.write();
+        self.write()?;
         Ok(Applied {
             outcomes,
             actions: std::mem::take(&mut self.workers.outbox.records.actions),
@@ -119,11 +120,12 @@ impl Shard {
     }
 
     /// Writes the entry's changes to the store, without committing them.
-    fn write(&mut self) {
-        self.workers.write(self.last_cut);
+    fn write(&mut self) -> Result<(), ShardError> {
+        self.workers.write(self.last_cut)?;
         if self.agreement.is_stopped() || self.awaits_incarnation() {
             self.workers.outbox.records.actions.clear();
         }
+        Ok(())
     }
 
     /// Stores the result of comparing the replicas' state hashes, unless a later result is already stored.
@@ -155,9 +157,7 @@ impl Workers {
     /// Writes changed instances and updates the sum of their hashes, so that scans and the state hash are current in
     /// the middle of an entry.
     pub(crate) fn write_instances(&mut self) {
-        let store = &mut *self.outbox.records.store;
-        self.cache
-            .write(store, &mut self.outbox.records.meta, &mut self.counts);
+        self.cache.write(&mut self.outbox.records, &mut self.counts);
     }
 }
 
@@ -178,7 +178,7 @@ impl Records {
 }
 
 impl Workers {
-    fn write(&mut self, last_cut: u64) {
+    fn write(&mut self, last_cut: u64) -> Result<(), ShardError> {
         let Outbox {
             records,
             queue,
@@ -192,9 +192,11 @@ impl Workers {
         if records.is_mutant(crate::shard::Mutant::DropQueue) {
             while queue.pop(&mut *records.store).is_some() {}
         }
+        self.cache.write(records, &mut self.counts);
         let store = &mut *records.store;
-        self.cache.write(store, &mut records.meta, &mut self.counts);
         self.counts.write(store);
+        records.index.write(store)?;
+        records.activity.write(store);
         self.cache.evict(self.cache_bytes_max);
         queue.write(store);
         lanes.write(store);
@@ -210,5 +212,6 @@ impl Workers {
         if self.outbox.has_runnable_jobs() {
             self.outbox.records.actions.push(Action::Continue);
         }
+        Ok(())
     }
 }

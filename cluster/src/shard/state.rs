@@ -1,8 +1,10 @@
 //! The in-memory state of a shard: cached instances, timers, queues and channels.
 
+pub(super) mod activity;
 pub(super) mod cache;
 pub(super) mod channels;
 pub(super) mod incarnations;
+pub(super) mod index;
 pub(super) mod instance_counts;
 pub(super) mod lanes;
 pub(super) mod queue;

@@ -33,6 +33,28 @@ pub struct DeadLetterFilter {
     pub before_ms: Option<u64>,
 }
 
+/// The numbers of the dead letters that match a filter.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DeadLetterCounts {
+    /// The total number.
+    pub letters: u64,
+    /// Whether the numbers are lower bounds, because only the newest dead letters of a shard were examined.
+    pub is_more: bool,
+    /// The numbers by worker and error code, largest first; at most 100.
+    pub groups: Vec<DeadLetterGroup>,
+}
+
+/// The dead letters that have the same worker and error code.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DeadLetterGroup {
+    /// The name of the receiving worker or service.
+    pub worker: String,
+    /// The error code.
+    pub code: String,
+    /// The number of dead letters.
+    pub letters: u64,
+}
+
 /// The result of retrying or discarding dead letters in bulk.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeadLettersResult {

@@ -32,3 +32,30 @@ pub struct InstanceFilter {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
 }
+
+/// The order of a list of instances.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum, ToSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum InstanceOrder {
+    /// By shard, worker name and key
+    #[default]
+    Address,
+    /// By start time, newest first
+    Newest,
+    /// By start time, oldest first
+    Oldest,
+}
+
+impl InstanceOrder {
+    /// Returns the value of the `order` query parameter.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            InstanceOrder::Address => "address",
+            InstanceOrder::Newest => "newest",
+            InstanceOrder::Oldest => "oldest",
+        }
+    }
+}

@@ -232,16 +232,39 @@ pub struct InstanceSummary {
     pub step: u64,
     /// The shard that stores the instance.
     pub shard: u32,
+    /// The start time of the run, in Unix milliseconds.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub started_ms: u64,
+    /// The end time of the run, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_ms: Option<u64>,
+    /// The content hash of the instance's program.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub program: String,
+    /// The searchable labels.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// The last error. A long message or stack is shortened, and a large value is omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ErrorView>,
+    /// The script line at which the run is waiting; absent if the instance's state is large.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_at: Option<LineView>,
 }
 
 /// A page of instances.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct InstancePage {
-    /// The instances, ordered by shard, name and key.
+    /// The instances, in the requested order.
     pub instances: Vec<InstanceSummary>,
-    /// The value of `cursor` for the next page; absent on the last page.
+    /// The value of `cursor` for the next page; absent on the last page. A short or empty page may have it too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
+    /// Whether instances may be missing, because the cluster is still indexing them after an upgrade.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub indexing: bool,
 }
 
 /// Instance counts for each worker.

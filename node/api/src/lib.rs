@@ -16,6 +16,7 @@ mod isolation;
 mod jobs;
 mod json;
 mod messages;
+mod overview;
 mod problem;
 mod programs;
 mod reactive;
@@ -33,9 +34,10 @@ pub use cluster::{
     ShardView, TransferRequest,
 };
 pub use dead_letters::{
-    DeadLetterFilter, DeadLetterPage, DeadLetterRef, DeadLetterView, DeadLettersResult,
+    DeadLetterCounts, DeadLetterFilter, DeadLetterGroup, DeadLetterPage, DeadLetterRef,
+    DeadLetterView, DeadLettersResult,
 };
-pub use filter::InstanceFilter;
+pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HistoryEvent, HistoryPage, InstancePage,
@@ -49,6 +51,7 @@ pub use jobs::{
 };
 pub use json::JsonText;
 pub use messages::{Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView};
+pub use overview::{ActivityMinute, ActivityPage, ProblemGroup, ProblemPage};
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
@@ -65,7 +68,7 @@ pub use runs::{
     AttemptView, MailboxMessage, MailboxPage, OpenWaitView, RunPage, RunView, StepCallView,
 };
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
-pub use services::{ServicePage, ServiceView};
+pub use services::{ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView};
 pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.

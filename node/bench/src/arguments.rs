@@ -27,6 +27,9 @@ Examples:
     troupe bench query --nodes 1 --workers 1000000
     troupe bench past --nodes 1
 
+  The requests of the web console, with a million instances and a history of 100,000 steps:
+    troupe bench console --nodes 1
+
   A migration of a million instances and its effect on latency:
     troupe bench migrate --nodes 1 --workers 1000000
 
@@ -101,7 +104,7 @@ pub struct BenchArguments {
     #[arg(long, default_value_t = 3, value_name = "N", help_heading = "Load")]
     pub rounds: u32,
     /// Largest size to measure: instances for the `workers` benchmark (default 100000), messages for `messages`
-    /// (100000), shards for `shards` (64), or history steps for `past` (10000)
+    /// (100000), shards for `shards` (64), history steps for `past` (10000), or instances for `console` (1000000)
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub up_to: Option<u64>,
 
@@ -207,6 +210,8 @@ pub enum Work {
     Isolation,
     /// Time to reconstruct a past state of one instance from its history
     Past,
+    /// Latency of the web console's first screen, lists and steps, with many instances and a long history
+    Console,
     /// Throughput, memory, disk usage and restart time as the number of instances grows
     Workers,
     /// Throughput and cost as the history of one instance grows

@@ -33,7 +33,7 @@ pub use traffic::{Client, Reply};
 
 use futures::future::LocalBoxFuture;
 use mode::{
-    background, failover, faults, isolation, load, migrate, overload, past, scaling, start,
+    background, console, failover, faults, isolation, load, migrate, overload, past, scaling, start,
 };
 use servers::{Servers, Settings};
 use work::adds::Adds;
@@ -119,13 +119,14 @@ async fn measure(
                 servers.stop()?;
                 of_figures(figures)
             }
-            Work::Failover | Work::Workers | Work::Isolation => {
+            Work::Failover | Work::Workers | Work::Isolation | Work::Console => {
                 let mut settings = settings.clone();
                 settings.uses_namespaces = work == Work::Failover && faults::cuts(arguments);
                 let mut servers = Servers::start(&settings).await?;
                 let results = match work {
                     Work::Workers => scaling::workers(&mut servers, arguments).await?,
                     Work::Isolation => isolation::isolation(&servers, arguments).await?,
+                    Work::Console => of_figures(console::console(&servers, arguments).await?),
                     _ => failover::failover(&mut servers, arguments, output).await?,
                 };
                 servers.stop()?;

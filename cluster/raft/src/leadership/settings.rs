@@ -34,7 +34,12 @@ pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
 
 fn pending_commands(parts: &DriverParts, state: &SystemState) -> Result<Vec<Command>, QueryError> {
     let mut commands = Vec::new();
-    if state.cluster.is_some() && state.semantics > query::semantics(&*parts.reader)? {
+    // `SetSemantics` also starts the indexes of a store that reached this version without them.
+    let lacks_indexes = vm::semantics::indexes_instances(state.semantics)
+        && !query::listing::has_indexes(&*parts.reader)?;
+    if state.cluster.is_some()
+        && (lacks_indexes || state.semantics > query::semantics(&*parts.reader)?)
+    {
         commands.push(Command::SetSemantics(state.semantics));
     }
     let is_fair = state.cluster.is_some() && vm::semantics::schedules_fairly(state.semantics);

@@ -18,6 +18,10 @@ pub(crate) fn apply(workers: &mut Workers, version: u32) -> Result<Outcome, Shar
         workers.start_counting();
         workers.outbox.records.note_limits();
     }
+    let records = &workers.outbox.records;
+    if vm::semantics::indexes_instances(records.semantics) && !records.index.is_enabled() {
+        workers.start_indexing();
+    }
     workers.run_queue()?;
     Ok(Outcome::Done)
 }

@@ -86,9 +86,8 @@ impl Workers {
             let cause = instance.record.cause.clone();
             let records = &mut self.outbox.records;
             records.set_labels(&instance.record, &LabelsRecord::default())?;
-            let kept = (&mut records.meta, &mut self.counts);
             self.cache
-                .remove(handle, &instance, &mut *records.store, kept);
+                .remove(handle, &instance, records, &mut self.counts);
             self.notify_removed(address, &cause)?;
         } else {
             self.cache.put(handle, instance);

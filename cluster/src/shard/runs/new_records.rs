@@ -8,7 +8,7 @@ use crate::codes;
 use crate::engine::{Program, WorkerFacts};
 use crate::message::{ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, KeptState, Mailbox, Span, TurnInput};
-use crate::shard::Records;
+use crate::shard::{Records, ShardError};
 
 /// The cause of a new run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,12 +127,14 @@ impl Records {
 
     /// Resets the record of an ended instance for its next run.
     pub(in crate::shard) fn renew(
-        &self,
+        &mut self,
         record: &mut InstanceRecord,
         spawn: Spawn,
         run: RunId,
         run_number: u64,
-    ) {
+    ) -> Result<(), ShardError> {
+        // The start time is part of the index keys of the labels.
+        self.index_labels(record, false)?;
         let old = record.clone();
         *record = InstanceRecord {
             slot: old.slot,
@@ -147,5 +149,6 @@ impl Records {
             chain: old.chain,
             ..self.fresh(spawn, run, run_number)
         };
+        self.index_labels(record, true)
     }
 }

@@ -146,7 +146,7 @@ impl Workers {
             let records = &mut self.outbox.records;
             records.set_labels(&last.record, &LabelsRecord::default())?;
         }
-        let (handle, mut instance) = self.new_run(spawn, program, existing);
+        let (handle, mut instance) = self.new_run(spawn, program, existing)?;
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
         self.start_idle_timer(&mut instance, &facts);
         let stamp = match started_by {
@@ -178,7 +178,7 @@ impl Workers {
         spawn: Spawn,
         program: &Arc<dyn Program>,
         existing: Option<(CacheHandle, Box<Instance>)>,
-    ) -> (CacheHandle, Box<Instance>) {
+    ) -> Result<(CacheHandle, Box<Instance>), ShardError> {
         self.outbox.records.meta.runs += 1;
         let run_number = self.outbox.records.meta.runs;
         let run_id = RunId::derived(&self.outbox.records.run_origin(run_number));
@@ -187,7 +187,7 @@ impl Workers {
             Some((handle, mut instance)) => {
                 self.outbox
                     .records
-                    .renew(&mut instance.record, spawn, run_id, run_number);
+                    .renew(&mut instance.record, spawn, run_id, run_number)?;
                 (handle, instance)
             }
             None => {
@@ -200,7 +200,7 @@ impl Workers {
             }
         };
         *instance.run = Some(run.expect("the program has the worker: its facts were read"));
-        (handle, instance)
+        Ok((handle, instance))
     }
 }
 

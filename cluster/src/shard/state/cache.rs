@@ -13,10 +13,10 @@ use crate::hash;
 use crate::keys::{self, decode};
 use crate::large::{self, PIECE_BYTES};
 use crate::record::InstanceRecord;
-use crate::record::Meta;
-use crate::shard::ShardError;
+use crate::shard::state::index::Facets;
 use crate::shard::state::instance_counts::{Counts, Tally};
 use crate::shard::state::slot_map::SlotMap;
+use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
 
 /// A persisted part of an instance. Mutable access marks it as changed, so that every change is written to the store.
@@ -48,6 +48,8 @@ pub(crate) struct Instance {
     stored_hash: Option<u128>,
     /// The instance's contribution to the instance counts when it was last read or written.
     tally: Option<Tally>,
+    /// Its indexed properties when it was last read or written.
+    facets: Option<Facets>,
     /// The number of store values that the record is split into; 0 if it fits into one.
     pieces: u32,
     /// Its approximate memory use when it was last read or written, in bytes.
@@ -96,6 +98,7 @@ impl Instance {
             },
             stored_hash: None,
             tally: None,
+            facets: None,
             pieces: 0,
             weight: 0,
             used: true,
@@ -140,6 +143,7 @@ impl InstanceCache {
         instance.record.is_changed = false;
         instance.stored_hash = Some(hash::record(&bytes));
         instance.tally = Some(Tally::of(&instance.record));
+        instance.facets = Some(Facets::of(&instance.record));
         instance.pieces = pieces;
         let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
         instance.weight = weight(bytes.len(), run_bytes);
@@ -170,13 +174,17 @@ impl InstanceCache {
         &mut self,
         handle: CacheHandle,
         instance: &Instance,
-        store: &mut dyn StateStore,
-        (meta, counts): (&mut Meta, &mut Counts),
+        records: &mut Records,
+        counts: &mut Counts,
     ) {
-        meta.fold(instance.stored_hash, None);
+        let store = &mut *records.store;
+        records.meta.fold(instance.stored_hash, None);
         let address = &instance.record.address;
         let key = keys::instance(address);
         counts.update(store, (&key, address), instance.tally, None);
+        records
+            .index
+            .update(store, (&key, address), instance.facets.as_ref(), None);
         large::delete(store, &key, instance.pieces);
         self.bytes -= instance.weight;
         self.out -= 1;
@@ -188,12 +196,8 @@ impl InstanceCache {
     }
 
     /// Writes each changed instance once, and updates the shard's hash.
-    pub(crate) fn write(
-        &mut self,
-        store: &mut dyn StateStore,
-        meta: &mut Meta,
-        counts: &mut Counts,
-    ) {
+    pub(crate) fn write(&mut self, records: &mut Records, counts: &mut Counts) {
+        let store = &mut *records.store;
         assert_eq!(self.out, 0, "every instance that was taken was put back");
         self.changed.sort_unstable();
         self.changed.dedup();
@@ -213,13 +217,21 @@ impl InstanceCache {
                 instance.record.value.snapshot = None;
             }
             let hash = hash::record(&bytes);
-            meta.fold(instance.stored_hash, Some(hash));
+            records.meta.fold(instance.stored_hash, Some(hash));
             instance.stored_hash = Some(hash);
             let address = &instance.record.address;
             let key = keys::instance(address);
             let tally = Some(Tally::of(&instance.record));
             counts.update(store, (&key, address), instance.tally, tally);
             instance.tally = tally;
+            let facets = Some(Facets::of(&instance.record));
+            records.index.update(
+                store,
+                (&key, address),
+                instance.facets.as_ref(),
+                facets.as_ref(),
+            );
+            instance.facets = facets;
             instance.pieces = large::put(store, &key, bytes, instance.pieces, PIECE_BYTES);
         }
     }

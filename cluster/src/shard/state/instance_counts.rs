@@ -74,12 +74,7 @@ impl Counts {
         before: Option<Tally>,
         now: Option<Tally>,
     ) {
-        let is_counted = match &self.counted {
-            CountProgress::None => false,
-            CountProgress::Before(until) => key < until.as_slice(),
-            CountProgress::All => true,
-        };
-        if before != now && is_counted {
+        if before != now && self.counted.covers(key) {
             self.count(store, address, before, now);
         }
     }

@@ -57,6 +57,8 @@ pub(crate) enum Job {
     Overdue { instance: Address, run: u64 },
     /// The oldest start has left a rate limit's window, so queued runs may start.
     Limiter { limiter: Address, group: u64 },
+    /// Continue the initial build of the instance indexes.
+    Index,
 }
 
 impl Job {
@@ -81,7 +83,7 @@ impl Job {
                 limiter: target, ..
             } => Some(target),
             // Retention has no target, so that it frees storage even while the worker is paused or over its quota.
-            Job::Retire { .. } | Job::Count => None,
+            Job::Retire { .. } | Job::Count | Job::Index => None,
         }
     }
 }

@@ -29,6 +29,7 @@ impl Workers {
             Job::Idle(instance) => self.end_if_idle(&instance),
             Job::Tick(name) => self.tick_schedule(&name),
             Job::Count => self.count_more(),
+            Job::Index => self.index_more(),
             Job::Limiter { limiter, group } => self.advance_rate_window(limiter, group),
             Job::Overdue { instance, run } => self.end_overdue(&instance, run),
             reading @ (Job::Unread(_) | Job::Renew(_)) => self.run_reactive_job(reading),

@@ -7,7 +7,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::codes;
 use crate::engine::Run;
-use crate::keys::{self, decode};
+use crate::keys;
+use crate::query;
 use crate::record::{InstanceRecord, LabelsRecord};
 use crate::shard::{Records, ShardError};
 
@@ -53,11 +54,7 @@ impl Records {
         instance: &InstanceRecord,
         now: &LabelsRecord,
     ) -> Result<(), ShardError> {
-        let key = keys::labels(instance.slot);
-        let before = match self.store.get(&key)? {
-            Some(bytes) => decode(&key, &bytes)?,
-            None => LabelsRecord::default(),
-        };
+        let before = query::labels_of_slot(&*self.store, instance.slot)?;
         if before == *now {
             return Ok(());
         }
@@ -65,15 +62,17 @@ impl Records {
         for label in &before.labels {
             if now.labels.get(label.0) != Some(label.1) {
                 self.store.delete(&keys::labelled(label, address));
+                self.index_label(instance, label, false);
             }
         }
         for label in &now.labels {
             if before.labels.get(label.0) != Some(label.1) {
                 let index_key = keys::labelled(label, address);
                 self.store.put(&index_key, keys::encode_record(address));
+                self.index_label(instance, label, true);
             }
         }
-        let bytes = keys::encode_record(now);
+        let (key, bytes) = (keys::labels(instance.slot), keys::encode_record(now));
         self.meta.link(keys::LABELS, &bytes);
         match now.is_empty() {
             true => self.store.delete(&key),

@@ -239,6 +239,7 @@ impl Workers {
         notes.append(&mut ran.remarks.unresolved);
         let records = &mut self.outbox.records;
         records.note_turn(instance, trigger, seed, &done, &outcome, notes)?;
+        records.count_turn(&instance.record.address, &trigger.input, &outcome);
         records.announce_turn(&instance.record, trigger, outcome, ran);
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! The benchmarks. Each starts a cluster or uses a running one, and returns its results for the report.
 
 pub(super) mod background;
+pub(super) mod console;
 pub(super) mod failover;
 pub(super) mod faults;
 pub(super) mod isolation;

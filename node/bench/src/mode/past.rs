@@ -20,7 +20,7 @@ use crate::work::adds::Adds;
 /// The default length of the history.
 const STEPS: u64 = 10_000;
 /// The distance between queried steps. A prime spreads them over the whole history.
-const STRIDE: u64 = 7_919;
+pub(super) const STRIDE: u64 = 7_919;
 
 /// Builds the history of one counter, then queries and verifies its past states.
 pub(crate) async fn past(

@@ -3,6 +3,7 @@
 pub(super) mod adds;
 pub(super) mod fan_in;
 pub(super) mod mixed;
+pub(super) mod parcels;
 pub(super) mod ring;
 pub(super) mod savers;
 pub(super) mod tally;

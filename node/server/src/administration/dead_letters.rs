@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use api::DeadLetterFilter;
 use cluster::codes;
+use cluster::query::LetterFilter;
 use cluster::record::DeadLetter;
 use futures::future::try_join_all;
 use transport::{Namespace, ShardId};
@@ -40,6 +41,13 @@ impl Administration {
         (after, from): (Option<DeadLetterId>, u64),
         limit: usize,
     ) -> Result<Vec<(DeadLetterId, DeadLetter)>, GatewayError> {
+        let filter = LetterFilter {
+            namespace: namespace.clone(),
+            to: filter.to.clone(),
+            code: filter.code.clone(),
+            since_ms: filter.since_ms,
+            before_ms: filter.before_ms,
+        };
         let mut found = Vec::new();
         for shard in self.gateway.shards() {
             let mut next = match after {
@@ -61,7 +69,7 @@ impl Administration {
                 next = last + 1;
                 let matching = page
                     .into_iter()
-                    .filter(|(_, letter)| matches_filter(letter, namespace, filter));
+                    .filter(|(_, letter)| filter.matches(letter));
                 found.extend(matching.map(|(number, letter)| ((shard, number), letter)));
             }
         }
@@ -133,19 +141,4 @@ impl Administration {
         }
         Ok(count)
     }
-}
-
-fn matches_filter(letter: &DeadLetter, namespace: &Namespace, filter: &DeadLetterFilter) -> bool {
-    let to = &letter.message.to;
-    let is_to = |wanted: &String| to.name() == wanted || to.to_string() == *wanted;
-    to.namespace() == namespace
-        && filter.to.as_ref().is_none_or(is_to)
-        && filter
-            .code
-            .as_ref()
-            .is_none_or(|code| *code == letter.cause.code)
-        && filter.since_ms.is_none_or(|since| letter.time_ms >= since)
-        && filter
-            .before_ms
-            .is_none_or(|before| letter.time_ms < before)
 }

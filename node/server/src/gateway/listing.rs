@@ -1,30 +1,47 @@
-//! Lists instances by status or label and counts them, using the shards' indexes.
+//! Lists and counts instances, using the shards' indexes.
 //!
-//! Listing scans all instances if the status has no index or the cluster still runs an earlier release.
+//! A list first collects positions from the shards, and then reads only the rows of its page. The work of a request is
+//! bounded, so a page may be short or empty even though more instances follow.
+
+mod parse;
+mod unindexed;
 
 use std::collections::BTreeMap;
 
 use cluster::codes;
+use cluster::limits::PAGE_ROWS_MAX;
 use cluster::outcome::Rejection;
-use cluster::query::{InstanceView, Label};
-use cluster::record::{DisplayStatus, InstanceCounts};
+use cluster::query::listing::{Filter, Order, Position, Search};
+use cluster::record::InstanceCounts;
 use futures::future::try_join_all;
 use transport::{Address, Namespace, ShardId};
 
-use super::queries::{Counts, Instances, InstancesByStatus, Labelled};
+use super::queries::{Counts, Find, ListRow, ListRows};
 use super::{Consistency, Gateway, GatewayError};
+pub use parse::address_cursor;
 
-/// A page of instances and the cursor of the next page.
-type Page = (Vec<InstanceView>, Option<Address>);
+/// The work that one request may cause in all shards together, in units of one scanned index entry.
+const WORK_MAX: u64 = 48_000;
 
-/// A filter for listing instances.
-#[derive(Clone, Debug, Default)]
-pub struct InstanceFilter {
-    /// The required status.
-    pub status: Option<DisplayStatus>,
-    /// The required labels; all must match.
-    pub labels: Vec<Label>,
+/// The work that a shard is granted at least, however many shards there are.
+const SHARD_WORK_MIN: u64 = 1_000;
+
+/// The total size of the snapshots that are decoded for one page, to find the lines at which they wait.
+const SNAPSHOTS_BYTES_MAX: usize = 4 << 20;
+
+/// A page of a list of instances.
+#[derive(Debug, Default)]
+pub struct InstanceList {
+    /// The instances.
+    pub rows: Vec<ListRow>,
+    /// The cursor of the next page.
+    pub next: Option<String>,
+    /// Whether instances may be missing, because a shard is still building its indexes.
+    pub is_indexing: bool,
 }
+
+/// The instances of a page, and the cursor of the next page.
+type Page<T> = (Vec<T>, Option<String>);
 
 impl Gateway {
     /// Returns a page of the instances that match a filter, and the cursor of the next page.
@@ -37,104 +54,193 @@ impl Gateway {
         filter: &api::InstanceFilter,
         cursor: Option<&str>,
     ) -> Result<(Vec<Address>, Option<String>), GatewayError> {
-        let (shard, after) = cursor
-            .and_then(|cursor| cursor.split_once(':'))
-            .unwrap_or(("0", ""));
-        let shard = ShardId(shard.parse().unwrap_or(0));
-        let name = filter
-            .worker
-            .as_ref()
-            .map(|name| self.address(namespace.as_str(), name, None));
-        let labels =
-            url::form_urlencoded::parse(filter.labels.as_deref().unwrap_or_default().as_bytes());
-        let indexed = InstanceFilter {
-            status: None,
-            labels: labels.into_owned().collect(),
-        };
-        let wanted = Instances {
-            namespace: namespace.clone(),
-            name: name.transpose()?,
-            after: Address::parse(namespace.clone(), after).ok(),
-            limit: cluster::limits::PAGE_ROWS_MAX,
-        };
-        let (mut found, next) = self.page_of(shard, wanted, &indexed).await?;
-        found.retain(|view| {
-            let status =
-                cluster::record::shown_status(view.display_status().as_str(), view.error.as_ref());
-            filter.status.as_ref().is_none_or(|wanted| wanted == status)
-                && (filter.since_ms.unwrap_or(0)..filter.before_ms.unwrap_or(u64::MAX))
-                    .contains(&view.started_ms)
-                && view
-                    .address
-                    .key()
-                    .unwrap_or_default()
-                    .starts_with(filter.key_prefix.as_deref().unwrap_or_default())
-                && view
-                    .program
-                    .to_string()
-                    .starts_with(filter.program.as_deref().unwrap_or_default())
-                && filter
-                    .code
-                    .as_ref()
-                    .is_none_or(|code| view.error.as_ref().is_some_and(|error| error.code == *code))
-        });
-        let next = match next {
-            Some(last) => Some(format!(
-                "{}:{}/{}",
-                shard.0,
-                last.name(),
-                last.key().unwrap_or_default()
-            )),
-            None => (shard.0 + 1 < self.system().shard_count).then(|| format!("{}:", shard.0 + 1)),
-        };
-        Ok((found.into_iter().map(|view| view.address).collect(), next))
+        let filter = self.parse_filter(namespace, filter)?;
+        let (rows, next) = self
+            .list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
+            .await?;
+        Ok((rows.into_iter().map(|row| row.view.address).collect(), next))
     }
 
-    /// Returns a page of a shard's instances that match `filter`.
-    pub async fn page_of(
+    /// Returns a page of up to `limit` instances that match a filter.
+    ///
+    /// # Errors
+    /// If the filter or cursor is invalid, a shard cannot be read, or the order needs an upgrade to finish.
+    pub async fn list_instances(
         &self,
-        shard: ShardId,
-        wanted: Instances,
-        filter: &InstanceFilter,
-    ) -> Result<Page, GatewayError> {
-        let (mut found, next) = match filter.labels.as_slice() {
-            [] => self.page_by_status(shard, wanted, filter.status).await?,
-            labels => {
-                let labels = labels.to_vec();
-                let labelled = Labelled { labels, of: wanted };
-                self.query_shard(shard, labelled, Consistency::Linearisable)
-                    .await?
-            }
-        };
-        let status = filter.status;
-        found.retain(|instance| status.is_none_or(|wanted| instance.display_status() == wanted));
-        Ok((found, next))
-    }
-
-    /// Returns a page of a shard's instances, from the status index if there is one.
-    async fn page_by_status(
-        &self,
-        shard: ShardId,
-        wanted: Instances,
-        status: Option<DisplayStatus>,
-    ) -> Result<Page, GatewayError> {
-        let limit = wanted.limit;
-        let page = |found: Vec<InstanceView>| {
-            let last = found.last().filter(|_| found.len() == limit);
-            let next = last.map(|instance| instance.address.clone());
-            (found, next)
-        };
-        let consistency = Consistency::Linearisable;
-        let listed = status
-            .filter(|status| status.is_indexed() && self.supports(vm::semantics::counts_instances));
-        if let Some(status) = listed {
-            let of = wanted.clone();
-            let query = InstancesByStatus { status, of };
-            if let Some(found) = self.query_shard(shard, query, consistency).await? {
-                return Ok(page(found));
-            }
+        namespace: &Namespace,
+        (filter, order): (&api::InstanceFilter, Order),
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<InstanceList, GatewayError> {
+        let filter = self.parse_filter(namespace, filter)?;
+        let limit = limit.clamp(1, PAGE_ROWS_MAX);
+        if order != Order::Address {
+            return self.list_by_time(&filter, order, cursor, limit).await;
         }
-        Ok(page(self.query_shard(shard, wanted, consistency).await?))
+        let (rows, next) = self
+            .list_by_address(&filter, cursor, limit, SNAPSHOTS_BYTES_MAX)
+            .await?;
+        Ok(InstanceList {
+            rows,
+            next,
+            is_indexing: false,
+        })
+    }
+
+    /// Merges the next positions of all shards.
+    async fn list_by_time(
+        &self,
+        filter: &Filter,
+        order: Order,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<InstanceList, GatewayError> {
+        let after = cursor
+            .map(|cursor| parse::time_cursor(filter, cursor))
+            .transpose()?;
+        if !self.supports(vm::semantics::indexes_instances) {
+            return Err(self.upgrade_in_progress());
+        }
+        let shards = self.shards();
+        let search = Search {
+            filter: filter.clone(),
+            order,
+            after,
+            // One more shows whether another page follows.
+            limit: limit + 1,
+            work_max: (WORK_MAX / shards.len().max(1) as u64).max(SHARD_WORK_MIN),
+        };
+        let find = |shard| self.query_shard(shard, Find(search.clone()), Consistency::Linearisable);
+        let found = try_join_all(shards.into_iter().map(find)).await?;
+        let is_indexing = found.iter().any(|found| found.is_indexing);
+        // Beyond the first position at which a shard stopped, the merge would lack that shard's instances.
+        let stops = found.iter().filter_map(|found| found.stopped_at.as_ref());
+        let mut last = stops
+            .min_by(|one, other| order.compare(one, other))
+            .cloned();
+        let mut positions: Vec<Position> = found
+            .into_iter()
+            .flat_map(|found| found.positions)
+            .collect();
+        positions.retain(|one| {
+            last.as_ref()
+                .is_none_or(|last| order.compare(one, last).is_le())
+        });
+        positions.sort_by(|one, other| order.compare(one, other));
+        if positions.len() > limit {
+            positions.truncate(limit);
+            last = positions.last().cloned();
+        }
+        let addresses: Vec<Address> = positions.into_iter().map(|one| one.address).collect();
+        Ok(InstanceList {
+            rows: self.rows(filter, &addresses, SNAPSHOTS_BYTES_MAX).await?,
+            next: last.as_ref().map(parse::format_time_cursor),
+            is_indexing,
+        })
+    }
+
+    async fn list_by_address(
+        &self,
+        filter: &Filter,
+        cursor: Option<&str>,
+        limit: usize,
+        snapshots_bytes: usize,
+    ) -> Result<Page<ListRow>, GatewayError> {
+        let start = address_cursor(&filter.namespace, filter.worker.as_deref(), cursor)?;
+        let is_indexed = self.supports(vm::semantics::indexes_instances);
+        let (found, next) = self.walk_shards(filter, start, limit, is_indexed).await?;
+        let (addresses, rows): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+        Ok(match is_indexed {
+            true => (self.rows(filter, &addresses, snapshots_bytes).await?, next),
+            false => (rows.into_iter().flatten().collect(), next),
+        })
+    }
+
+    /// Reads the shards in order until the page is full or the work is spent. Without indexes, the rows come with their
+    /// addresses.
+    async fn walk_shards(
+        &self,
+        filter: &Filter,
+        (mut shard, mut after): (ShardId, Option<Address>),
+        limit: usize,
+        is_indexed: bool,
+    ) -> Result<Page<(Address, Option<ListRow>)>, GatewayError> {
+        let (mut found, mut work) = (Vec::new(), 0);
+        while shard.0 < self.system().shard_count {
+            if work >= WORK_MAX {
+                return Ok((
+                    found,
+                    Some(parse::format_address_cursor(shard, after.as_ref())),
+                ));
+            }
+            if is_indexed {
+                let search = Search {
+                    filter: filter.clone(),
+                    order: Order::Address,
+                    after: after.map(|address| Position {
+                        started_ms: 0,
+                        address,
+                    }),
+                    limit: limit + 1 - found.len(),
+                    work_max: WORK_MAX - work,
+                };
+                let more = self
+                    .query_shard(shard, Find(search), Consistency::Linearisable)
+                    .await?;
+                found.extend(more.positions.into_iter().map(|one| (one.address, None)));
+                (after, work) = (more.stopped_at.map(|last| last.address), work + more.work);
+            } else {
+                let (views, last) = self.scan_instances(shard, filter, after).await?;
+                found.extend(
+                    views
+                        .into_iter()
+                        .map(|view| (view.address.clone(), Some(ListRow::new(view)))),
+                );
+                work += last.as_ref().map_or(0, |_| 2 * PAGE_ROWS_MAX as u64);
+                after = last;
+            }
+            if found.len() > limit {
+                found.truncate(limit);
+                let (last, _) = &found[limit - 1];
+                let next = parse::format_address_cursor(self.shard_of(last)?, Some(last));
+                return Ok((found, Some(next)));
+            }
+            shard.0 += u32::from(after.is_none());
+        }
+        Ok((found, None))
+    }
+
+    /// Reads the rows of instances, in the given order. Instances that no longer match are omitted.
+    async fn rows(
+        &self,
+        filter: &Filter,
+        addresses: &[Address],
+        snapshots_bytes: usize,
+    ) -> Result<Vec<ListRow>, GatewayError> {
+        let mut by_shard = BTreeMap::<ShardId, Vec<Address>>::new();
+        for address in addresses {
+            by_shard
+                .entry(self.shard_of(address)?)
+                .or_default()
+                .push(address.clone());
+        }
+        let snapshot_bytes_max = snapshots_bytes / addresses.len().max(1);
+        let reads = by_shard.into_iter().map(|(shard, addresses)| {
+            let query = ListRows {
+                addresses,
+                filter: filter.clone(),
+                snapshot_bytes_max,
+            };
+            // The search has just brought the replica up to date.
+            self.query_shard(shard, query, Consistency::Local)
+        });
+        let rows = try_join_all(reads).await?.into_iter().flatten();
+        let mut rows: BTreeMap<Address, ListRow> =
+            rows.map(|row| (row.view.address.clone(), row)).collect();
+        Ok(addresses
+            .iter()
+            .filter_map(|address| rows.remove(address))
+            .collect())
     }
 
     /// Returns the instance counts of each worker by status.

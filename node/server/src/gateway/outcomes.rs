@@ -1,8 +1,11 @@
 //! Converts the stored results of messages to the types of the API.
 
-use api::{ErrorView, JsonText, Outcome, StackFrame};
+use api::{CallErrorView, ErrorView, JsonText, Outcome, StackFrame};
 use cluster::message::Body;
-use cluster::record::{Failure, MessageFate, MessageRecord, TurnOutcome};
+use cluster::query::calls::RequestStatus;
+use cluster::record::{
+    AttemptError, Failure, MessageFate, MessageRecord, RequestState, TurnOutcome,
+};
 use transport::ShardId;
 use vm::Data;
 
@@ -58,6 +61,26 @@ pub(crate) fn failure(failure: &Failure) -> ErrorView {
         value: value.and_then(|json| JsonText::parse(json).ok()),
         stack: failure.stack.iter().map(frame).collect(),
     }
+}
+
+pub(crate) fn attempt_error(error: AttemptError) -> CallErrorView {
+    CallErrorView {
+        at_ms: error.at_ms,
+        code: error.code,
+        status: error.status,
+        message: error.message,
+    }
+}
+
+/// Returns the public status of a service request, and the time of its next attempt.
+pub(crate) fn request_state(request: &RequestStatus) -> (&'static str, Option<u64>) {
+    let (status, due_ms) = match request.state {
+        RequestState::Ready => ("pending", None),
+        RequestState::BackingOff(due_ms) => ("backing-off", Some(due_ms)),
+        RequestState::Accepted(due_ms) => ("working", Some(due_ms)),
+        RequestState::Held => ("held", None),
+    };
+    (status, due_ms.filter(|due_ms| *due_ms < request.expires_ms))
 }
 
 /// Returns the public name of a turn's outcome, and its error.

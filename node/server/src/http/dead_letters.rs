@@ -1,11 +1,15 @@
-//! `/v1/dead-letters`: lists, retries and discards dead letters.
+//! `/v1/dead-letters`: lists, counts, retries and discards dead letters.
 
-use api::{DeadLetterFilter, DeadLetterPage, DeadLetterRef, DeadLetterView, DeadLettersResult};
+use api::{
+    DeadLetterCounts, DeadLetterFilter, DeadLetterPage, DeadLetterRef, DeadLetterView,
+    DeadLettersResult,
+};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use cluster::codes;
 use cluster::outcome::Rejection;
+use cluster::query::LetterFilter;
 use cluster::record::DeadLetter;
 use serde::Deserialize;
 use transport::{Namespace, ShardId};
@@ -69,6 +73,49 @@ pub(super) async fn list(
         dead_letters: letters.collect::<Result<_, _>>()?,
         next,
     }))
+}
+
+/// The fields of a filter.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(super) struct CountParameters {
+    /// Counts only messages to this worker or instance.
+    to: Option<String>,
+    /// Counts only dead letters with this error code.
+    code: Option<String>,
+    /// Counts only dead letters from this time on, in milliseconds since 1970.
+    since_ms: Option<u64>,
+    /// Counts only dead letters before this time, in milliseconds since 1970.
+    before_ms: Option<u64>,
+}
+
+/// `GET /v1/dead-letters/counts`
+pub(super) async fn count(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<CountParameters>,
+) -> Result<Json<DeadLetterCounts>, GatewayError> {
+    let filter = LetterFilter {
+        namespace: Namespace::new(path.namespace())?,
+        to: parameters.to,
+        code: parameters.code,
+        since_ms: parameters.since_ms,
+        before_ms: parameters.before_ms,
+    };
+    context
+        .gateway()?
+        .count_dead_letters(filter)
+        .await
+        .map(Json)
+}
+
+/// `GET /v1/dead-letters/{shard}/{number}`
+pub(super) async fn show(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<DeadLetterView>, GatewayError> {
+    let ((shard, number), letter) = letter(&context, &path).await?;
+    view(shard, number, &letter).map(Json)
 }
 
 /// `POST /v1/dead-letters/retry`: resends all dead letters that match the filter in the body.
@@ -135,7 +182,7 @@ pub(super) async fn retry(
     path: PathParameters,
     headers: HeaderMap,
 ) -> Result<(StatusCode, Json<DeadLetterRef>), GatewayError> {
-    let (shard, number) = letter(&context, &path).await?;
+    let ((shard, number), _) = letter(&context, &path).await?;
     context
         .gateway()?
         .retry_dead_letter(shard, number, &delivery(&headers, WaitName::Commit)?)
@@ -155,7 +202,7 @@ pub(super) async fn discard(
     path: PathParameters,
     headers: HeaderMap,
 ) -> Result<(StatusCode, Json<DeadLetterRef>), GatewayError> {
-    let (shard, number) = letter(&context, &path).await?;
+    let ((shard, number), _) = letter(&context, &path).await?;
     context
         .gateway()?
         .discard_dead_letter(shard, number, &delivery(&headers, WaitName::Commit)?)
@@ -170,20 +217,28 @@ pub(super) async fn discard(
 }
 
 /// Returns the dead letter that the path names, after checking that it belongs to the path's namespace.
-async fn letter(context: &Context, path: &PathParameters) -> Result<(ShardId, u64), GatewayError> {
+async fn letter(
+    context: &Context,
+    path: &PathParameters,
+) -> Result<(DeadLetterId, DeadLetter), GatewayError> {
     let (shard, number) = parse_id(&format!("{}/{}", path.get("shard"), path.get("number")))?;
     let (from, limit) = (number, 1);
     let wanted = DeadLetters { from, limit };
     let gateway = context.gateway()?;
-    let found = gateway
-        .query_shard(shard, wanted, Consistency::Linearisable)
-        .await?;
+    let found = match gateway.shards().contains(&shard) {
+        true => {
+            gateway
+                .query_shard(shard, wanted, Consistency::Linearisable)
+                .await?
+        }
+        false => Vec::new(),
+    };
     let is_here = |(at, letter): &(u64, DeadLetter)| {
         *at == number && letter.message.to.namespace().as_str() == path.namespace()
     };
-    match found.iter().any(is_here) {
-        true => Ok((shard, number)),
-        false => Err(GatewayError::Refused(Rejection::new(
+    match found.into_iter().find(is_here) {
+        Some((_, letter)) => Ok(((shard, number), letter)),
+        None => Err(GatewayError::Refused(Rejection::new(
             codes::UNKNOWN_DEAD_LETTER,
             format!("shard {shard} has no dead letter {number}"),
         ))),

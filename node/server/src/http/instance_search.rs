@@ -10,9 +10,8 @@ use axum::Json;
 use axum::extract::State;
 
 use super::Context;
-use super::lists::cursor;
 use super::request::{Body, PathParameters};
-use crate::gateway::{Consistency, GatewayError, Row, Select, StateExpression};
+use crate::gateway::{Consistency, GatewayError, Row, Select, StateExpression, address_cursor};
 
 const ROWS_MAX: usize = 1000;
 /// How long one request scans instances before it returns a partial page with a cursor.
@@ -27,7 +26,11 @@ pub(super) async fn find(
     let request: QueryRequest = body.json()?;
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
-    let (first, mut after) = cursor(name.namespace(), Some(&name), request.cursor.as_deref())?;
+    let (first, mut after) = address_cursor(
+        name.namespace(),
+        Some(name.name()),
+        request.cursor.as_deref(),
+    )?;
     let expression = expression(&request)?;
     let limit = request.limit.clamp(1, ROWS_MAX);
     let mut page = QueryPage::default();

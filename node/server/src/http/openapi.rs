@@ -109,6 +109,7 @@ fn path_parameter(name: &str) -> Value {
         "name" => ("string", Some("The name of the worker.")),
         "key" => ("string", Some("The key of the instance.")),
         "id" => ("string", Some("The id of the message.")),
+        "service" => ("string", Some("The name of the service.")),
         "job" => ("string", Some("The id of the job.")),
         "hash" => (
             "string",

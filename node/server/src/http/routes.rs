@@ -83,6 +83,10 @@ fn instance_routes() -> Vec<Route> {
                 listInstances "Lists the instances of all workers.";
             get "/instances/counts" Read => lists::count,
                 countInstances "Counts instances by worker and status.";
+            get "/problems" Read => lists::overview::problems,
+                listProblems "Groups the failed and backing-off instances by worker, error code and line.";
+            get "/activity" Read => lists::overview::activity,
+                getActivity "Returns the turns, starts and failures per minute, for the last day.";
             get "/workers/{name}/instances/{key}" Read => instances::get,
                 getInstance "Returns the status, state and result of an instance.";
             get "/workers/{name}/instances/{key}/mailbox" Read => instances::runs::mailbox,
@@ -177,6 +181,8 @@ fn worker_routes() -> Vec<Route> {
                 killWorker "Kills all instances of a worker, and discards its queued work.";
             get "/services" Read => services::list,
                 listServices "Lists the services that scripts use, and whether each is available.";
+            get "/services/{service}/requests" Read => services::requests,
+                listServiceRequests "Lists the requests that a service has not answered yet.";
             get "/quota" Read => quotas::show,
                 getQuota "Returns the quota and usage of the namespace.";
             post "/quota" Admin => quotas::set,
@@ -199,6 +205,10 @@ fn worker_routes() -> Vec<Route> {
         "Dead letters" {
             get "/dead-letters" Read => dead_letters::list,
                 listDeadLetters "Lists the messages that could not be processed.";
+            get "/dead-letters/counts" Read => dead_letters::count,
+                countDeadLetters "Counts the matching dead letters by worker and error code.";
+            get "/dead-letters/{shard}/{number}" Read => dead_letters::show,
+                getDeadLetter "Returns a dead letter.";
             post "/dead-letters/retry" Operate => dead_letters::retry_all,
                 retryDeadLetters "Retries all matching dead letters." [body::<DeadLetterFilter>];
             post "/dead-letters/discard" Operate => dead_letters::discard_all,

@@ -12,6 +12,7 @@ use vm::Data;
 use vm::text::Text;
 
 use crate::gateway::outcomes::{data, failure, turn_outcome, value};
+use crate::gateway::queries::ListRow;
 use crate::gateway::{DecodedInstance, GatewayError, MessageInfo};
 use crate::inspection::{InstanceDetails, Relations, call_id};
 
@@ -173,13 +174,20 @@ fn remarks(shown: &DecodedInstance) -> Result<Vec<String>, GatewayError> {
 }
 
 /// Builds the list entry of an instance.
-pub fn summary(instance: &Instance, shard: ShardId) -> InstanceSummary {
+pub fn summary(row: ListRow, shard: ShardId) -> InstanceSummary {
+    let instance = &row.view;
     InstanceSummary {
         name: instance.address.name().to_owned(),
         key: key(&instance.address),
         status: status(instance),
         step: instance.step,
         shard: shard.0,
+        started_ms: instance.started_ms,
+        ended_ms: instance.ended_ms,
+        program: instance.program.to_string(),
+        error: instance.error.as_ref().map(failure),
+        waits_at: row.waits_at.as_ref().map(line),
+        labels: row.labels,
     }
 }
 

@@ -6,6 +6,7 @@ mod details;
 pub(crate) mod expression;
 mod flow;
 mod isolation;
+mod listing;
 pub(crate) mod migration_preview;
 pub(crate) mod select;
 pub mod wire;
@@ -27,6 +28,9 @@ use super::queries::migration_preview::{MigrationTarget, PreviewPage};
 use super::queries::select::{Select, Selected};
 use super::reply_status::{ReplyStatus, reply_status};
 pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
+pub use listing::{
+    BacklogOf, CountLetters, Find, ListRow, ListRows, Minutes, OpenRequests, Problems,
+};
 
 pub use details::{Deploys, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};

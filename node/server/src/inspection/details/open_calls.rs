@@ -245,21 +245,11 @@ fn bare_view(call: &CallId, service: &Address, status: &str) -> CallView {
 }
 
 fn request_view(call: &CallId, service: &Address, request: RequestStatus) -> CallView {
-    let (status, due_ms) = match request.state {
-        RequestState::Ready => ("pending", None),
-        RequestState::BackingOff(due_ms) => ("backing-off", Some(due_ms)),
-        RequestState::Accepted(due_ms) => ("working", Some(due_ms)),
-        RequestState::Held => ("held", None),
-    };
+    let (status, next_retry_ms) = outcomes::request_state(&request);
     CallView {
         attempts: request.attempts,
-        last_error: request.last_error.map(|error| CallErrorView {
-            at_ms: error.at_ms,
-            code: error.code,
-            status: error.status,
-            message: error.message,
-        }),
-        next_retry_ms: due_ms.filter(|due_ms| *due_ms < request.expires_ms),
+        last_error: request.last_error.map(outcomes::attempt_error),
+        next_retry_ms,
         expires_ms: Some(request.expires_ms),
         ..bare_view(call, service, status)
     }

@@ -1,11 +1,16 @@
 //! `troupe list`: lists instances, instance counts or deployed workers.
 
+pub(super) mod overview;
+
 use api::{CountPage, DeployedWorkerPage, InstancePage};
 use cluster::record::DisplayStatus;
 
 use crate::arguments::{ListArguments, Output};
-use crate::client::{Client, segment};
-use crate::output;
+use crate::client::{Client, segment, with_query};
+use crate::{output, timestamps};
+
+const INDEXING: &str =
+    "instances may be missing, because the cluster is still indexing them after an upgrade";
 
 pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
@@ -15,31 +20,16 @@ pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
     if arguments.count {
         return count(&client, arguments);
     }
-    let base = match &arguments.name {
-        Some(name) => format!("/workers/{}/instances", segment(name)),
-        None => "/instances".to_owned(),
-    };
-    let mut all = InstancePage {
-        instances: Vec::new(),
-        next: None,
-    };
+    let base = path(arguments)?;
+    let mut all = InstancePage::default();
     loop {
         let left = arguments.limit - all.instances.len();
-        let mut path = format!("{base}?limit={left}");
-        if let Some(status) = &arguments.status {
-            path.push_str(&format!("&status={}", segment(status)));
-        }
-        if !arguments.labels.is_empty() {
-            let labels = arguments.labels.iter();
-            let labels: Vec<String> = labels
-                .map(|(name, value)| format!("{}={}", segment(name), segment(value)))
-                .collect();
-            path.push_str(&format!("&where={}", segment(&labels.join("&"))));
-        }
-        if let Some(cursor) = &all.next {
-            path.push_str(&format!("&cursor={}", segment(cursor)));
-        }
+        let path = with_query(
+            &base,
+            [("limit", Some(left.to_string())), ("cursor", all.next)],
+        );
         let page: InstancePage = client.get(&path)?;
+        all.indexing |= page.indexing;
         all.instances.extend(page.instances);
         all.instances.truncate(arguments.limit);
         all.next = page.next;
@@ -64,17 +54,79 @@ pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
             instance.status.clone(),
             instance.step.to_string(),
             instance.shard.to_string(),
+            timestamps::iso(instance.started_ms),
         ]
     });
-    output::table(&["instance", "status", "step", "shard"], rows);
+    // The default table keeps its four columns, which scripts may parse.
+    let columns = if arguments.order.is_some() { 5 } else { 4 };
+    let rows = rows.map(|row: Vec<String>| row[..columns].to_vec());
+    output::table(
+        &["instance", "status", "step", "shard", "started"][..columns],
+        rows,
+    );
     if all.next.is_some() {
         eprintln!("more results are available; raise --limit");
+    }
+    if all.indexing {
+        eprintln!("{INDEXING}");
     }
     Ok(())
 }
 
+/// Returns the path of the list, with its filter and order.
+fn path(arguments: &ListArguments) -> anyhow::Result<String> {
+    let base = match &arguments.name {
+        Some(name) => format!("/workers/{}/instances", segment(name)),
+        None => "/instances".to_owned(),
+    };
+    let time = |text: &Option<String>| {
+        let ms = text
+            .as_deref()
+            .map(timestamps::parse_time_or_ago)
+            .transpose();
+        ms.map(|ms| ms.map(|ms| ms.to_string()))
+    };
+    let labels = arguments.labels.iter();
+    let labels = labels.map(|(name, value)| format!("{}={}", segment(name), segment(value)));
+    let parameters = [
+        ("status", arguments.status.clone()),
+        (
+            "where",
+            labels.reduce(|all, label| format!("{all}&{label}")),
+        ),
+        ("since_ms", time(&arguments.since)?),
+        ("before_ms", time(&arguments.before)?),
+        ("key_prefix", arguments.key_prefix.clone()),
+        ("program", arguments.program.clone()),
+        ("code", arguments.code.clone()),
+        (
+            "order",
+            arguments.order.map(|order| order.as_str().to_owned()),
+        ),
+    ];
+    Ok(with_query(&base, parameters))
+}
+
+/// Describes each filter, as in "no instance is failed".
+fn conditions(arguments: &ListArguments) -> Vec<String> {
+    let status = arguments.status.iter().map(|status| format!("is {status}"));
+    let labels = arguments.labels.iter();
+    let labels = labels.map(|(name, value)| format!("has {name}={value}"));
+    let others = [
+        ("started since", &arguments.since),
+        ("started before", &arguments.before),
+        ("has a key that starts with", &arguments.key_prefix),
+        ("runs the program", &arguments.program),
+        ("has the error", &arguments.code),
+    ];
+    let others = others
+        .into_iter()
+        .filter_map(|(text, value)| Some(format!("{text} {}", value.as_ref()?)));
+    status.chain(labels).chain(others).collect()
+}
+
 fn is_filtered(arguments: &ListArguments) -> bool {
-    arguments.status.is_some() || !arguments.labels.is_empty()
+    !conditions(arguments).is_empty()
 }
 
 fn empty_message(arguments: &ListArguments) -> String {
@@ -83,11 +135,7 @@ fn empty_message(arguments: &ListArguments) -> String {
     }
     let of = arguments.name.as_ref();
     let of = of.map_or_else(String::new, |name| format!(" of {name}"));
-    let status = arguments.status.iter().map(|status| format!("is {status}"));
-    let labels = arguments.labels.iter();
-    let labels = labels.map(|(name, value)| format!("has {name}={value}"));
-    let all: Vec<String> = status.chain(labels).collect();
-    format!("no instance{of} {}", all.join(" and "))
+    format!("no instance{of} {}", conditions(arguments).join(" and "))
 }
 
 /// Prints the number of instances of each worker by status.

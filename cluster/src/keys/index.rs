@@ -1,0 +1,144 @@
+//! The keys of the instance indexes and the activity counters.
+//!
+//! An entry of the index by start time has the key `TERM WORKER POSITION`. Every range `TERM WORKER` is therefore
+//! ordered by position, and a list merges a few such ranges.
+
+use transport::{Address, Namespace};
+
+use super::{INDEX, INSTANCE, Key};
+use crate::record::{DisplayStatus, ProblemKey};
+
+/// The key of the progress of the initial build.
+pub(crate) const PROGRESS: [u8; 1] = [INDEX];
+const BY_START: [u8; 2] = [INDEX, 1];
+const PROBLEMS: [u8; 2] = [INDEX, 2];
+const PROBLEM_MEMBERS: [u8; 2] = [INDEX, 3];
+/// The prefix of each worker's activity in the current minute.
+pub(crate) const OPEN_ACTIVITY: [u8; 2] = [INDEX, 4];
+const PAST_ACTIVITY: [u8; 2] = [INDEX, 5];
+/// The prefix of the records that list the activity keys of each past minute.
+pub(crate) const ACTIVITY_EXPIRY: [u8; 2] = [INDEX, 6];
+
+/// The worker name under which the entries of a whole namespace are stored. No real name is empty.
+pub(crate) const ALL_WORKERS: &str = "";
+
+/// The maximum length of an error's code, file and message in the indexes, in bytes.
+const TEXT_BYTES_MAX: usize = 256;
+
+/// Returns the part of a text that the indexes store.
+pub(crate) fn truncated(text: &str) -> &str {
+    &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
+}
+
+/// A property by which instances are indexed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Term<'a> {
+    /// A status. Only this term also has entries under [`ALL_WORKERS`], because every worker has a status, whereas few
+    /// workers share a code or label.
+    Status(DisplayStatus),
+    /// The code of the last error.
+    Code(&'a str),
+    /// The name and value of a label.
+    Label(&'a str, &'a str),
+}
+
+/// The prefix of the instances of a namespace that have a term.
+pub(crate) fn term(namespace: &Namespace, term: Term<'_>) -> Vec<u8> {
+    let key = Key::new(INDEX).bytes(&BY_START[1..]).namespace(namespace);
+    match term {
+        Term::Status(status) => key.bytes(&[status as u8]).0,
+        Term::Code(code) => key.bytes(b"c").text(truncated(code)).0,
+        Term::Label(name, value) => key.bytes(b"l").text(name).text(value).0,
+    }
+}
+
+/// Appends a worker's name to a prefix.
+pub(crate) fn with_worker(prefix: &[u8], worker: &str) -> Vec<u8> {
+    Key(prefix.to_vec()).text(worker).0
+}
+
+/// Appends the start of an instance key to a prefix that ends in a worker's name.
+pub(crate) fn with_key_prefix(prefix: Vec<u8>, key_prefix: &str) -> Vec<u8> {
+    let mut key = Key(prefix).text(key_prefix).0;
+    // Remove the terminator.
+    key.truncate(key.len() - 2);
+    key
+}
+
+/// Appends the name and key of an instance to a prefix.
+pub(crate) fn with_instance(prefix: Vec<u8>, address: &Address) -> Vec<u8> {
+    let key = Key(prefix).text(address.name());
+    key.text(address.key().unwrap_or_default()).0
+}
+
+/// Appends a time to a prefix.
+pub(crate) fn with_time(prefix: &[u8], time: u64) -> Vec<u8> {
+    Key(prefix.to_vec()).number(time).0
+}
+
+/// The key of an entry in the index by start time.
+pub(crate) fn by_start(of: Term<'_>, worker: &str, started_ms: u64, address: &Address) -> Vec<u8> {
+    let key = Key(term(address.namespace(), of)).text(worker);
+    with_instance(key.number(started_ms).0, address)
+}
+
+/// Decodes the string at the start of `bytes`, and returns it with the remaining bytes.
+pub(crate) fn read_text(mut bytes: &[u8]) -> Option<(String, &[u8])> {
+    let mut text = Vec::new();
+    loop {
+        let zero = bytes.iter().position(|byte| *byte == 0)?;
+        let is_end = *bytes.get(zero + 1)? == 1;
+        text.extend_from_slice(&bytes[..zero + usize::from(!is_end)]);
+        bytes = &bytes[zero + 2..];
+        if is_end {
+            return Some((String::from_utf8(text).ok()?, bytes));
+        }
+    }
+}
+
+/// Reverses [`with_instance`].
+pub(crate) fn read_instance(namespace: &Namespace, bytes: &[u8]) -> Option<Address> {
+    let (name, rest) = read_text(bytes)?;
+    Address::instance(namespace.clone(), name, read_text(rest)?.0).ok()
+}
+
+/// The range of all instance records.
+pub(crate) const INSTANCES: ([u8; 1], [u8; 1]) = ([INSTANCE], [INSTANCE + 1]);
+
+/// The prefix of the problem groups of a namespace.
+pub(crate) fn problems(namespace: &Namespace) -> Vec<u8> {
+    Key(PROBLEMS.to_vec()).namespace(namespace).0
+}
+
+/// The key of a problem group's size.
+pub(crate) fn problem(group: &ProblemKey) -> Vec<u8> {
+    of_problem(PROBLEMS, group)
+}
+
+/// The prefix of a problem group's instances, which are ordered by the time of their failure.
+pub(crate) fn problem_members(group: &ProblemKey) -> Vec<u8> {
+    of_problem(PROBLEM_MEMBERS, group)
+}
+
+fn of_problem(section: [u8; 2], group: &ProblemKey) -> Vec<u8> {
+    let (file, line) = group
+        .location
+        .as_ref()
+        .map_or(("", 0), |(file, line)| (file, *line));
+    let key = Key(section.to_vec()).address(&group.worker);
+    let key = key.bytes(&[group.status as u8]).text(&group.code);
+    key.text(file).short(line).0
+}
+
+/// The prefix of the current minute's activity in a namespace.
+pub(crate) fn open_activity(namespace: &Namespace) -> Vec<u8> {
+    Key(OPEN_ACTIVITY.to_vec()).namespace(namespace).0
+}
+
+/// The prefix of a worker's activity in past minutes.
+pub(crate) fn past_activity(namespace: &Namespace, worker: &str) -> Vec<u8> {
+    Key(PAST_ACTIVITY.to_vec())
+        .namespace(namespace)
+        .text(worker)
+        .0
+}

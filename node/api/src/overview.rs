@@ -1,0 +1,62 @@
+//! Types for the overview of a namespace: its failures and its activity.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The failed and backing-off instances, grouped by cause.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ProblemPage {
+    /// The groups, largest first; at most 100.
+    pub problems: Vec<ProblemGroup>,
+    /// Whether groups were omitted. The sizes of the listed groups are then lower bounds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_more: bool,
+    /// Whether instances may be missing, because the cluster is still indexing them after an upgrade.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub indexing: bool,
+}
+
+/// The instances of a worker that have the same status, error code and line.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ProblemGroup {
+    /// The worker's name.
+    pub worker: String,
+    /// The status: `failed` or `backing-off`.
+    pub status: String,
+    /// The error code.
+    pub code: String,
+    /// The start of the latest error message.
+    pub message: String,
+    /// The source file of the error, if a script raised it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+    /// The 1-based line number of the error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<u32>,
+    /// The number of instances.
+    pub instances: u64,
+    /// The keys of the three instances that failed last, newest first.
+    pub examples: Vec<String>,
+    /// The time of the latest failure, in Unix milliseconds. For `backing-off`, the time of the input that failed.
+    pub last_ms: u64,
+}
+
+/// The activity of a namespace or worker during the last day.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ActivityPage {
+    /// The minutes, oldest first. Minutes without turns are omitted.
+    pub minutes: Vec<ActivityMinute>,
+}
+
+/// The activity of one minute.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ActivityMinute {
+    /// The start of the minute, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The number of inputs that scripts processed.
+    pub turns: u64,
+    /// The number of runs that started or restarted.
+    pub starts: u64,
+    /// The number of turns that threw an error or called `fail`.
+    pub failures: u64,
+}

@@ -1,0 +1,159 @@
+//! Merges the problem groups, activity and dead letter counts of all shards.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use api::{
+    ActivityMinute, ActivityPage, DeadLetterCounts, DeadLetterGroup, ProblemGroup, ProblemPage,
+};
+use cluster::query::LetterFilter;
+use cluster::query::overview::{EXAMPLES_MAX, PROBLEMS_MAX};
+use cluster::record::{Activity, ProblemKey, ProblemMember};
+use futures::future::try_join_all;
+use transport::Namespace;
+
+use super::queries::{CountLetters, Minutes, Problems, ShardQuery};
+use super::{Consistency, Gateway, GatewayError};
+
+/// The maximum number of dead letter groups in a response.
+const LETTER_GROUPS_MAX: usize = 100;
+
+impl Gateway {
+    /// Returns the largest groups of failed and backing-off instances.
+    ///
+    /// # Errors
+    /// If the name is invalid, a shard cannot be read, or a node runs an earlier release.
+    pub async fn problems(
+        &self,
+        namespace: &Namespace,
+        worker: Option<&str>,
+    ) -> Result<ProblemPage, GatewayError> {
+        let query = Problems {
+            namespace: namespace.clone(),
+            worker: self.worker_name(namespace, worker)?,
+        };
+        let shards = self
+            .query_all(query, vm::semantics::indexes_instances)
+            .await?;
+        let indexing = shards.iter().any(|shard| shard.is_indexing);
+        let mut is_more = shards.iter().any(|shard| shard.is_more);
+        let mut groups = BTreeMap::<ProblemKey, (u64, Vec<ProblemMember>)>::new();
+        for group in shards.into_iter().flat_map(|shard| shard.groups) {
+            let (instances, examples) = groups.entry(group.key).or_default();
+            *instances += group.instances;
+            examples.extend(group.examples);
+        }
+        let mut problems: Vec<ProblemGroup> = groups.into_iter().filter_map(problem_view).collect();
+        problems.sort_by_key(|group| Reverse(group.instances));
+        is_more |= problems.len() > PROBLEMS_MAX;
+        problems.truncate(PROBLEMS_MAX);
+        Ok(ProblemPage {
+            problems,
+            is_more,
+            indexing,
+        })
+    }
+
+    /// Returns the activity per minute, from the minute that contains `from_ms` on, for a day at most.
+    ///
+    /// # Errors
+    /// If the name is invalid, a shard cannot be read, or a node runs an earlier release.
+    pub async fn activity(
+        &self,
+        namespace: &Namespace,
+        worker: Option<&str>,
+        from_ms: u64,
+    ) -> Result<ActivityPage, GatewayError> {
+        let oldest =
+            (self.groups.wall_ms() / Activity::MINUTE_MS + 1).saturating_sub(Activity::MINUTES_MAX);
+        let query = Minutes {
+            namespace: namespace.clone(),
+            worker: self.worker_name(namespace, worker)?,
+            first: oldest.max(from_ms / Activity::MINUTE_MS),
+        };
+        let shards = self
+            .query_all(query, vm::semantics::indexes_instances)
+            .await?;
+        let mut sums = BTreeMap::<u64, Activity>::new();
+        for (minute, activity) in shards.into_iter().flatten() {
+            sums.entry(minute).or_default().add(&activity);
+        }
+        let minutes = sums.into_iter().map(|(minute, activity)| ActivityMinute {
+            at_ms: minute * Activity::MINUTE_MS,
+            turns: activity.turns,
+            starts: activity.starts,
+            failures: activity.failures,
+        });
+        Ok(ActivityPage {
+            minutes: minutes.collect(),
+        })
+    }
+
+    /// Counts the dead letters that match a filter, by worker and error code.
+    ///
+    /// # Errors
+    /// If a shard cannot be read, or a node runs an earlier release.
+    pub async fn count_dead_letters(
+        &self,
+        filter: LetterFilter,
+    ) -> Result<DeadLetterCounts, GatewayError> {
+        let shards = self
+            .query_all(CountLetters(filter), vm::semantics::exposes_backlogs)
+            .await?;
+        let is_more = shards.iter().any(|shard| shard.is_more);
+        let mut sums = BTreeMap::<(String, String), u64>::new();
+        for (group, letters) in shards.into_iter().flat_map(|shard| shard.groups) {
+            *sums.entry(group).or_default() += letters;
+        }
+        let letters = sums.values().sum();
+        let groups = sums
+            .into_iter()
+            .map(|((worker, code), letters)| DeadLetterGroup {
+                worker,
+                code,
+                letters,
+            });
+        let mut groups: Vec<DeadLetterGroup> = groups.collect();
+        groups.sort_by_key(|group| Reverse(group.letters));
+        groups.truncate(LETTER_GROUPS_MAX);
+        Ok(DeadLetterCounts {
+            letters,
+            is_more,
+            groups,
+        })
+    }
+
+    /// Executes a query on every shard, provided that all nodes support `feature`.
+    async fn query_all<Q: ShardQuery + Clone>(
+        &self,
+        query: Q,
+        feature: fn(u32) -> bool,
+    ) -> Result<Vec<Q::Response>, GatewayError> {
+        if !self.supports(feature) {
+            return Err(self.upgrade_in_progress());
+        }
+        let read = |shard| self.query_shard(shard, query.clone(), Consistency::Linearisable);
+        try_join_all(self.shards().into_iter().map(read)).await
+    }
+}
+
+/// Converts a group. Returns `None` if its last instance left it during the read.
+fn problem_view(
+    (key, (instances, mut examples)): (ProblemKey, (u64, Vec<ProblemMember>)),
+) -> Option<ProblemGroup> {
+    examples.sort_by_key(|member| Reverse(member.at_ms));
+    examples.truncate(EXAMPLES_MAX);
+    let latest = examples.first()?;
+    let (file, line) = key.location.unzip();
+    Some(ProblemGroup {
+        worker: key.worker.name().to_owned(),
+        status: key.status.as_str().to_owned(),
+        code: key.code,
+        message: latest.message.clone(),
+        file,
+        line,
+        instances,
+        last_ms: latest.at_ms,
+        examples: examples.into_iter().map(|member| member.key).collect(),
+    })
+}

@@ -1,0 +1,237 @@
+//! Queries for lists and overviews.
+//!
+//! Those about instances require `semantics::indexes_instances`, and those about services and dead letters require
+//! `semantics::exposes_backlogs`.
+
+use std::collections::BTreeMap;
+
+use cluster::engine::script;
+use cluster::query::listing::{self, Filter, Found, Search};
+use cluster::query::{
+    self, InstanceView, LetterCounts, LetterFilter, QueryError, RequestPage, ServiceBacklog,
+    overview,
+};
+use cluster::record::{Activity, Failure, InstanceStatus};
+use cluster::store::StateRead;
+use sandbox::recording::SourceLine;
+use serde::{Deserialize, Serialize};
+use transport::{Address, Namespace};
+
+use super::ShardQuery;
+use crate::gateway::Gateway;
+
+/// The maximum length of an error's message or value, or of a source line, in a row, in bytes.
+const TEXT_BYTES_MAX: usize = 1000;
+/// The maximum number of stack frames in a row.
+const FRAMES_MAX: usize = 5;
+
+/// Queries the positions of the next instances of a list.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Find(pub Search);
+
+impl ShardQuery for Find {
+    type Response = Found;
+    const QUERY_TAG: u32 = 70;
+    const RESPONSE_TAG: u32 = 70;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        listing::search(reader, &self.0)
+    }
+}
+
+/// An instance in a list.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListRow {
+    /// The instance without its snapshot and result, and with a shortened error.
+    pub view: InstanceView,
+    /// Its labels.
+    pub labels: vm::Labels,
+    /// The line at which its run waits.
+    pub waits_at: Option<SourceLine>,
+}
+
+impl ListRow {
+    /// Creates a row without labels and line.
+    #[must_use]
+    pub fn new(view: InstanceView) -> ListRow {
+        let shortened = |mut error: Failure| {
+            shorten(&mut error.message);
+            error.stack.truncate(FRAMES_MAX);
+            error.value.take_if(|value| value.len() > TEXT_BYTES_MAX);
+            error
+        };
+        ListRow {
+            view: InstanceView {
+                snapshot: None,
+                result: None,
+                error: view.error.map(shortened),
+                ..view
+            },
+            labels: vm::Labels::new(),
+            waits_at: None,
+        }
+    }
+}
+
+fn shorten(text: &mut String) {
+    if text.len() > TEXT_BYTES_MAX {
+        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+        text.push('…');
+    }
+}
+
+/// Queries the rows of the instances that still exist and match the filter.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ListRows {
+    /// The instances.
+    pub addresses: Vec<Address>,
+    /// The filter.
+    pub filter: Filter,
+    /// The size of the largest snapshot that is decoded to find its line.
+    pub snapshot_bytes_max: usize,
+}
+
+impl ShardQuery for ListRows {
+    type Response = Vec<ListRow>;
+    const QUERY_TAG: u32 = 71;
+    const RESPONSE_TAG: u32 = 71;
+
+    fn execute(
+        &self,
+        gateway: &Gateway,
+        reader: &dyn StateRead,
+    ) -> Result<Self::Response, QueryError> {
+        let mut rows = Vec::with_capacity(self.addresses.len());
+        for address in &self.addresses {
+            let found = listing::labelled_instance(reader, address)?;
+            if let Some((view, labels)) = found.filter(|(view, _)| self.filter.matches(view)) {
+                rows.push(ListRow {
+                    labels,
+                    waits_at: self.waits_at(gateway, reader, &view)?,
+                    ..ListRow::new(view)
+                });
+            }
+        }
+        Ok(rows)
+    }
+}
+
+impl ListRows {
+    fn waits_at(
+        &self,
+        gateway: &Gateway,
+        reader: &dyn StateRead,
+        view: &InstanceView,
+    ) -> Result<Option<SourceLine>, QueryError> {
+        let snapshot = view
+            .snapshot
+            .as_ref()
+            .filter(|_| view.status == InstanceStatus::Running);
+        let Some(snapshot) = snapshot.filter(|snapshot| snapshot.len() <= self.snapshot_bytes_max)
+        else {
+            return Ok(None);
+        };
+        let decode = || query::decoded_program(reader, view.program);
+        let Some(program) = gateway.programs.get(view.program, decode)? else {
+            return Ok(None);
+        };
+        let run = script::run(&program, snapshot).ok();
+        let started = run.filter(|run| !run.waits_for_slot(&program));
+        let line = started.and_then(|run| run.waits_at(&program));
+        Ok(line.map(|(source, position)| {
+            let mut line = SourceLine::of(source, position);
+            shorten(&mut line.text);
+            line
+        }))
+    }
+}
+
+/// Queries the groups of failed and backing-off instances of a namespace or worker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Problems {
+    /// The namespace.
+    pub namespace: Namespace,
+    /// The worker's name.
+    pub worker: Option<String>,
+}
+
+impl ShardQuery for Problems {
+    type Response = overview::Problems;
+    const QUERY_TAG: u32 = 72;
+    const RESPONSE_TAG: u32 = 72;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        overview::problems(reader, &self.namespace, self.worker.as_deref())
+    }
+}
+
+/// Queries the activity per minute of a namespace or worker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Minutes {
+    /// The namespace.
+    pub namespace: Namespace,
+    /// The worker's name.
+    pub worker: Option<String>,
+    /// The first minute, counted from 1970.
+    pub first: u64,
+}
+
+impl ShardQuery for Minutes {
+    type Response = BTreeMap<u64, Activity>;
+    const QUERY_TAG: u32 = 73;
+    const RESPONSE_TAG: u32 = 73;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        overview::activity(reader, &self.namespace, self.worker.as_deref(), self.first)
+    }
+}
+
+/// Counts dead letters by worker and error code.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CountLetters(pub LetterFilter);
+
+impl ShardQuery for CountLetters {
+    type Response = LetterCounts;
+    const QUERY_TAG: u32 = 74;
+    const RESPONSE_TAG: u32 = 74;
+    const IS_LONG: bool = true;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        query::count_dead_letters(reader, &self.0)
+    }
+}
+
+/// Queries a summary of the open requests to a service.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct BacklogOf(pub Address);
+
+impl ShardQuery for BacklogOf {
+    type Response = ServiceBacklog;
+    const QUERY_TAG: u32 = 75;
+    const RESPONSE_TAG: u32 = 75;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        query::service_backlog(reader, &self.0)
+    }
+}
+
+/// Queries a page of the open requests to a service.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct OpenRequests {
+    /// The service.
+    pub service: Address,
+    /// The position of the first request; empty for the start.
+    pub from: Vec<u8>,
+    /// The maximum number of rows.
+    pub limit: usize,
+}
+
+impl ShardQuery for OpenRequests {
+    type Response = RequestPage;
+    const QUERY_TAG: u32 = 76;
+    const RESPONSE_TAG: u32 = 76;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        query::open_requests(reader, &self.service, &self.from, self.limit)
+    }
+}
