@@ -18,6 +18,12 @@ pub struct DemoArguments {
     /// Send traces to this OTLP endpoint (gRPC)
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
+    /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}
+    #[arg(long, env = "TROUPE_TRACE_URL", value_name = "URL")]
+    pub trace_url: Option<String>,
+    /// Afterwards, keep the cluster running under light load until Ctrl-C, with failing orders to explore in the console
+    #[arg(long)]
+    pub keep: bool,
     /// Store the cluster's data in this directory instead of a temporary one
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, value_parser = path())]
     pub data: Option<PathBuf>,

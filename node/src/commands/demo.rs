@@ -6,5 +6,5 @@ use crate::arguments::DemoArguments;
 
 pub(super) fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     telemetry::start_logs(LogFormat::Text, Some("error,openraft=off,async_nats=off"));
-    super::runtime()?.block_on(crate::demo::run(arguments))
+    super::runtime()?.block_on(crate::demo::run(arguments, super::signal()))
 }

@@ -11,7 +11,7 @@ use bench::Client;
 use cluster_raft::rpc::Buses;
 use server::composition::Node;
 use server::config::Config;
-use transport::NodeId;
+use transport::{Bus, NodeId};
 use transport_memory::MemoryNetwork;
 
 use super::SETTLE_WITHIN;
@@ -47,6 +47,7 @@ impl Cluster {
             http: "127.0.0.1:0".to_owned(),
             expect: u32::try_from(NODES).expect("there are few nodes"),
             otlp: arguments.otlp.clone(),
+            trace_url: arguments.trace_url.clone(),
             ..Config::default()
         });
         let mut cluster = Cluster {
@@ -56,6 +57,7 @@ impl Cluster {
             crashed: None,
             _folder: directory,
         };
+        cluster.configs[0].check_trace_url()?;
         let starts = (0..NODES).map(|index| cluster.start_node(index));
         let nodes = futures::future::try_join_all(starts).await?;
         cluster.nodes = nodes.into_iter().map(Some).collect();
@@ -82,6 +84,11 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Connects an external service to the cluster's bus.
+    pub(super) fn service_bus(&self) -> impl Bus + use<> {
+        self.network.bus(NodeId(NODES as u64))
     }
 
     pub(super) fn shard_count(&self) -> usize {

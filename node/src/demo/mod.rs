@@ -8,6 +8,7 @@ mod checks;
 mod cluster;
 mod examples;
 mod report;
+mod shop;
 mod traffic;
 
 use std::time::{Duration, Instant};
@@ -18,11 +19,14 @@ const CLIENTS: usize = 32;
 /// The duration of the traffic if neither `--seconds` nor `--limit` is set.
 const TRAFFIC: Duration = Duration::from_secs(10);
 
-/// Runs the demo.
+/// Runs the demo. With `--keep`, the cluster then runs until `interrupted` completes.
 ///
 /// # Errors
 /// Fails if the cluster cannot start or a check fails.
-pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
+pub async fn run(
+    arguments: &DemoArguments,
+    interrupted: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
     let start = Instant::now();
     report::heading("Starting a three-node cluster in this process");
     let mut cluster = cluster::Cluster::start(arguments).await?;
@@ -62,12 +66,37 @@ pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     checks.report_of_the_day().await?;
     checks.causal_trace().await?;
     let passed = checks.passed();
-    cluster.stop().await;
     report::end(passed, start.elapsed());
-    if passed {
-        Ok(())
-    } else {
-        anyhow::bail!("at least one check failed")
+    let result = match (passed, arguments.keep) {
+        (false, _) => Err(anyhow::anyhow!("at least one check failed")),
+        (true, true) => keep(&cluster, interrupted).await,
+        (true, false) => Ok(()),
+    };
+    cluster.stop().await;
+    result
+}
+
+async fn keep(
+    cluster: &cluster::Cluster,
+    interrupted: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
+    let serving = async {
+        report::heading(
+            "Opening a shop that places an order every second; a few fail or get stuck",
+        );
+        let orders = shop::open(cluster).await?;
+        for (number, address) in (1..).zip(cluster.addresses()) {
+            report::fact(&format!(
+                "console of node-{number} at http://{address}/console/ns/{}",
+                shop::NAMESPACE
+            ));
+        }
+        report::fact("press Ctrl-C to stop");
+        orders.await
+    };
+    tokio::select! {
+        result = interrupted => result,
+        result = serving => result,
     }
 }
 

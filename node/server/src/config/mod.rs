@@ -223,7 +223,11 @@ impl Config {
         self.check_direct()
     }
 
-    fn check_trace_url(&self) -> anyhow::Result<()> {
+    /// Validates `trace_url`.
+    ///
+    /// # Errors
+    /// If it is not an HTTP URL with the placeholder for the trace id.
+    pub fn check_trace_url(&self) -> anyhow::Result<()> {
         if let Some(url) = &self.trace_url
             && !(url.contains("{trace}")
                 && (url.starts_with("http://") || url.starts_with("https://")))

@@ -69,5 +69,8 @@ fn the_console_can_be_turned_off_and_a_trace_url_must_have_its_placeholder() {
         "javascript:{trace}",
     ]);
     let errors = refused.expect_code(1).stderr;
-    assert!(errors.contains("expected an HTTP URL that contains {trace}"), "{errors}");
+    assert!(
+        errors.contains("expected an HTTP URL that contains {trace}"),
+        "{errors}"
+    );
 }
