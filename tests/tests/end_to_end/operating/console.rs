@@ -1,5 +1,8 @@
 //! Tests how a node serves the web console. The console's own tests are in `node/console/tests`.
 
+use tests::cluster::{HttpClient, troupe_binary};
+use tests::services::Process;
+
 use super::*;
 
 fn with_settings(settings: &str) -> Cluster {
@@ -73,4 +76,29 @@ fn the_console_can_be_turned_off_and_a_trace_url_must_have_its_placeholder() {
         errors.contains("expected an HTTP URL that contains {trace}"),
         "{errors}"
     );
+}
+
+#[test]
+fn the_kept_demo_has_failing_orders_and_stops_cleanly() {
+    let _guard = share_machine();
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("demo.log");
+    let mut command = std::process::Command::new(troupe_binary());
+    let mut demo = Process::start(command.args(["demo", "--limit", "20", "--keep"]), &log);
+    let node = until("the link to the console", 4 * TIMEOUT, || {
+        assert_eq!(demo.ended(), None, "{}", demo.last_output());
+        let output = std::fs::read_to_string(&log).unwrap();
+        let (url, _) = output.split_once("node-1 at ")?.1.split_once("/console")?;
+        Some(HttpClient::new(url))
+    });
+    let order = |key: &str| {
+        node.get(&format!("/v1/ns/shop/workers/Order/instances/{key}"))
+            .body
+    };
+    until("completed, failed, stuck and new orders", TIMEOUT, || {
+        let statuses = ["1", "7", "62"].map(|key| order(key)["status"].clone());
+        let is_stuck = order("17")["calls"][0]["last_error"]["status"] == 503;
+        (statuses == ["completed", "failed", "waiting"] && is_stuck).then_some(())
+    });
+    assert!(demo.terminate(TIMEOUT).unwrap().success());
 }
