@@ -24,7 +24,7 @@ const TREE: (&str, &str) = (
 export const Tree = act((self, { outbox }) => parallel([
   delay("1h"),
   whileLoop(() => waitFor(() => true, m => send(outbox, m))),
-]));
+]), { daemon: true });
 "#,
 );
 
