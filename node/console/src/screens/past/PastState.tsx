@@ -1,0 +1,74 @@
+// The states of an instance at one step, with a "Why" button on every value.
+import { Alert, Stack, Text } from "@mantine/core";
+import { Braces } from "lucide-react";
+import type { ReactNode } from "react";
+import type { Schemas } from "../../api/client";
+import { CopyIcon } from "../../components/CopyIcon";
+import { EmptyState } from "../../components/EmptyState";
+import { JsonView } from "../../components/JsonView";
+import { QueryState } from "../../components/QueryState";
+import { Section } from "../../components/Section";
+import { troupe } from "../../lib/command";
+import { formatCount } from "../../lib/format";
+import { MissingStep } from "./MissingStep";
+import { addressOf, isRetained, usePastStates } from "./queries";
+import { useWhy } from "./Why";
+
+interface Props {
+  instance: Schemas["InstanceView"];
+  step: number;
+}
+
+/** Shows states as trees. `step` is the step after which they had these values. */
+export function StateValues({ instance, states, step }: Props & { states: unknown[] }): ReactNode {
+  const why = useWhy(instance, step);
+  // The names describe the blocks that the run is in now, which may be other blocks than at an earlier step.
+  const names = step === instance.step ? instance.state_names : undefined;
+  return (
+    <Stack gap="sm">
+      {states.map((state, index) => {
+        const name = names?.[index] ?? (states.length > 1 ? `State ${index + 1}` : undefined);
+        return (
+          <div key={index}>
+            {name && <Text size="sm" fw={600} mb={4}>{name}</Text>}
+            <JsonView value={state} label={name ?? "State"} action={(path) => why.button([index, ...path])} />
+          </div>
+        );
+      })}
+      {why.dialog}
+    </Stack>
+  );
+}
+
+/** The content of the State tab in the past. */
+export function PastState({ instance, step }: Props): ReactNode {
+  const query = usePastStates(instance, step);
+  if (!isRetained(instance, step)) return <MissingStep instance={instance} step={step} />;
+  const command = troupe("replay", addressOf(instance), "--at", step);
+  return (
+    <QueryState query={query}>
+      {({ steps: [past], first_difference: difference }) => (
+        <Section
+          title={`State after step ${formatCount(past?.event.step ?? step)}`}
+          description="Reconstructed from history."
+          actions={<CopyIcon value={command} label="Copy as command" />}
+        >
+          {difference != null && (
+            <Alert color="red" mb="sm" title="This state is unreliable">
+              The replay of step {formatCount(difference)} differs from history. Please report this as a bug.
+            </Alert>
+          )}
+          {past?.state?.length ? (
+            <StateValues instance={instance} states={past.state} step={past.event.step} />
+          ) : (
+            <EmptyState icon={Braces} title="No state at this step">
+              {past?.state
+                ? "The run had no state after this step."
+                : "No run was active after this step, or its start has been pruned."}
+            </EmptyState>
+          )}
+        </Section>
+      )}
+    </QueryState>
+  );
+}
