@@ -70,7 +70,10 @@ export function Additions({ instance, plan: { messages, answers }, onChange }: P
       onSave: (value, service) => onChange({ answers: { ...omitKey(answers, name ?? service), [service]: value } }),
     });
   return (
-    <Section title="Additional inputs" description="By default, a service call that matches history gets its recorded reply.">
+    <Section
+      title="Additional inputs"
+      description="By default, a service call that matches history gets its recorded reply."
+    >
       <Stack gap="sm">
         {messages.map((message, index) => (
           <Item

@@ -36,10 +36,14 @@ interface Draft {
 function Editor({ original, deployed, draft, onChange, onSubmit }: EditorProps): ReactNode {
   const [opened, setOpened] = useState(draft.file);
   const [showsDiff, setShowsDiff] = useState(false);
-  const { name, source } = draft.files.find((file) => file.name === opened) ?? draft.files[0] ?? { name: "", source: "" };
+  const { name, source } = draft.files.find((file) => file.name === opened) ??
+    draft.files[0] ?? { name: "", source: "" };
   const before = original.files.find((file) => file.name === name)?.source ?? "";
   const edit = (text: string): void =>
-    onChange({ file: draft.file, files: draft.files.map((file) => (file.name === name ? { name, source: text } : file)) });
+    onChange({
+      file: draft.file,
+      files: draft.files.map((file) => (file.name === name ? { name, source: text } : file)),
+    });
   const button = (label: string, onClick: () => void, disabled = false): ReactNode => (
     <Button variant="default" size="xs" disabled={disabled} onClick={onClick}>
       {label}
@@ -63,7 +67,11 @@ function Editor({ original, deployed, draft, onChange, onSubmit }: EditorProps):
     </>
   );
   return (
-    <Section title={name} description="The recorded inputs are replayed with this code. Nothing is deployed." actions={actions}>
+    <Section
+      title={name}
+      description="The recorded inputs are replayed with this code. Nothing is deployed."
+      actions={actions}
+    >
       {showsDiff ? (
         <DiffView label={`Changes to ${name}`} before={before} after={source} maxHeight={420} />
       ) : (
@@ -73,7 +81,13 @@ function Editor({ original, deployed, draft, onChange, onSubmit }: EditorProps):
   );
 }
 
-function Workbench({ instance, original }: { instance: Schemas["InstanceView"]; original: Schemas["VersionDetails"] }): ReactNode {
+function Workbench({
+  instance,
+  original,
+}: {
+  instance: Schemas["InstanceView"];
+  original: Schemas["VersionDetails"];
+}): ReactNode {
   const current = useWorkers().data?.workers.find(({ name }) => name === instance.name)?.program;
   const deployed = useProgram(instance.name, current ?? original.program).data;
   const [draft, setDraft] = useState<Draft>(original);
@@ -85,7 +99,8 @@ function Workbench({ instance, original }: { instance: Schemas["InstanceView"]; 
     setReplayed(draft);
     task.start((signal, report) => replayWith(instance, { files, modules }, instance.step, signal, report));
   };
-  const progress = task.data && `${task.status === "stopped" ? "Stopped after" : "Compared"} ${plural(task.data.compared, "step")}.`;
+  const progress =
+    task.data && `${task.status === "stopped" ? "Stopped after" : "Compared"} ${plural(task.data.compared, "step")}.`;
   return (
     <Stack>
       <Editor

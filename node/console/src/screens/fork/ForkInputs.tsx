@@ -45,7 +45,8 @@ function ForkPoint({ instance, step }: { instance: Schemas["InstanceView"]; step
   const [typed, setTyped] = useState<number | string>();
   const confirm = (): void => {
     const next = parseStep(String(typed));
-    if (next !== undefined) setParams({ step: Math.min(Math.max(next, instance.history_first), instance.step) }, { replace: true });
+    if (next !== undefined)
+      setParams({ step: Math.min(Math.max(next, instance.history_first), instance.step) }, { replace: true });
     setTyped(undefined);
   };
   return (
@@ -90,7 +91,9 @@ function Settings({ instance, step, live, isLiveImplied }: SettingsProps): React
           label="Deliver the external inputs that arrived later"
           checked={live}
           disabled={isLiveImplied}
-          onChange={(event) => setParams({ live: event.currentTarget.checked ? undefined : "false" }, { replace: true })}
+          onChange={(event) =>
+            setParams({ live: event.currentTarget.checked ? undefined : "false" }, { replace: true })
+          }
         />
       </Stack>
     </Section>
@@ -109,7 +112,8 @@ export function ForkInputs({ instance }: { instance: Schemas["InstanceView"] }):
   const isLiveImplied = plan.without.length > 0 || Object.keys(plan.replace).length > 0;
   const live = isLiveImplied || params.live !== "false";
   const recordedMs = start.ms === undefined || end.ms === undefined ? 0 : end.ms - start.ms;
-  const forMs = DURATIONS.find(({ value }) => value === params.for)?.ms ?? (Math.ceil(recordedMs / MINUTE_MS) + 1) * MINUTE_MS;
+  const forMs =
+    DURATIONS.find(({ value }) => value === params.for)?.ms ?? (Math.ceil(recordedMs / MINUTE_MS) + 1) * MINUTE_MS;
   const request = { at: String(step), for_ms: forMs, live, ...plan };
   const path = { name: instance.name, key: instance.key };
   const run = (): void =>
@@ -142,7 +146,9 @@ export function ForkInputs({ instance }: { instance: Schemas["InstanceView"] }):
           onStart={run}
         />
         <Text component="output" size="sm" c="dimmed">
-          {isOutdated ? "The result below is for earlier settings. Run the fork again." : task.data && "The fork has finished."}
+          {isOutdated
+            ? "The result below is for earlier settings. Run the fork again."
+            : task.data && "The fork has finished."}
         </Text>
       </Group>
       <ErrorAlert error={task.error} />

@@ -80,9 +80,22 @@ const MESSAGE: Column<Message> = {
     </Stack>
   ),
 };
-const TIME: Column<Message> = { id: "time", header: "Time", width: 96, cell: ({ at_ms }) => `+${formatDuration(at_ms)}` };
+const TIME: Column<Message> = {
+  id: "time",
+  header: "Time",
+  width: 96,
+  cell: ({ at_ms }) => `+${formatDuration(at_ms)}`,
+};
 
-function Messages({ title, messages, description }: { title: string; messages: Message[]; description?: string }): ReactNode {
+function Messages({
+  title,
+  messages,
+  description,
+}: {
+  title: string;
+  messages: Message[];
+  description?: string;
+}): ReactNode {
   const none = (
     <Text size="sm" c="dimmed" p="md">
       None.
@@ -117,7 +130,12 @@ export function ForkResult({ address, view }: { address: string; view: Schemas["
   const rest = outcomes.slice(limit);
   return (
     <Stack>
-      <Alert ref={reveal} role="status" color={isSame ? "gray" : "blue"} title={isSame ? "The fork ends like history" : "The fork differs from history"}>
+      <Alert
+        ref={reveal}
+        role="status"
+        color={isSame ? "gray" : "blue"}
+        title={isSame ? "The fork ends like history" : "The fork differs from history"}
+      >
         {plural(different, "instance")} of {outcomes.length} ended differently. Messages: {view.same} unchanged,{" "}
         {view.then.length} only in history, {view.now.length} only in the fork.
       </Alert>

@@ -32,7 +32,11 @@ function Input({ event, plan }: { event: Event; plan: Plan }): ReactNode {
         {event.from && ` from ${event.from}`}
       </Text>
       {event.message !== undefined && (
-        <Text size="sm" td={choice === "Keep" ? undefined : "line-through"} c={choice === "Keep" ? undefined : "dimmed"}>
+        <Text
+          size="sm"
+          td={choice === "Keep" ? undefined : "line-through"}
+          c={choice === "Keep" ? undefined : "dimmed"}
+        >
           <JsonPreview value={event.message} maxLength={160} />
         </Text>
       )}
@@ -94,7 +98,8 @@ export function LaterInputs({ instance, step, plan, onChange }: Props): ReactNod
   const choose = (event: Event, choice: Choice): void => {
     const without = plan.without.filter((other) => other !== event.step);
     const replace = omitKey(plan.replace, event.step);
-    if (choice !== "Replace") return onChange({ replace, without: choice === "Omit" ? [...without, event.step] : without });
+    if (choice !== "Replace")
+      return onChange({ replace, without: choice === "Omit" ? [...without, event.step] : without });
     ask({
       title: `Replace the input of step ${formatCount(event.step)}`,
       value: event.step in plan.replace ? plan.replace[event.step] : event.message,
@@ -103,7 +108,8 @@ export function LaterInputs({ instance, step, plan, onChange }: Props): ReactNod
   };
   const empty = (
     <EmptyState title="No later inputs">
-      The instance received no message or reply after step {formatCount(step)}. Fork at an earlier step, or add a message.
+      The instance received no message or reply after step {formatCount(step)}. Fork at an earlier step, or add a
+      message.
     </EmptyState>
   );
   return (

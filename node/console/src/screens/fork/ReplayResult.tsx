@@ -17,7 +17,9 @@ function columns(instance: InstanceName): Column<StepPair>[] {
       id: "step",
       header: "Step",
       width: 68,
-      cell: ({ recorded: { event } }) => <AppLink href={stepHref(instance, event.step)}>{formatCount(event.step)}</AppLink>,
+      cell: ({ recorded: { event } }) => (
+        <AppLink href={stepHref(instance, event.step)}>{formatCount(event.step)}</AppLink>
+      ),
     },
     {
       id: "input",
@@ -40,7 +42,11 @@ function columns(instance: InstanceName): Column<StepPair>[] {
       minWidth: 200,
       wrap: true,
       cell: ({ recorded, replayed }) => (
-        <ChangeList before={recorded.state ?? []} after={replayed.state ?? []} empty="The run is active on only one side." />
+        <ChangeList
+          before={recorded.state ?? []}
+          after={replayed.state ?? []}
+          empty="The run is active on only one side."
+        />
       ),
     },
   ];

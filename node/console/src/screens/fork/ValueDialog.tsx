@@ -34,7 +34,14 @@ function ValueForm({ request, onClose }: { request: ValueRequest; onClose: () =>
           onChange={setService}
         />
       )}
-      <JsonEditor label="JSON value" value={text} onChange={setText} onSubmit={save} minHeight={180} maxHeight="50dvh" />
+      <JsonEditor
+        label="JSON value"
+        value={text}
+        onChange={setText}
+        onSubmit={save}
+        minHeight={180}
+        maxHeight="50dvh"
+      />
       {error !== undefined && (
         <Text size="sm" c="red">
           Invalid JSON: {error}

@@ -71,8 +71,9 @@ function RecordForm({ subject }: { subject: Subject }): ReactNode {
   return (
     <Stack gap="sm">
       <Text size="sm">
-        Records what really happened to {subject.instance ? "this instance and its children" : "the instances of this story"}.
-        The test passes as long as your scripts send the same messages and reach the same state.
+        Records what really happened to{" "}
+        {subject.instance ? "this instance and its children" : "the instances of this story"}. The test passes as long
+        as your scripts send the same messages and reach the same state.
       </Text>
       <TextInput
         label="File name"

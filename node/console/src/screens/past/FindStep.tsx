@@ -68,7 +68,12 @@ export function FindStep({ instance, step }: { instance: Schemas["InstanceView"]
             onChange={setText}
             onSubmit={start}
           />
-          <NativeSelect label="Go to" data={MODES} value={mode} onChange={(event) => setMode(event.currentTarget.value)} />
+          <NativeSelect
+            label="Go to"
+            data={MODES}
+            value={mode}
+            onChange={(event) => setMode(event.currentTarget.value)}
+          />
           <TaskButton
             label="Find"
             task={task}

@@ -27,7 +27,9 @@ interface Props {
 export function MomentBar({ value, onChange }: Props): ReactNode {
   const now = useNow();
   const [zone] = useTimeZone();
-  const [range, setRange] = useState(() => RANGES.find(({ ms }) => ms >= now - (value ?? now - HOUR_MS))?.ms ?? HOUR_MS);
+  const [range, setRange] = useState(
+    () => RANGES.find(({ ms }) => ms >= now - (value ?? now - HOUR_MS))?.ms ?? HOUR_MS,
+  );
   const [dragged, setDragged] = useState<number>();
   const [typed, setTyped] = useState<string>();
   const interval = range / POSITIONS;
@@ -72,7 +74,9 @@ export function MomentBar({ value, onChange }: Props): ReactNode {
         step={1}
         w={215}
         aria-label={zone === "utc" ? "Exact time (UTC)" : "Exact time"}
-        value={typed ?? (shown === undefined ? "" : `${formatTime(shown, zone, "date")}T${formatTime(shown, zone, "time")}`)}
+        value={
+          typed ?? (shown === undefined ? "" : `${formatTime(shown, zone, "date")}T${formatTime(shown, zone, "time")}`)
+        }
         onChange={(event) => setTyped(event.currentTarget.value)}
         onBlur={confirmTyped}
         onKeyDown={(event) => event.key === "Enter" && confirmTyped()}

@@ -30,7 +30,11 @@ export function StateValues({ instance, states, step }: Props & { states: unknow
         const name = names?.[index] ?? (states.length > 1 ? `State ${index + 1}` : undefined);
         return (
           <div key={index}>
-            {name && <Text size="sm" fw={600} mb={4}>{name}</Text>}
+            {name && (
+              <Text size="sm" fw={600} mb={4}>
+                {name}
+              </Text>
+            )}
             <JsonView value={state} label={name ?? "State"} action={(path) => why.button([index, ...path])} />
           </div>
         );

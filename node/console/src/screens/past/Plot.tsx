@@ -30,13 +30,25 @@ function plotOption({ points, from, to, reached }: Samples, step: number): Chart
     tooltip: {
       trigger: "axis",
       formatter: (params) => {
-        const [at, value] = [params].flat()[0]?.value as Point;
+        const [at, value] = data[[params].flat()[0]?.dataIndex ?? 0] ?? [from, null];
         return `Step ${formatCount(at)}: ${value ?? "no value"}`;
       },
     },
     xAxis: { type: "value", min: from, max: Math.max(to, from + 1), minInterval: 1, splitLine: { show: false } },
-    yAxis: isNumeric ? { type: "value", scale: true } : { type: "category", axisLabel: { width: 120, overflow: "truncate" } },
-    dataZoom: [{ type: "slider", height: 18, bottom: 8, filterMode: "none", showDetail: false, showDataShadow: false, brushSelect: false }],
+    yAxis: isNumeric
+      ? { type: "value", scale: true }
+      : { type: "category", axisLabel: { width: 120, overflow: "truncate" } },
+    dataZoom: [
+      {
+        type: "slider",
+        height: 18,
+        bottom: 8,
+        filterMode: "none",
+        showDetail: false,
+        showDataShadow: false,
+        brushSelect: false,
+      },
+    ],
     series: [
       {
         type: "line",
@@ -77,7 +89,9 @@ function PlotChart({ samples, step }: { samples: Samples; step: number }): React
     },
     [goToStep],
   );
-  return <Chart label={`${samples.expression} by step`} height={260} option={chartOption} table={table} onClick={onClick} />;
+  return (
+    <Chart label={`${samples.expression} by step`} height={260} option={chartOption} table={table} onClick={onClick} />
+  );
 }
 
 function describe({ status, data }: Task<Samples>): string {
@@ -115,8 +129,20 @@ export function Plot({ instance, step }: { instance: Schemas["InstanceView"]; st
     <Section title="Plot a value">
       <Stack gap="xs">
         <Group gap="xs" align="flex-end">
-          <ExpressionInput label="Expression" placeholder="s.balance" value={text} onChange={setText} onSubmit={start} />
-          <NumberInput {...bound} label="From step" placeholder={String(instance.history_first)} value={from} onChange={setFrom} />
+          <ExpressionInput
+            label="Expression"
+            placeholder="s.balance"
+            value={text}
+            onChange={setText}
+            onSubmit={start}
+          />
+          <NumberInput
+            {...bound}
+            label="From step"
+            placeholder={String(instance.history_first)}
+            value={from}
+            onChange={setFrom}
+          />
           <NumberInput {...bound} label="To step" placeholder={String(instance.step)} value={to} onChange={setTo} />
           <TaskButton label="Plot" task={task} disabled={range.expression === ""} command={command} onStart={start} />
         </Group>

@@ -136,7 +136,12 @@ export function StepDetails({ instance, view }: Props): ReactNode {
           </Section>
           {turn && (
             <Section title="State changes">
-              <ChangeList before={turn.before} after={turn.after} empty="The state did not change." action={why.button} />
+              <ChangeList
+                before={turn.before}
+                after={turn.after}
+                empty="The state did not change."
+                action={why.button}
+              />
             </Section>
           )}
           {turn && (
@@ -150,7 +155,7 @@ export function StepDetails({ instance, view }: Props): ReactNode {
           <Stack>
             <StepSource
               worker={instance.name}
-              program={view.program ?? instance.program}
+              program={instance.program}
               turn={turn}
               selected={selected}
               onSelect={(index) => setSelection({ step: event.step, index })}

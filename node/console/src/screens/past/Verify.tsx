@@ -22,8 +22,9 @@ function Verdict({ instance, result }: { instance: InstanceName; result: Schemas
           "The replayed state differs from the current one. "
         ) : (
           <>
-            The first difference is at <AppLink href={stepHref(instance, difference)}>step {formatCount(difference)}</AppLink>,
-            so later past states are unreliable.{" "}
+            The first difference is at{" "}
+            <AppLink href={stepHref(instance, difference)}>step {formatCount(difference)}</AppLink>, so later past
+            states are unreliable.{" "}
           </>
         )}
         Please report this as a bug.

@@ -36,7 +36,12 @@ export async function collectSamples(
   let samples: Samples = { expression, from, to, reached: from - 1, points: [], threw: 0 };
   let next: string | null | undefined = String(from);
   while (next) {
-    const query: { show: string; from: string; to: string; limit: number } = { show, from: next, to: String(to), limit: PAGE };
+    const query: { show: string; from: string; to: string; limit: number } = {
+      show,
+      from: next,
+      to: String(to),
+      limit: PAGE,
+    };
     const page = await api.GET("/v1/workers/{name}/instances/{key}/states", {
       params: { path: { name, key }, query },
       signal,

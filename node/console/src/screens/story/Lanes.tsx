@@ -24,7 +24,12 @@ function arrows({ entries }: Story, colors: ChartColors): LinesSeriesOption {
   const data = entries.flatMap(({ cause, number, lane }) =>
     // The start that a first message triggers precedes that message in its own lane, and needs no arrow.
     cause && !(cause.lane === lane && cause.number > number)
-      ? { coords: [[cause.number - 1, cause.lane], [number - 1, lane]] }
+      ? {
+          coords: [
+            [cause.number - 1, cause.lane],
+            [number - 1, lane],
+          ],
+        }
       : [],
   );
   return {
@@ -75,7 +80,13 @@ function dots({ entries }: Story, selected: Entry | undefined, colors: ChartColo
 
 /** Returns the scroll bars that the story needs. They start at the selected message. */
 function scrollBars(story: Story, selected: Entry | undefined, visible: number): DataZoomComponentOption[] {
-  const common = { type: "slider", filterMode: "none", showDetail: false, showDataShadow: false, brushSelect: false } as const;
+  const common = {
+    type: "slider",
+    filterMode: "none",
+    showDetail: false,
+    showDataShadow: false,
+    brushSelect: false,
+  } as const;
   const around = (index: number, size: number, total: number): { startValue: number; endValue: number } => {
     const startValue = Math.max(0, Math.min(index - Math.floor(size / 2), total - size));
     return { startValue, endValue: startValue + size - 1 };

@@ -20,7 +20,8 @@ import type { Entry } from "./model";
 const INSTANCES_MAX = 200;
 
 function State({ last }: Pick<Schemas["InstanceAtView"], "last">): ReactNode {
-  if (last?.state?.length) return <JsonPreview value={last.state.length > 1 ? last.state : last.state[0]} maxLength={300} />;
+  if (last?.state?.length)
+    return <JsonPreview value={last.state.length > 1 ? last.state : last.state[0]} maxLength={300} />;
   return (
     <Text span size="sm" c="dimmed">
       {!last ? "Not started yet" : last.event.outcome === "taken" ? "No state" : `No state (${last.event.outcome})`}
@@ -65,7 +66,9 @@ export function MomentStates({ moments, selected }: { moments: Entry[]; selected
       flush
       title={selected ? "States at this moment" : "States now"}
       description={description + limit}
-      actions={<CopyIcon value={troupe("replay", body.instances, option("--at", body.at))} label="Copy as command: States" />}
+      actions={
+        <CopyIcon value={troupe("replay", body.instances, option("--at", body.at))} label="Copy as command: States" />
+      }
     >
       <QueryState query={query} rows={3}>
         {({ instances }) => (

@@ -49,7 +49,11 @@ function StoryBody({ id, story, isTruncated, more }: Props): ReactNode {
     </Button>
   );
   return (
-    <AmberFrame active={selected !== undefined} notice="Viewing the past of this story." onLive={() => moveTo(undefined)}>
+    <AmberFrame
+      active={selected !== undefined}
+      notice="Viewing the past of this story."
+      onLive={() => moveTo(undefined)}
+    >
       {isTruncated && (
         <Alert color="yellow" title="This story is too long to show completely">
           Open the story of a later message to see the rest.
@@ -74,7 +78,11 @@ function StoryBody({ id, story, isTruncated, more }: Props): ReactNode {
         <Lanes story={story} selected={selected} onSelect={select} />
       </Section>
       {moments.length > 0 && <MomentStates moments={moments} selected={selected} />}
-      <Section flush title="Messages" actions={<CopyIcon value={troupe("trace", id)} label="Copy as command: Messages" />}>
+      <Section
+        flush
+        title="Messages"
+        actions={<CopyIcon value={troupe("trace", id)} label="Copy as command: Messages" />}
+      >
         <MessageTree tree={story.tree} opened={id} selected={selected} more={more} onSelect={select} />
       </Section>
     </AmberFrame>
@@ -130,7 +138,9 @@ export default function StoryScreen(): ReactNode {
     >
       {canRead ? (
         <QueryState query={query} notFound={notFound}>
-          {(data) => <StoryBody id={id} story={story} isTruncated={data.pages.some((page) => page.truncated)} more={query} />}
+          {(data) => (
+            <StoryBody id={id} story={story} isTruncated={data.pages.some((page) => page.truncated)} more={query} />
+          )}
         </QueryState>
       ) : (
         <Forbidden permission="read" />
