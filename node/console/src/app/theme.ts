@@ -10,6 +10,7 @@ const defaultProps: Record<string, object> = {
   Alert: { radius: "md", p: "sm" },
   Badge: { variant: "light", radius: "sm" },
   Card: { withBorder: true, radius: "md" },
+  Checkbox: { radius: 4 },
   Drawer: { ...CLOSE, ...INSTANT, position: "right" },
   // A `header` element would be a second banner landmark.
   DrawerHeader: { component: "div" },

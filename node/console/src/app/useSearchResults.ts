@@ -2,7 +2,7 @@
 import { useDebouncedValue } from "@mantine/hooks";
 import { useQueries } from "@tanstack/react-query";
 import { Box, Boxes, ListFilter, type LucideIcon, Tag, Waypoints } from "lucide-react";
-import { api } from "../api/client";
+import { api, type QueryOf } from "../api/client";
 import { usePermissions } from "../api/permissions";
 import { useWorkerNames } from "../api/queries";
 import { splitAddress } from "../lib/format";
@@ -18,7 +18,7 @@ export interface SearchResult {
   isStatus?: boolean;
 }
 
-type Filter = { worker?: string; key_prefix?: string; where?: string };
+type Filter = Pick<QueryOf<"/v1/instances">, "key_prefix" | "where"> & { worker?: string };
 
 const SHOWN = 8;
 

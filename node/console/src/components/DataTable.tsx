@@ -1,12 +1,5 @@
 // A table that draws only its visible rows and loads further pages on demand.
 import { Checkbox, VisuallyHidden } from "@mantine/core";
-import {
-  functionalUpdate,
-  getCoreRowModel,
-  type Row as TableRow,
-  type Table,
-  useReactTable,
-} from "@tanstack/react-table";
 import { useVirtualizer } from "@tanstack/react-virtual";
 import {
   type CSSProperties,
@@ -58,7 +51,6 @@ const ROW_HEIGHT = 40;
 const MIN_WIDTH = 96;
 const CHECKBOX_WIDTH = 34;
 const CONTROLS = "a, button, input, label, select, textarea";
-const NO_COLUMNS: never[] = [];
 
 function onResize(listener: () => void): () => void {
   addEventListener("resize", listener);
@@ -85,18 +77,28 @@ function Cell<Row>({ column, role, children }: { column?: Column<Row>; role: str
 }
 
 interface BodyRowProps<Row> {
-  row: TableRow<Row>;
+  row: Row;
+  index: number;
   columns: Column<Row>[];
   table: DataTableProps<Row>;
   measure: (element: HTMLDivElement | null) => void;
 }
 
-function BodyRow<Row>({ row, columns, table, measure }: BodyRowProps<Row>): ReactNode {
+/** Returns the selection with these rows added or removed. */
+function withRows(selected: Record<string, boolean>, ids: string[], isSelected: boolean): Record<string, boolean> {
+  const all = { ...selected, ...Object.fromEntries(ids.map((id) => [id, isSelected])) };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value));
+}
+
+function BodyRow<Row>({ row, index, columns, table, measure }: BodyRowProps<Row>): ReactNode {
+  const { selection } = table;
+  const id = table.rowId(row, index);
+  const isSelected = selection?.selected[id] === true;
   const go = useGo();
-  const href = table.rowHref?.(row.original);
+  const href = table.rowHref?.(row);
   const isClickable = href !== undefined || table.onRowClick !== undefined;
   const activate = (event: MouseEvent | KeyboardEvent): void => {
-    table.onRowClick?.(row.original);
+    table.onRowClick?.(row);
     if (href && (event.ctrlKey || event.metaKey)) open(href);
     else if (href) go(href);
   };
@@ -120,43 +122,46 @@ function BodyRow<Row>({ row, columns, table, measure }: BodyRowProps<Row>): Reac
       ref={measure}
       role="row"
       className={classes.row}
-      aria-rowindex={row.index + 2}
-      aria-current={row.id === table.activeId || undefined}
-      data-index={row.index}
-      data-active={row.id === table.activeId || row.getIsSelected() || undefined}
+      aria-rowindex={index + 2}
+      aria-current={id === table.activeId || undefined}
+      data-index={index}
+      data-active={id === table.activeId || isSelected || undefined}
       {...(isClickable && { "data-clickable": true, tabIndex: 0, onClick, onKeyDown })}
     >
-      {table.selection && (
+      {selection && (
         <Cell role="cell">
           <Checkbox
             size="xs"
-            aria-label={`Select ${row.id}`}
-            checked={row.getIsSelected()}
-            onChange={row.getToggleSelectedHandler()}
+            aria-label={`Select ${id}`}
+            checked={isSelected}
+            onChange={() => selection.onChange(withRows(selection.selected, [id], !isSelected))}
           />
         </Cell>
       )}
       {columns.map((column) => (
         <Cell key={column.id} role="cell" column={column}>
-          {column.cell(row.original)}
+          {column.cell(row)}
         </Cell>
       ))}
     </div>
   );
 }
 
-function HeaderRow<Row>({ columns, table }: { columns: Column<Row>[]; table: Table<Row> }): ReactNode {
+function HeaderRow<Row>({ columns, table }: { columns: Column<Row>[]; table: DataTableProps<Row> }): ReactNode {
+  const { selection } = table;
+  const ids = selection ? table.rows.map(table.rowId) : [];
+  const count = ids.filter((id) => selection?.selected[id] === true).length;
   return (
     <div role="row" className={classes.row} aria-rowindex={1}>
-      {table.options.enableRowSelection && (
+      {selection && (
         <Cell role="columnheader">
           <VisuallyHidden>Selection</VisuallyHidden>
           <Checkbox
             size="xs"
             aria-label="Select all loaded rows"
-            checked={table.getIsAllRowsSelected()}
-            indeterminate={table.getIsSomeRowsSelected()}
-            onChange={table.getToggleAllRowsSelectedHandler()}
+            checked={count > 0 && count === ids.length}
+            indeterminate={count > 0 && count < ids.length}
+            onChange={() => selection.onChange(withRows(selection.selected, ids, count < ids.length))}
           />
         </Cell>
       )}
@@ -170,22 +175,10 @@ function HeaderRow<Row>({ columns, table }: { columns: Column<Row>[]; table: Tab
 }
 
 export function DataTable<Row>(props: DataTableProps<Row>): ReactNode {
-  const { label, rows: data, rowId, selection, more, empty, maxHeight = "max(360px, 100dvh - 250px)" } = props;
+  const { label, rows, rowId, selection, more, empty, maxHeight = "max(360px, 100dvh - 250px)" } = props;
   const scroller = useRef<HTMLDivElement>(null);
   const windowWidth = useSyncExternalStore(onResize, () => innerWidth);
   const columns = props.columns.filter(({ hideBelow }) => !hideBelow || windowWidth >= BREAKPOINTS[hideBelow]);
-  const rowSelection = selection?.selected ?? {};
-  const table = useReactTable({
-    data,
-    columns: NO_COLUMNS,
-    getRowId: (row, index) => rowId(row, index),
-    getCoreRowModel: getCoreRowModel(),
-    autoResetAll: false,
-    enableRowSelection: selection !== undefined,
-    state: { rowSelection },
-    onRowSelectionChange: (update) => selection?.onChange(functionalUpdate(update, rowSelection)),
-  });
-  const { rows } = table.getRowModel();
   const virtualizer = useVirtualizer({
     count: rows.length,
     getScrollElement: () => scroller.current,
@@ -204,14 +197,21 @@ export function DataTable<Row>(props: DataTableProps<Row>): ReactNode {
         style={layout(columns, selection !== undefined)}
       >
         <div role="rowgroup" className={classes.head}>
-          <HeaderRow columns={columns} table={table} />
+          <HeaderRow columns={columns} table={props} />
         </div>
         <div role="rowgroup" style={{ height: virtualizer.getTotalSize(), paddingTop: items[0]?.start }}>
           {items.map(({ index }) => {
             const row = rows[index];
             return (
-              row && (
-                <BodyRow key={row.id} row={row} columns={columns} table={props} measure={virtualizer.measureElement} />
+              row !== undefined && (
+                <BodyRow
+                  key={rowId(row, index)}
+                  row={row}
+                  index={index}
+                  columns={columns}
+                  table={props}
+                  measure={virtualizer.measureElement}
+                />
               )
             );
           })}
