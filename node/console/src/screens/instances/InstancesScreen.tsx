@@ -1,7 +1,46 @@
-// The screen "Instances".
-import type { ReactNode } from "react";
+// The Instances screen: a filtered list, or a query over the states of one worker's instances.
+import { SegmentedControl } from "@mantine/core";
+import type { ReactElement } from "react";
+import { usePermissions } from "../../api/permissions";
+import { Forbidden } from "../../components/QueryState";
 import { Page } from "../../components/Page";
+import { useUrlState } from "../../lib/navigation";
+import { FILTER_PARAMS } from "./filters/filter";
+import { FilterBar } from "./filters/FilterBar";
+import { InstanceList } from "./InstanceList";
+import { StateQuery } from "./search/StateQuery";
 
-export default function InstancesScreen(): ReactNode {
-  return <Page title="Instances" />;
+const VIEWS = [
+  { value: "list", label: "List" },
+  { value: "query", label: "Query state" },
+];
+
+export default function InstancesScreen(): ReactElement {
+  const [params, setParams] = useUrlState();
+  const { can, workers } = usePermissions();
+  const defaultWorker = can("read") ? undefined : workers("read")[0];
+  const worker = params.worker || defaultWorker;
+  const isQuery = params.view === "query";
+  const effective = { ...params, worker };
+
+  let content = <InstanceList key={JSON.stringify(FILTER_PARAMS.map((name) => params[name]))} params={effective} />;
+  if (isQuery) content = <StateQuery params={effective} />;
+  if (!can("read", worker)) content = <Forbidden permission="read" worker={worker} />;
+
+  return (
+    <Page
+      title="Instances"
+      actions={
+        <SegmentedControl
+          aria-label="View"
+          data={VIEWS}
+          value={isQuery ? "query" : "list"}
+          onChange={(view) => setParams({ view: view === "query" ? view : null })}
+        />
+      }
+    >
+      {(can("read") || defaultWorker) && <FilterBar defaultWorker={defaultWorker} forStateQuery={isQuery} />}
+      {content}
+    </Page>
+  );
 }

@@ -1,0 +1,129 @@
+// The instances that match the filter, with the selection and the announcement of new rows.
+import { Button, Text } from "@mantine/core";
+import { ArrowUp, Boxes, RefreshCw, SearchX, Terminal } from "lucide-react";
+import { type ReactElement, useState } from "react";
+import { CopyIcon } from "../../components/CopyIcon";
+import { DataTable } from "../../components/DataTable";
+import { EmptyState } from "../../components/EmptyState";
+import { QueryState } from "../../components/QueryState";
+import { Section } from "../../components/Section";
+import { troupe } from "../../lib/command";
+import { formatCount, plural } from "../../lib/format";
+import type { UrlParams } from "../../lib/navigation";
+import { paths } from "../../lib/paths";
+import { BulkActions } from "./bulk/BulkActions";
+import { type Selection, SelectionSummary, useSelection } from "./bulk/selection";
+import { INSTANCE_COLUMNS } from "./columns";
+import { countOf, useCounts } from "./counts";
+import { ClearFilters } from "./filters/controls";
+import { FILTER_PARAMS, filterOptions, type InstanceFilter, instanceFilter, isUnfiltered } from "./filters/filter";
+import { IndexingNotice } from "./IndexingNotice";
+import { Toolbar } from "./Toolbar";
+import { addressOf, type InstanceList as List, useInstanceList } from "./useInstanceList";
+
+function NoInstances({ filter }: { filter: InstanceFilter }): ReactElement {
+  if (isUnfiltered({ ...filter, worker: undefined })) {
+    return (
+      <EmptyState title="No instances yet" icon={Boxes} command={troupe("send", filter.worker ?? "WORKER", "{}")}>
+        An instance starts when its worker receives a message.
+      </EmptyState>
+    );
+  }
+  return (
+    <EmptyState title="No instances match" icon={SearchX} action={<ClearFilters names={FILTER_PARAMS} />}>
+      Matching instances appear here as soon as there are any.
+    </EmptyState>
+  );
+}
+
+/** The node keeps counts by worker and status only, and counts cancelled instances as killed. */
+function Total({ filter, list }: { filter: InstanceFilter; list: List }): ReactElement {
+  const workers = useCounts().data?.workers.filter(({ name }) => !filter.worker || name === filter.worker);
+  const isCounted = filter.status !== "cancelled" && isUnfiltered({ ...filter, worker: undefined, status: undefined });
+  const loaded = list.rows.filter((row) => !row.isOutdated).length;
+  let text = plural(loaded, "instance");
+  if (list.query.hasNextPage) {
+    text = workers && isCounted ? plural(countOf(workers, filter.status), "instance") : `${text} so far`;
+  }
+  return (
+    <Text size="sm" c="dimmed">
+      {text}
+    </Text>
+  );
+}
+
+function Changes({ list, onShow }: { list: List; onShow: () => void }): ReactElement {
+  const count = list.arrivals.length;
+  const hasOutdated = list.rows.some((row) => row.isOutdated);
+  return (
+    <div role="status">
+      {(count > 0 || hasOutdated) && (
+        <Button
+          variant="light"
+          size="compact-sm"
+          leftSection={count > 0 ? <ArrowUp size={14} /> : <RefreshCw size={14} />}
+          onClick={onShow}
+        >
+          {count > 0 ? `Show ${formatCount(count)}${list.hasMoreArrivals ? "+" : ""} new` : "Refresh"}
+        </Button>
+      )}
+    </div>
+  );
+}
+
+interface SnapshotProps {
+  filter: InstanceFilter;
+  openedMs: number;
+  selection: Selection;
+  onReopen: (ms: number) => void;
+}
+
+function Snapshot({ filter, openedMs, selection, onReopen }: SnapshotProps): ReactElement {
+  const list = useInstanceList(filter, openedMs);
+  // The browser's clock may be behind the cluster's.
+  const show = (): void =>
+    onReopen(Math.max(Date.now(), openedMs + 1, ...list.arrivals.map((row) => row.started_ms + 1)));
+  const command = troupe("list", filter.worker, "--order", "newest", filterOptions(filter));
+  return (
+    <QueryState query={list.query} rows={10}>
+      {() => (
+        <Section flush>
+          <Toolbar
+            actions={
+              <>
+                <CopyIcon value={command} label="Copy as command" icon={Terminal} />
+                <BulkActions selected={selection.addresses} filter={filter} />
+              </>
+            }
+          >
+            {selection.addresses.length > 0 ? (
+              <SelectionSummary selection={selection} />
+            ) : (
+              <Total filter={filter} list={list} />
+            )}
+            <Changes list={list} onShow={show} />
+          </Toolbar>
+          {list.isIndexing && <IndexingNotice />}
+          <DataTable
+            label="Instances"
+            rows={list.rows}
+            columns={INSTANCE_COLUMNS}
+            rowId={addressOf}
+            rowHref={(row) => paths.instance(row.name, row.key)}
+            selection={selection}
+            more={list.query}
+            empty={<NoInstances filter={filter} />}
+          />
+        </Section>
+      )}
+    </QueryState>
+  );
+}
+
+/** Remount this when the filter changes, so that no hidden row stays selected. */
+export function InstanceList({ params }: { params: UrlParams }): ReactElement {
+  const [openedMs, setOpenedMs] = useState(Date.now);
+  const selection = useSelection();
+  const filter = instanceFilter(params, openedMs);
+  return <Snapshot key={openedMs} filter={filter} openedMs={openedMs} selection={selection} onReopen={setOpenedMs} />;
+}

@@ -1,0 +1,89 @@
+// The actions of a batch, its command line, and the requests that follow and apply it.
+import { useQuery, type UseMutationResult, type UseQueryResult } from "@tanstack/react-query";
+import { Ban, type LucideIcon, OctagonX, Pause, Play, RotateCcw } from "lucide-react";
+import { api, type Schemas } from "../../../api/client";
+import { useAction } from "../../../api/useAction";
+import { option, troupe } from "../../../lib/command";
+import { plural } from "../../../lib/format";
+import { useGo } from "../../../lib/navigation";
+import { paths } from "../../../lib/paths";
+import { filterOptions, isUnfiltered } from "../filters/filter";
+
+export type Batch = Schemas["BatchView"];
+export type BatchAction = Schemas["BatchAction"];
+export type BatchTarget = Pick<Schemas["StartBatch"], "filter" | "instances">;
+
+const PROGRESS_MS = 500;
+
+export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; danger: boolean; effect: string }> = {
+  pause: {
+    label: "Pause",
+    icon: Pause,
+    danger: false,
+    effect: "Each instance stops processing. Its messages queue until you resume it.",
+  },
+  resume: {
+    label: "Resume",
+    icon: Play,
+    danger: false,
+    effect: "Each paused instance processes its replies, its overdue timers and its mailbox.",
+  },
+  restart: {
+    label: "Restart",
+    icon: RotateCcw,
+    danger: true,
+    effect:
+      "Each instance starts a new run at the top of the deployed script, with its state and mailbox. Open calls are abandoned, and undos do not run.",
+  },
+  cancel: {
+    label: "Cancel",
+    icon: Ban,
+    danger: true,
+    effect:
+      "Each run undoes the completed steps of its sagas and then ends. Messages in its mailbox become dead letters.",
+  },
+  kill: {
+    label: "Kill",
+    icon: OctagonX,
+    danger: true,
+    effect:
+      "Each run ends immediately. Open calls are abandoned and undos do not run, so side effects may need manual cleanup.",
+  },
+};
+
+/** Returns the command that applies an action to a target. */
+export function batchCommand(action: BatchAction, { filter, instances }: BatchTarget): string {
+  if (!filter) return troupe("batch", action, instances ?? []);
+  // The command requires a condition, so "everything" is spelled as a start time that always holds.
+  const conditions = filterOptions(isUnfiltered(filter) ? { since_ms: 0 } : filter);
+  return troupe("batch", action, option("--worker", filter.worker), conditions);
+}
+
+/** Returns a batch, and polls it while it runs. */
+export function useBatch(id: string): UseQueryResult<Batch> {
+  return useQuery({
+    queryKey: ["batches", id],
+    queryFn: ({ signal }) => api.GET("/v1/batches/{id}", { params: { path: { id } }, signal }),
+    refetchInterval: ({ state }) => state.data?.status === "running" && PROGRESS_MS,
+  });
+}
+
+/** Stops a batch. What it has done remains. */
+export function cancelBatch(id: string): Promise<Batch> {
+  return api.DELETE("/v1/batches/{id}", { params: { path: { id } } });
+}
+
+/** Returns a mutation that acts on exactly the instances of a dry run, and opens the new batch. */
+export function useApplyDryRun(): UseMutationResult<Batch, Error, Batch> {
+  const go = useGo();
+  return useAction(({ action, id }: Batch) => api.POST("/v1/batches", { body: { action, selection: id } }), {
+    inlineError: true,
+    onSuccess: ({ id }) => go(paths.batch(id)),
+  });
+}
+
+/** Describes a batch, as in "Pause 12 instances". The count is 0 until the selection is complete. */
+export function batchTitle({ action, selected, status, dry_run }: Batch): string {
+  const instances = selected > 0 || status === "completed" ? plural(selected, "instance") : "instances";
+  return `${ACTIONS[action].label} ${instances}${dry_run ? " (dry run)" : ""}`;
+}

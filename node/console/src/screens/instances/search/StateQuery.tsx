@@ -1,0 +1,69 @@
+// Finds the instances of a worker by expressions on their present or past state.
+import { Stack } from "@mantine/core";
+import { ScanSearch } from "lucide-react";
+import { type ReactElement, useState } from "react";
+import { EmptyState } from "../../../components/EmptyState";
+import { ErrorAlert } from "../../../components/ErrorAlert";
+import { Section } from "../../../components/Section";
+import { formatTime } from "../../../lib/format";
+import { type UrlParams, useUrlState } from "../../../lib/navigation";
+import { useTimeZone } from "../../../lib/time";
+import { AmberFrame, MomentBar } from "../../past";
+import { QueryForm } from "./QueryForm";
+import { QueryResults } from "./QueryResults";
+import { queryCommand, querySpec, type StateQuerySpec } from "./request";
+import { useScan } from "./useScan";
+
+function NotStarted({ spec }: { spec: StateQuerySpec }): ReactElement {
+  return (
+    <Section>
+      {spec.worker ? (
+        <EmptyState title="Ready to run" icon={ScanSearch} command={queryCommand(spec)}>
+          A query reads every instance of {spec.worker}, so it starts only when you run it. You can stop it at any time.
+        </EmptyState>
+      ) : (
+        <EmptyState title="Choose a worker" icon={ScanSearch}>
+          A query evaluates expressions on the state of each instance of one worker.
+        </EmptyState>
+      )}
+    </Section>
+  );
+}
+
+export function StateQuery({ params }: { params: UrlParams }): ReactElement {
+  const [, setParams] = useUrlState();
+  const [zone] = useTimeZone();
+  const [startedMs, setStartedMs] = useState(Date.now);
+  const spec = querySpec(params, startedMs);
+  const scan = useScan(spec);
+  const run = (patch: UrlParams): void => {
+    const now = Date.now();
+    setStartedMs(now);
+    setParams(patch);
+    scan.start(querySpec({ ...params, ...patch }, now));
+  };
+  // Once there are results, moving in time is a request for the same query at that time.
+  const moveTo = (atMs: number | undefined): void =>
+    (scan.status === "idle" ? setParams : run)({ at: atMs?.toString() });
+  return (
+    <AmberFrame
+      active={spec.atMs !== undefined}
+      notice={`Showing states at ${formatTime(spec.atMs ?? 0, zone)}`}
+      onLive={() => moveTo(undefined)}
+    >
+      <Stack gap="md">
+        <Section>
+          <Stack gap="md">
+            <QueryForm params={params} onRun={run} />
+            <MomentBar value={spec.atMs} onChange={moveTo} />
+          </Stack>
+        </Section>
+        <ErrorAlert error={scan.error} onRetry={scan.resume} />
+        {scan.status === "idle" && <NotStarted spec={spec} />}
+        {scan.status !== "idle" && (scan.status !== "failed" || scan.rows.length > 0) && (
+          <QueryResults key={`${startedMs} ${JSON.stringify(spec)}`} spec={spec} scan={scan} />
+        )}
+      </Stack>
+    </AmberFrame>
+  );
+}

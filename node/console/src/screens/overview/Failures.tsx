@@ -1,0 +1,86 @@
+// The failed and backing-off instances, grouped by error code and source line.
+import { Group, Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { CircleCheck } from "lucide-react";
+import type { ReactElement } from "react";
+import { api, type Schemas } from "../../api/client";
+import { POLL_MS } from "../../api/queries";
+import { type Column, DataTable } from "../../components/DataTable";
+import { EmptyState } from "../../components/EmptyState";
+import { AppLink, InstanceLink } from "../../components/links";
+import { QueryState } from "../../components/QueryState";
+import { Section } from "../../components/Section";
+import { StatusBadge } from "../../components/StatusBadge";
+import { Time } from "../../components/Time";
+import { formatCount } from "../../lib/format";
+import { paths } from "../../lib/paths";
+import { ErrorLine } from "../instances/ErrorLine";
+import { IndexingNotice } from "../instances/IndexingNotice";
+
+type Problem = Schemas["ProblemGroup"];
+
+const listOf = ({ worker, status, code }: Problem): string => paths.instances({ worker, status, code });
+
+function Cause({ problem }: { problem: Problem }): ReactElement {
+  return (
+    <Stack gap={0} miw={0} w="100%">
+      <ErrorLine error={problem} />
+      <Group gap={6} wrap="nowrap">
+        <Text size="xs" c="dimmed" truncate>
+          {problem.worker}
+          {problem.file && ` at ${problem.file}:${problem.line}`}
+        </Text>
+      </Group>
+    </Stack>
+  );
+}
+
+const COLUMNS: Column<Problem>[] = [
+  { id: "cause", header: "Error", grow: 4, minWidth: 180, wrap: true, cell: (row) => <Cause problem={row} /> },
+  { id: "status", header: "Status", width: 136, hideBelow: "sm", cell: (row) => <StatusBadge status={row.status} /> },
+  {
+    id: "latest",
+    header: "Latest instance",
+    width: 190,
+    hideBelow: "md",
+    cell: ({ worker, examples: [key] }) => key !== undefined && <InstanceLink name={worker} instanceKey={key} />,
+  },
+  { id: "last", header: "Last failure", width: 116, hideBelow: "sm", cell: (row) => <Time ms={row.last_ms} /> },
+  {
+    id: "instances",
+    header: "Instances",
+    width: 96,
+    align: "right",
+    cell: (row) => <AppLink href={listOf(row)}>{formatCount(row.instances)}</AppLink>,
+  },
+];
+
+export function Failures(): ReactElement {
+  const query = useQuery({
+    queryKey: ["overview", "problems"],
+    queryFn: ({ signal }) => api.GET("/v1/problems", { signal }),
+    refetchInterval: POLL_MS,
+  });
+  return (
+    <QueryState query={query} rows={3}>
+      {({ problems, indexing, is_more }) => (
+        <Section
+          title="Failures"
+          description={is_more && "Only the largest groups are listed, and their counts are lower bounds."}
+          flush
+        >
+          {indexing && <IndexingNotice />}
+          <DataTable
+            label="Failures"
+            rows={problems}
+            columns={COLUMNS}
+            rowId={(row) => JSON.stringify([row.worker, row.status, row.code, row.file, row.line])}
+            rowHref={listOf}
+            maxHeight={360}
+            empty={<EmptyState title="No instance has failed or is backing off" icon={CircleCheck} />}
+          />
+        </Section>
+      )}
+    </QueryState>
+  );
+}
