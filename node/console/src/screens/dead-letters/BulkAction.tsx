@@ -10,7 +10,8 @@ import { QueryState } from "../../components/QueryState";
 import { option, troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
 import { useTimeZone } from "../../lib/time";
-import { Conditions } from "../instances/filters/FilterSummary";
+import { useDialogOpener } from "../instances/bulk/useDialogOpener";
+import { type Condition, Conditions } from "../instances/filters/FilterSummary";
 import { boundsOptions, describeBounds } from "../instances/filters/timeRange";
 import { LETTER_ACTIONS, type LetterAction, type LetterFilter, useLetterCounts } from "./letters";
 
@@ -51,7 +52,7 @@ function BulkDialog({ action, filter, onClose }: BulkDialogProps): ReactElement 
     success: ({ letters }) => `${done} ${plural(letters, "dead letter")}`,
     inlineError: true,
   });
-  const conditions: [string, string | undefined][] = [
+  const conditions: Condition[] = [
     ["to", filter.to],
     ["error", filter.code],
     ["time", describeBounds(filter, zone)],
@@ -104,13 +105,14 @@ interface BulkActionProps {
 
 export function BulkAction({ action, filter, newestMs }: BulkActionProps): ReactElement {
   const [pinned, setPinned] = useState<LetterFilter>();
+  const [opener, close] = useDialogOpener(() => setPinned(undefined));
   // An end time keeps out letters that arrive after the count. The browser's clock may be behind the cluster's.
   const open = (): void => {
     const now = Math.max(Date.now(), (newestMs ?? 0) + 1);
     setPinned({ ...filter, before_ms: Math.min(filter.before_ms ?? now, now) });
   };
   return (
-    <>
+    <div ref={opener}>
       <ActionButton
         label={`${LETTER_ACTIONS[action].label} all…`}
         icon={LETTER_ACTIONS[action].icon}
@@ -119,7 +121,7 @@ export function BulkAction({ action, filter, newestMs }: BulkActionProps): React
         danger={action === "discard"}
         onAction={open}
       />
-      {pinned && <BulkDialog action={action} filter={pinned} onClose={() => setPinned(undefined)} />}
-    </>
+      {pinned && <BulkDialog action={action} filter={pinned} onClose={close} />}
+    </div>
   );
 }

@@ -38,7 +38,14 @@ function Details({ letter }: { letter: Letter }): ReactElement {
   const similar = paths.deadLetters({ to: splitAddress(letter.to).name, code: cause.code });
   return (
     <>
-      <Section title="Error" actions={<AppLink href={similar}>Similar dead letters</AppLink>}>
+      <Section
+        title="Error"
+        actions={
+          <AppLink href={similar} fz="sm">
+            Similar dead letters
+          </AppLink>
+        }
+      >
         <Stack gap="md">
           <Group gap="xs" align="baseline">
             <ErrorCode code={cause.code} />

@@ -2,7 +2,7 @@
 import { Text } from "@mantine/core";
 import { useInfiniteQuery } from "@tanstack/react-query";
 import { MailCheck, SearchX } from "lucide-react";
-import { type ReactElement, useMemo, useState } from "react";
+import { type ReactElement, useMemo } from "react";
 import { api } from "../../api/client";
 import { useCan } from "../../api/permissions";
 import { POLL_MS } from "../../api/queries";
@@ -10,7 +10,7 @@ import { ActionMenu } from "../../components/ActionMenu";
 import { type Column, DataTable } from "../../components/DataTable";
 import { EmptyState } from "../../components/EmptyState";
 import { JsonPreview } from "../../components/JsonView";
-import { AppLink } from "../../components/links";
+import { AppLink, InstanceLink } from "../../components/links";
 import { Page } from "../../components/Page";
 import { Forbidden, QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
@@ -37,18 +37,20 @@ function RowActions({ letter }: { letter: Letter }): ReactElement {
 const hrefOf = (letter: Letter): string => paths.deadLetter(letter.shard, letter.number);
 
 const COLUMNS: Column<Letter>[] = [
-  {
-    id: "to",
-    header: "Recipient",
-    grow: 2,
-    minWidth: 110,
-    cell: (row) => <AppLink href={hrefOf(row)}>{row.to}</AppLink>,
-  },
-  { id: "error", header: "Error", grow: 4, minWidth: 120, cell: (row) => <ErrorLine error={row.cause} /> },
+  { id: "letter", header: "Letter", width: 80, cell: (row) => <AppLink href={hrefOf(row)}>{letterId(row)}</AppLink> },
+  { id: "to", header: "Recipient", grow: 2, minWidth: 100, cell: (row) => <InstanceLink address={row.to} /> },
+  { id: "error", header: "Error", grow: 5, minWidth: 120, cell: (row) => <ErrorLine error={row.cause} /> },
   { id: "message", header: "Message", grow: 3, hideBelow: "md", cell: (row) => <JsonPreview value={row.message} /> },
-  { id: "from", header: "Sender", width: 140, hideBelow: "lg", cell: (row) => row.from ?? "client" },
+  { id: "from", header: "Sender", width: 110, hideBelow: "xl", cell: (row) => row.from ?? "client" },
   { id: "time", header: "Time", width: 104, hideBelow: "sm", cell: (row) => <Time ms={row.at_ms} /> },
-  { id: "actions", header: "Actions", width: 76, align: "right", cell: (row) => <RowActions letter={row} /> },
+  {
+    id: "actions",
+    header: "Actions",
+    width: 76,
+    hideBelow: "sm",
+    align: "right",
+    cell: (row) => <RowActions letter={row} />,
+  },
 ];
 
 function NoLetters({ filter }: { filter: LetterFilter }): ReactElement {
@@ -105,6 +107,7 @@ function LetterList({ filter }: { filter: LetterFilter }): ReactElement {
             rowId={letterId}
             rowHref={hrefOf}
             more={query}
+            maxHeight="max(360px, 100dvh - 274px)"
             empty={<NoLetters filter={filter} />}
           />
         </Section>
@@ -115,8 +118,8 @@ function LetterList({ filter }: { filter: LetterFilter }): ReactElement {
 
 export default function DeadLettersScreen(): ReactElement {
   const [params] = useUrlState();
-  const [openedMs] = useState(Date.now);
-  const { since_ms, before_ms } = timeBounds(params, openedMs);
+  // A recent period starts when it is chosen. Following the clock would change the filter on every render.
+  const { since_ms, before_ms } = useMemo(() => timeBounds(params, Date.now()), [params]);
   const filter = {
     to: params.to || undefined,
     code: params.code || undefined,

@@ -112,6 +112,7 @@ function Snapshot({ filter, openedMs, selection, onReopen }: SnapshotProps): Rea
             rowHref={(row) => paths.instance(row.name, row.key)}
             selection={selection}
             more={list.query}
+            maxHeight="max(360px, 100dvh - 256px)"
             empty={<NoInstances filter={filter} />}
           />
         </Section>

@@ -69,8 +69,8 @@ function ActivityChart({ range, worker, buckets }: Series): ReactElement {
         xAxis: { type: "category", data: buckets.map(({ at_ms }) => formatTime(at_ms, zone, "minute")) },
         // Turns usually outnumber the rest by far, so they have their own scale.
         yAxis: [
-          { type: "value", minInterval: 1 },
-          { type: "value", minInterval: 1, splitLine: { show: false } },
+          { type: "value", minInterval: 1, splitNumber: 3 },
+          { type: "value", minInterval: 1, splitNumber: 3, splitLine: { show: false } },
         ],
         series: [
           { ...bars, name: "Starts", color: colors.accent, data: buckets.map(({ starts }) => starts) },

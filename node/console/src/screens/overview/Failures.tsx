@@ -1,5 +1,5 @@
 // The failed and backing-off instances, grouped by error code and source line.
-import { Group, Stack, Text } from "@mantine/core";
+import { Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { CircleCheck } from "lucide-react";
 import type { ReactElement } from "react";
@@ -25,12 +25,10 @@ function Cause({ problem }: { problem: Problem }): ReactElement {
   return (
     <Stack gap={0} miw={0} w="100%">
       <ErrorLine error={problem} />
-      <Group gap={6} wrap="nowrap">
-        <Text size="xs" c="dimmed" truncate>
-          {problem.worker}
-          {problem.file && ` at ${problem.file}:${problem.line}`}
-        </Text>
-      </Group>
+      <Text size="xs" c="dimmed" truncate>
+        {problem.worker}
+        {problem.file && ` at ${problem.file}:${problem.line}`}
+      </Text>
     </Stack>
   );
 }

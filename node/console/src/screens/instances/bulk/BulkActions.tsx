@@ -21,6 +21,7 @@ import {
   useBatch,
 } from "./batch";
 import { Examples } from "./Examples";
+import { useDialogOpener } from "./useDialogOpener";
 
 /** The most instances that a request may list. */
 const LISTED_MAX = 1000;
@@ -40,8 +41,7 @@ function DryRunResult({ batch }: { batch: Batch }): ReactElement {
   if (batch.selected === 0) return <Text size="sm">No instances match, so there is nothing to do.</Text>;
   return (
     <Text size="sm">
-      The dry run selected <b>{plural(batch.selected, "instance")}</b>. The action applies to exactly this set, even if
-      others match later.
+      The dry run selected <b>{plural(batch.selected, "instance")}</b>. The action applies to exactly this set.
     </Text>
   );
 }
@@ -104,11 +104,12 @@ export function BulkActions({ selected, filter, disabledReason }: BulkActionsPro
   const start = useAction(async (action: BatchAction) => {
     setDryRun({ target, batch: await api.POST("/v1/batches", { body: { action, ...target, dry_run: true } }) });
   });
+  const [opener, close] = useDialogOpener(() => setDryRun(undefined));
   let reason = disabledReason;
   if (selected.length === 0 && !filter) reason ??= "Select instances first";
   if (selected.length > LISTED_MAX) reason ??= `Select at most ${formatCount(LISTED_MAX)} instances, or use a filter`;
   return (
-    <>
+    <div ref={opener}>
       <ActionMenu
         label={selected.length > 0 || !filter ? "Act on selected" : "Act on all matching"}
         actions={(Object.keys(ACTIONS) as BatchAction[]).map((action) => ({
@@ -120,7 +121,7 @@ export function BulkActions({ selected, filter, disabledReason }: BulkActionsPro
           onAction: () => start.mutateAsync(action),
         }))}
       />
-      {dryRun && <DryRunDialog dryRun={dryRun} onClose={() => setDryRun(undefined)} />}
-    </>
+      {dryRun && <DryRunDialog dryRun={dryRun} onClose={close} />}
+    </div>
   );
 }

@@ -63,14 +63,14 @@ export function batchCommand(action: BatchAction, { filter, instances }: BatchTa
 export function useBatch(id: string): UseQueryResult<Batch> {
   return useQuery({
     queryKey: ["batches", id],
-    queryFn: ({ signal }) => api.GET("/v1/batches/{id}", { params: { path: { id } }, signal }),
+    queryFn: ({ signal }) => api.GET("/v1/batches/{job}", { params: { path: { job: id } }, signal }),
     refetchInterval: ({ state }) => state.data?.status === "running" && PROGRESS_MS,
   });
 }
 
 /** Stops a batch. What it has done remains. */
 export function cancelBatch(id: string): Promise<Batch> {
-  return api.DELETE("/v1/batches/{id}", { params: { path: { id } } });
+  return api.DELETE("/v1/batches/{job}", { params: { path: { job: id } } });
 }
 
 /** Returns a mutation that acts on exactly the instances of a dry run, and opens the new batch. */

@@ -28,6 +28,7 @@ function LabelFilter(): ReactElement {
         setParams({ where: whereOf(valid) });
       }}
       flex="2 1 170px"
+      styles={{ input: { paddingBlock: 4 } }}
     />
   );
 }

@@ -5,8 +5,10 @@ import { useTimeZone } from "../../../lib/time";
 import { type InstanceFilter, labelPairs } from "./filter";
 import { describeBounds } from "./timeRange";
 
-/** Shows `[name, value]` conditions, leaving out those without a value. `all` describes an empty filter. */
-export function Conditions(props: { conditions: [string, string | null | undefined][]; all: string }): ReactElement {
+export type Condition = [name: string, value: string | null | undefined];
+
+/** Shows conditions, leaving out those without a value. `all` describes an empty filter. */
+export function Conditions(props: { conditions: Condition[]; all: string }): ReactElement {
   const conditions = props.conditions.filter(([, value]) => value);
   if (conditions.length === 0) return <Text size="sm">{props.all}</Text>;
   return (
@@ -30,7 +32,7 @@ export function FilterSummary({ filter }: { filter: InstanceFilter | null | unde
       conditions={[
         ["worker", filter.worker],
         ["status", filter.status],
-        ...labelPairs(filter.where).map((pair): [string, string] => ["label", pair]),
+        ...labelPairs(filter.where).map((pair): Condition => ["label", pair]),
         ["key prefix", filter.key_prefix],
         ["program", filter.program?.slice(0, 8)],
         ["error", filter.code],

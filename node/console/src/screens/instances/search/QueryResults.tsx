@@ -24,7 +24,7 @@ function columnsFor(expressions: string[]): Column<ResultRow>[] {
     { id: "status", header: "Status", width: 136, hideBelow: "sm", cell: (row) => <StatusBadge status={row.status} /> },
     ...expressions.map((expression, index) => ({
       id: `value-${index}`,
-      header: expression,
+      header: expression === "s" ? "State" : expression,
       minWidth: 120,
       grow: expressions.length === 1 ? 3 : 1,
       cell: (row: ResultRow) => <JsonPreview value={row.values[index]} />,

@@ -53,11 +53,9 @@ export function StateQuery({ params }: { params: UrlParams }): ReactElement {
     >
       <Stack gap="md">
         <Section>
-          <Stack gap="md">
-            <QueryForm params={params} onRun={run} />
-            <MomentBar value={spec.atMs} onChange={moveTo} />
-          </Stack>
+          <QueryForm params={params} onRun={run} />
         </Section>
+        <MomentBar value={spec.atMs} onChange={moveTo} />
         <ErrorAlert error={scan.error} onRetry={scan.resume} />
         {scan.status === "idle" && <NotStarted spec={spec} />}
         {scan.status !== "idle" && (scan.status !== "failed" || scan.rows.length > 0) && (
