@@ -127,7 +127,7 @@ test("a long list loads in pages, and a state query runs on request", async ({ p
   await page.getByRole("button", { name: "Continue" }).click();
   await expect(page.getByText("110 matches in 111 instances")).toBeVisible();
 
-  const before = Date.now();
+  const before = Date.now() - 1;
   await ns.send("Tally/first", { add: -1 });
   await expression.fill("s.total < 0");
   await page.getByRole("textbox", { name: "Column 1" }).fill("s.total * 1000");
