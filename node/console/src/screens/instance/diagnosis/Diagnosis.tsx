@@ -1,0 +1,87 @@
+// The panel that explains why an instance stands still, beside the source line responsible.
+import { Text, Title } from "@mantine/core";
+import { createElement, type CSSProperties, type ReactNode } from "react";
+import { CodeView } from "../../../components/Code";
+import { JsonView } from "../../../components/JsonView";
+import { statusIcon, type Tone, TONE_COLORS } from "../../../lib/status";
+import { useProgram } from "../../send/program";
+import classes from "../instance.module.css";
+import { blockingError, type ScopeProps, waitLocations } from "../model";
+import { Block } from "./Block";
+import { Calls } from "./Calls";
+import { DeadLetters } from "./DeadLetters";
+import { Failure, Unresolved } from "./Failure";
+import { verdictOf } from "./verdict";
+import { Sources, Waits } from "./Waits";
+
+function Excerpt({ tone, ...props }: ScopeProps & { tone: Tone }): ReactNode {
+  const { instance, scope } = props;
+  const files = useProgram(instance.name, (scope.earlier ?? instance).program).data?.files;
+  const failed = blockingError(props)?.stack;
+  const candidates = failed ?? (scope.earlier ? [] : waitLocations(instance));
+  // The innermost frames may be in a package, whose source is not stored.
+  const at = candidates.find(({ file }) => files?.some(({ name }) => name === file));
+  const file = files?.find(({ name }) => name === at?.file);
+  if (!at || !file) return null;
+  const lines = failed ? [at] : candidates.filter((location) => location.file === at.file);
+  return (
+    <div className={classes.excerpt}>
+      <CodeView
+        code={file.source}
+        label={`Excerpt of ${file.name}`}
+        highlights={lines.map(({ line }) => ({ line, tone: failed ? "danger" : tone }))}
+        scrollToLine={at.line}
+        maxHeight="100%"
+      />
+    </div>
+  );
+}
+
+function Details({ instance, scope }: ScopeProps): ReactNode {
+  const error = blockingError({ instance, scope });
+  if (scope.earlier) return error && <Failure instance={instance} error={error} />;
+  const lastError = instance.status === "waiting" || instance.status === "paused" ? instance.error : undefined;
+  return (
+    <>
+      {error && <Failure instance={instance} error={error} />}
+      {instance.result !== undefined && (
+        <Block title="Result">
+          <JsonView value={instance.result} label="Result" maxHeight={160} />
+        </Block>
+      )}
+      {instance.computed && <Sources computed={instance.computed} />}
+      <Calls instance={instance} />
+      {!error && !instance.computed && <Waits instance={instance} />}
+      {lastError && <Failure instance={instance} error={lastError} isResolved />}
+      {instance.labels_error && <Block title="The labels could not be computed">{instance.labels_error}</Block>}
+      <Unresolved instance={instance} />
+      <DeadLetters instance={instance} />
+    </>
+  );
+}
+
+export function Diagnosis({ instance, scope }: ScopeProps): ReactNode {
+  const { tone, title, detail } = verdictOf({ instance, scope });
+  const color = { "--tone": `var(--mantine-color-${TONE_COLORS[tone]}-text)` } as CSSProperties;
+  return (
+    <section className={classes.panel} style={color} aria-label="Diagnosis">
+      <header>
+        {createElement(statusIcon((scope.earlier ?? instance).status, tone), { size: 18 })}
+        <Title order={2} maw="calc(100% - 28px)">
+          {title}
+        </Title>
+        {detail && (
+          <Text size="sm" c="dimmed">
+            {detail}
+          </Text>
+        )}
+      </header>
+      <div className={classes.body}>
+        <div className={classes.blocks}>
+          <Details instance={instance} scope={scope} />
+        </div>
+        <Excerpt instance={instance} scope={scope} tone={tone} />
+      </div>
+    </section>
+  );
+}

@@ -1,0 +1,102 @@
+// The Timeline tab: recent steps as lanes, and all steps as a live list.
+import { Select, Switch } from "@mantine/core";
+import { type ReactNode, useMemo, useState } from "react";
+import { EmptyState } from "../../../components/EmptyState";
+import { Section } from "../../../components/Section";
+import { troupe } from "../../../lib/command";
+import { useUrlState } from "../../../lib/navigation";
+import { paths } from "../../../lib/paths";
+import { usePastStep } from "../../past";
+import classes from "../instance.module.css";
+import { LiveTable, PrunedNote, StreamBadge } from "../LiveTable";
+import { addressOf, type ScopeProps, type Step } from "../model";
+import { useReadTime } from "../queries";
+import { useSteps } from "../useSteps";
+import { INPUTS } from "./inputs";
+import { LaneChart } from "./LaneChart";
+import { openMarks } from "./lanes";
+import { foldSteps, stepColumns } from "./stepRows";
+
+/** The size of a page, and the number of steps that the chart draws. */
+const PAGE_SIZE = 100;
+const INPUT_OPTIONS = Object.entries(INPUTS).map(([value, { label }]) => ({ value, label }));
+
+function Lanes({
+  instance,
+  steps,
+  showsWaits,
+}: Pick<ScopeProps, "instance"> & { steps: Step[]; showsWaits: boolean }): ReactNode {
+  const [{ scale }, setParams] = useUrlState();
+  const now = useReadTime(instance);
+  const recent = useMemo(() => steps.slice(0, PAGE_SIZE), [steps]);
+  const open = useMemo(() => (showsWaits ? openMarks(instance, recent, now) : []), [showsWaits, instance, recent, now]);
+  return (
+    <div className={classes.lanes}>
+      <LaneChart
+        steps={recent}
+        open={open}
+        isCompressed={scale !== "linear"}
+        onStep={(step) => setParams({ tab: "steps", step })}
+      />
+    </div>
+  );
+}
+
+export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
+  const [{ input, scale, run }, setParams] = useUrlState();
+  const list = useSteps({ instance, scope }, { name: "timeline", input, pageSize: PAGE_SIZE });
+  const [opened, setOpened] = useState<ReadonlySet<number>>(new Set());
+  const toggle = (oldest: number): void =>
+    setOpened(new Set(opened.has(oldest) ? [...opened].filter((other) => other !== oldest) : [...opened, oldest]));
+  const rows = useMemo(
+    () => (input ? list.items.map((step) => ({ step })) : foldSteps(list.items, opened)),
+    [input, list.items, opened],
+  );
+  const isPartial = list.items.length > PAGE_SIZE || list.query.hasNextPage;
+  return (
+    <Section
+      flush
+      title="Timeline"
+      description={isPartial && `The chart shows the latest ${Math.min(PAGE_SIZE, list.items.length)} steps.`}
+      actions={
+        <>
+          <StreamBadge list={list} />
+          <Switch
+            size="xs"
+            mx={4}
+            label="Compress gaps"
+            checked={scale !== "linear"}
+            onChange={({ target }) => setParams({ scale: target.checked ? null : "linear" })}
+          />
+          <Select
+            size="xs"
+            w={150}
+            aria-label="Filter by input"
+            data={[{ value: "", label: "All inputs" }, ...INPUT_OPTIONS]}
+            allowDeselect={false}
+            value={input ?? ""}
+            onChange={(value) => setParams({ input: value })}
+          />
+        </>
+      }
+    >
+      {list.items.length > 0 && <Lanes instance={instance} steps={list.items} showsWaits={!scope.earlier && !input} />}
+      <LiveTable
+        list={list}
+        label="Steps"
+        rows={rows}
+        columns={stepColumns(String(instance.step).length, toggle)}
+        rowId={({ step }) => String(step.step)}
+        rowHref={({ step }) => paths.instance(instance.name, instance.key, { tab: "steps", step: step.step, run })}
+        activeId={usePastStep()?.toString()}
+        empty={
+          <EmptyState
+            title={input ? "No steps with this input" : "No retained steps"}
+            command={troupe("history", addressOf(instance))}
+          />
+        }
+      />
+      <PrunedNote instance={instance} />
+    </Section>
+  );
+}

@@ -1,0 +1,131 @@
+// The rows and columns of the timeline's list. Runs of attempts and progress reports fold into one row.
+import { Anchor, Group, Text } from "@mantine/core";
+import { ChevronDown, ChevronRight, Circle } from "lucide-react";
+import { createElement, type ReactNode } from "react";
+import type { Column } from "../../../components/DataTable";
+import { InstanceLink, MessageLink, TraceLink } from "../../../components/links";
+import { StatusBadge } from "../../../components/StatusBadge";
+import { Time } from "../../../components/Time";
+import { formatCount, formatDuration } from "../../../lib/format";
+import type { Step } from "../model";
+import { callDuration, describeInput, inputLabel, INPUTS } from "./inputs";
+
+export interface StepRow {
+  step: Step;
+  /** Set on the newest step of a series. The oldest step identifies it, because new steps join at the other end. */
+  series?: { oldest: number; size: number; isOpen: boolean };
+}
+
+/** Folds consecutive reports of one sender, except for the series in `opened`. `steps` is newest first. */
+export function foldSteps(steps: Step[], opened: ReadonlySet<number>): StepRow[] {
+  const groups: [Step, ...Step[]][] = [];
+  for (const step of steps) {
+    const group = groups.at(-1);
+    const isReport = (step.input === "attempt" || step.input === "progress") && !step.error && !group?.[0].error;
+    if (isReport && group?.[0].input === step.input && group[0].from === step.from) group.push(step);
+    else groups.push([step]);
+  }
+  return groups.flatMap(([step, ...older]): StepRow[] => {
+    const oldest = older.at(-1)?.step;
+    if (oldest === undefined) return [{ step }];
+    const isOpen = opened.has(oldest);
+    const head = { step, series: { oldest, size: older.length + 1, isOpen } };
+    return isOpen ? [head, ...older.map((item) => ({ step: item }))] : [head];
+  });
+}
+
+function InputCell({
+  row: { step, series },
+  onToggle,
+}: {
+  row: StepRow;
+  onToggle: (oldest: number) => void;
+}): ReactNode {
+  return (
+    <Group gap={6} wrap="nowrap">
+      {createElement(INPUTS[step.input]?.icon ?? Circle, { size: 14, color: "var(--mantine-color-dimmed)" })}
+      {inputLabel(step)}
+      {series && (
+        <Anchor
+          component="button"
+          inherit
+          lh="24px"
+          aria-expanded={series.isOpen}
+          onClick={() => onToggle(series.oldest)}
+        >
+          <Group component="span" gap={0} wrap="nowrap">
+            {formatCount(series.size)} steps
+            {series.isOpen ? <ChevronDown size={14} /> : <ChevronRight size={14} />}
+          </Group>
+        </Anchor>
+      )}
+    </Group>
+  );
+}
+
+function Details({ step }: { step: Step }): ReactNode {
+  const isError = step.error != null || step.input === "attempt";
+  const text = step.error?.message.slice(0, 300) ?? describeInput(step, 300);
+  return (
+    <Text span inherit className={isError ? undefined : "mono"} c={isError ? "red" : "dimmed"} title={text}>
+      {text}
+    </Text>
+  );
+}
+
+function Outcome({ step: { input, outcome, attempt } }: { step: Step }): ReactNode {
+  if (input === "attempt") {
+    const title = attempt?.retry_ms == null ? undefined : `Next attempt after ${formatDuration(attempt.retry_ms)}`;
+    return (
+      <span title={title}>
+        <StatusBadge status="retrying" />
+      </span>
+    );
+  }
+  return <StatusBadge status={outcome} label={{ taken: "processed", undone: "rolled back" }[outcome]} />;
+}
+
+function stepNumbers({ step, series }: StepRow): string {
+  return series && !series.isOpen ? `${series.oldest}–${step.step}` : String(step.step);
+}
+
+function duration({ step }: StepRow): string {
+  const ms = callDuration(step);
+  return ms === undefined ? "" : formatDuration(ms);
+}
+
+/** Returns the columns. `digits` is the length of the longest step number. */
+export function stepColumns(digits: number, onToggle: (oldest: number) => void): Column<StepRow>[] {
+  return [
+    { id: "step", header: "Step", width: 44 + 12 * digits, cell: stepNumbers },
+    {
+      id: "time",
+      header: "Time",
+      width: 88,
+      hideBelow: "sm",
+      cell: ({ step }) => <Time ms={step.at_ms} mode="time" />,
+    },
+    { id: "input", header: "Input", width: 204, cell: (row) => <InputCell row={row} onToggle={onToggle} /> },
+    {
+      id: "from",
+      header: "From",
+      minWidth: 120,
+      cell: ({ step }) => (step.from ? <InstanceLink address={step.from} /> : step.input === "message" && "Client"),
+    },
+    { id: "details", header: "Details", grow: 3, minWidth: 160, cell: ({ step }) => <Details step={step} /> },
+    { id: "duration", header: "Duration", width: 92, align: "right", hideBelow: "md", cell: duration },
+    { id: "outcome", header: "Outcome", width: 120, cell: ({ step }) => <Outcome step={step} /> },
+    {
+      id: "story",
+      header: "Story",
+      width: 176,
+      hideBelow: "xl",
+      cell: ({ step }) => (
+        <Group gap="sm" wrap="nowrap">
+          {step.id && <MessageLink id={step.id} />}
+          <TraceLink trace={step.trace} />
+        </Group>
+      ),
+    },
+  ];
+}
