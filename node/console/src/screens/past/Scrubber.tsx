@@ -56,7 +56,7 @@ export function Scrubber({ noun, first, last, value, onChange, caption }: Props)
   );
 
   return (
-    <section className={classes.bar} data-past={isPast || undefined} aria-label="Time bar">
+    <section className={`${classes.bar} ${classes.sticky}`} data-past={isPast || undefined} aria-label="Time bar">
       <ActionIcon.Group>
         {arrow("Previous", <ChevronLeft size={16} />, -1, position <= first)}
         {arrow("Next", <ChevronRight size={16} />, 1, position >= last)}

@@ -1,16 +1,17 @@
 // Draws a story as one lane per recipient, with an arrow from each message to those that it caused.
 import { useMediaQuery } from "@mantine/hooks";
-import type { DataZoomComponentOption, EChartsOption, LinesSeriesOption, ScatterSeriesOption } from "echarts";
+import type { CustomSeriesOption, DataZoomComponentOption, EChartsOption, ScatterSeriesOption } from "echarts";
 import { type ReactNode, useCallback, useMemo } from "react";
 import { Chart, type ChartColors } from "../../components/Chart";
 import { formatDuration } from "../../lib/format";
 import { statusTone } from "../../lib/status";
 import type { Entry, Story } from "./model";
 
-const LANE_HEIGHT = 52;
+const LANE_HEIGHT = 46;
+const DOT_SIZE = 11;
 /** The number of lanes and messages in view before the chart scrolls. */
 const VISIBLE_LANES = 8;
-const VISIBLE_MESSAGES = { wide: 24, narrow: 6 };
+const VISIBLE_MESSAGES = { wide: 16, narrow: 4 };
 
 /** Failures differ in shape as well as in colour. */
 const SYMBOLS: Record<string, string | undefined> = { danger: "triangle", warning: "diamond", info: "emptyCircle" };
@@ -20,26 +21,43 @@ function describe({ message, number, offsetMs }: Entry): string {
   return `${number}. ${message.kind}\n${route}\n${message.outcome}, +${formatDuration(offsetMs)}`;
 }
 
-function arrows({ entries }: Story, colors: ChartColors): LinesSeriesOption {
+/** A custom series, because the arrowheads of a line series would be hidden by the dots that they point at. */
+function arrows({ entries }: Story, colors: ChartColors): CustomSeriesOption {
   const data = entries.flatMap(({ cause, number, lane }) =>
     // The start that a first message triggers precedes that message in its own lane, and needs no arrow.
-    cause && !(cause.lane === lane && cause.number > number)
-      ? {
-          coords: [
-            [cause.number - 1, cause.lane],
-            [number - 1, lane],
-          ],
-        }
-      : [],
+    cause && !(cause.lane === lane && cause.number > number) ? [[cause.number - 1, cause.lane, number - 1, lane]] : [],
   );
   return {
-    type: "lines",
-    coordinateSystem: "cartesian2d",
+    type: "custom",
     silent: true,
-    symbol: ["none", "arrow"],
-    symbolSize: 13,
-    lineStyle: { color: colors.dimmed, width: 1.2, opacity: 0.7 },
+    clip: true,
     data,
+    encode: { x: [0, 2], y: [1, 3] },
+    renderItem({ dataIndex }, chart) {
+      const ends = data[dataIndex] ?? [];
+      const [x = 0, y = 0] = chart.coord(ends.slice(0, 2));
+      const [toX = 0, toY = 0] = chart.coord(ends.slice(2));
+      const tip = Math.hypot(toX - x, toY - y) - DOT_SIZE / 2 - 2;
+      const head = [
+        [tip, 0],
+        [tip - 8, -3.5],
+        [tip - 8, 3.5],
+      ];
+      return {
+        type: "group",
+        x,
+        y,
+        rotation: -Math.atan2(toY - y, toX - x),
+        children: [
+          {
+            type: "line",
+            shape: { x1: 0, y1: 0, x2: tip - 8, y2: 0 },
+            style: { stroke: colors.neutral, lineWidth: 1.2 },
+          },
+          { type: "polygon", shape: { points: head }, style: { fill: colors.neutral } },
+        ],
+      };
+    },
   };
 }
 
@@ -47,11 +65,13 @@ function dots({ entries }: Story, selected: Entry | undefined, colors: ChartColo
   return {
     type: "scatter",
     z: 3,
-    symbolSize: 11,
+    symbolSize: DOT_SIZE,
     labelLayout: { hideOverlap: true },
     label: {
       show: true,
-      position: "top",
+      position: "right",
+      distance: 3,
+      opacity: 1,
       color: colors.text,
       backgroundColor: colors.surface,
       padding: [1, 2],
@@ -70,6 +90,7 @@ function dots({ entries }: Story, selected: Entry | undefined, colors: ChartColo
     }),
     markLine: {
       silent: true,
+      z: 1,
       symbol: "none",
       label: { show: false },
       lineStyle: { color: colors.warning, type: "solid", width: 2 },
@@ -114,7 +135,7 @@ export function Lanes({ story, selected, onSelect }: Props): ReactNode {
   const option = useCallback(
     (colors: ChartColors): EChartsOption => {
       const dataZoom = scrollBars(story, selected, VISIBLE_MESSAGES[isNarrow ? "narrow" : "wide"]);
-      const labelWidth = isNarrow ? 84 : 150;
+      const labelWidth = isNarrow ? 84 : 140;
       return {
         grid: { left: labelWidth + 12, right: 28, top: 8, bottom: dataZoom.length > 0 ? 52 : 28 },
         tooltip: { trigger: "item" },

@@ -11,18 +11,18 @@ import { stepHref } from "../past/position";
 import type { Entry } from "./model";
 
 /** Deeper messages are not indented further; the column "Cause" still names their parent. */
-const DEPTH_MAX = 12;
+const DEPTH_MAX = 10;
 
 function columns(opened: string): Column<Entry>[] {
   return [
-    { id: "number", header: "No.", width: 52, cell: ({ number }) => number },
+    { id: "number", header: "No.", width: 52, hideBelow: "sm", cell: ({ number }) => number },
     {
       id: "message",
       header: "Message",
       grow: 2,
-      minWidth: 220,
+      minWidth: 170,
       cell: ({ message, depth }) => (
-        <Group gap={6} wrap="nowrap" pl={Math.min(Math.max(depth - 1, 0), DEPTH_MAX) * 10}>
+        <Group gap={6} wrap="nowrap" pl={Math.min(Math.max(depth - 1, 0), DEPTH_MAX) * 8}>
           {depth > 0 && <CornerDownRight size={13} color="var(--mantine-color-dimmed)" style={{ flex: "none" }} />}
           <Text size="sm" fw={500} truncate title={`${message.kind} (${message.id})`}>
             {message.kind}
@@ -31,7 +31,7 @@ function columns(opened: string): Column<Entry>[] {
         </Group>
       ),
     },
-    { id: "cause", header: "Cause", width: 64, cell: ({ cause }) => cause?.number },
+    { id: "cause", header: "Cause", width: 64, hideBelow: "sm", cell: ({ cause }) => cause?.number },
     {
       id: "from",
       header: "From",

@@ -35,12 +35,13 @@ const COLUMNS: Column<Schemas["InstanceAtView"]>[] = [
     id: "step",
     header: "Step",
     width: 104,
+    hideBelow: "sm",
     cell: ({ instance, last }) =>
       last && (
         <AppLink href={stepHref(splitAddress(instance), last.event.step)}>Step {formatCount(last.event.step)}</AppLink>
       ),
   },
-  { id: "state", header: "State", grow: 4, minWidth: 280, wrap: true, cell: ({ last }) => <State last={last} /> },
+  { id: "state", header: "State", grow: 4, minWidth: 170, wrap: true, cell: ({ last }) => <State last={last} /> },
 ];
 
 /** Shows the present if no message is selected. */

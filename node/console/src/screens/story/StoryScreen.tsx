@@ -49,11 +49,7 @@ function StoryBody({ id, story, isTruncated, more }: Props): ReactNode {
     </Button>
   );
   return (
-    <AmberFrame
-      active={selected !== undefined}
-      notice="Viewing the past of this story."
-      onLive={() => moveTo(undefined)}
-    >
+    <AmberFrame active={selected !== undefined} notice="Viewing the past." onLive={() => moveTo(undefined)}>
       {isTruncated && (
         <Alert color="yellow" title="This story is too long to show completely">
           Open the story of a later message to see the rest.
