@@ -3,14 +3,20 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import type { Page } from "@playwright/test";
+import type { Locator, Page } from "@playwright/test";
 import { checkScreen, editOrderSource, expect, shopSource, test } from "./support/index.ts";
 import { REPOSITORY } from "./support/processes.ts";
 
 const BINARY = process.env.TROUPE_TEST_BINARY || path.join(REPOSITORY, "target/debug/troupe");
 
+async function replaceText(editor: Locator, text: string): Promise<void> {
+  await editor.press("ControlOrMeta+a");
+  await editor.press("Backspace");
+  await editor.page().keyboard.insertText(text);
+}
+
 async function saveJson(page: Page, value: unknown): Promise<void> {
-  await page.getByRole("textbox", { name: "JSON value" }).fill(JSON.stringify(value));
+  await replaceText(page.getByRole("textbox", { name: "JSON value" }), JSON.stringify(value));
   await page.getByRole("button", { name: "Save" }).click();
   await expect(page.getByRole("dialog")).toBeHidden();
 }
@@ -65,8 +71,7 @@ test("compares history with other inputs and other code", async ({ page, freshNa
   await replay.click();
   await expect(page.getByText("The new code behaves the same")).toBeVisible();
   const editor = page.getByRole("textbox", { name: "Source of order.ts" });
-  await editor.press("ControlOrMeta+a");
-  await page.keyboard.insertText(editOrderSource('phase = "charging"', 'phase = "paying"'));
+  await replaceText(editor, editOrderSource('phase = "charging"', 'phase = "paying"'));
   await replay.click();
   await expect(page.getByRole("table", { name: "Steps with a different state" })).toContainText(
     'phase "charging" → "paying"',
