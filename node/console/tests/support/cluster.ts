@@ -8,7 +8,7 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { servePayments } from "./payments.ts";
 import { findProgram, freePorts, killProcess, REPOSITORY, startProcess, waitUntil } from "./processes.ts";
 
-const BINARY = process.env.TROUPE_TEST_BINARY || path.join(REPOSITORY, "target/debug/troupe");
+export const BINARY = process.env.TROUPE_TEST_BINARY || path.join(REPOSITORY, "target/debug/troupe");
 const NAME = "console";
 
 /** The setting `trace_url`. Tests compare links with it, and never open them. */

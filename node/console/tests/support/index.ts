@@ -8,7 +8,7 @@ import { Shop } from "./shop.ts";
 
 export { expect };
 export { Api, instancePath, type Schemas } from "./api.ts";
-export { type Client, PERMISSIONS, TRACE_URL } from "./cluster.ts";
+export { BINARY, type Client, PERMISSIONS, TRACE_URL } from "./cluster.ts";
 export { CARDS } from "./payments.ts";
 export { checkScreen, expectAccessible } from "./screen.ts";
 export { editOrderSource, fixedOrderSource, placeMessage, Shop, shopSource } from "./shop.ts";
