@@ -1,0 +1,38 @@
+// Queries for the versions of a worker and for migration jobs.
+import { skipToken, useQuery, type UseQueryResult } from "@tanstack/react-query";
+import { api, type Schemas } from "../../api/client";
+import { POLL_MS } from "../../api/queries";
+
+const JOB_POLL_MS = 500;
+
+/** Options for a dry run, which visits every instance: it runs only on request, and its result is never reused. */
+export const ONCE = { staleTime: "static", gcTime: 0, retry: false } as const;
+
+export function useVersions(name: string): UseQueryResult<Schemas["VersionPage"]> {
+  return useQuery({
+    queryKey: ["deploys", "versions", name],
+    queryFn: ({ signal }) => api.GET("/v1/programs/{name}/versions", { params: { path: { name } }, signal }),
+    // The node counts the running instances for each request.
+    refetchInterval: 5 * POLL_MS,
+  });
+}
+
+/** Returns the source and interface of a version. The query is disabled without a hash. */
+export function useVersion(name: string, hash: string | undefined): UseQueryResult<Schemas["VersionDetails"]> {
+  return useQuery({
+    queryKey: ["deploys", "version", name, hash],
+    queryFn: hash
+      ? ({ signal }) => api.GET("/v1/programs/{name}/versions/{hash}", { params: { path: { name, hash } }, signal })
+      : skipToken,
+    staleTime: "static",
+  });
+}
+
+/** Follows a migration until it has ended. The query is disabled without an id. */
+export function useMigration(job: string | undefined): UseQueryResult<Schemas["MigrationView"]> {
+  return useQuery({
+    queryKey: ["deploys", "migration", job],
+    queryFn: job ? ({ signal }) => api.GET("/v1/migrations/{job}", { params: { path: { job } }, signal }) : skipToken,
+    refetchInterval: ({ state }) => state.data?.status === "running" && JOB_POLL_MS,
+  });
+}
