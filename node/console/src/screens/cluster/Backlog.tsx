@@ -30,9 +30,16 @@ function Status({ row }: { row: Row }): ReactNode {
     </Group>
   );
   const cause = row.sender ?? row.name;
-  if (row.paused) return withCommand(<StatusBadge status="paused" />, `resume ${row.name}`, "resume", "--all", row.name);
+  if (row.paused)
+    return withCommand(<StatusBadge status="paused" />, `resume ${row.name}`, "resume", "--all", row.name);
   if (row.discarding > 0) return <StatusBadge status={`discarding ${formatCount(row.discarding)}`} />;
-  if (row.quota) return withCommand(<StatusBadge status="throttled" tone="warning" />, `show the quota ${row.quota}`, "quota", "show");
+  if (row.quota)
+    return withCommand(
+      <StatusBadge status="throttled" tone="warning" />,
+      `show the quota ${row.quota}`,
+      "quota",
+      "show",
+    );
   if (row.chain_hops < LOOP_HOPS) return <StatusBadge status="queued" />;
   return withCommand(<StatusBadge status="in a loop" tone="danger" />, `pause ${cause}`, "pause", "--all", cause);
 }
@@ -54,8 +61,22 @@ const COLUMNS: Column<Row>[] = [
   { id: "status", header: "Status", width: 140, cell: (row) => <Status row={row} /> },
   { id: "sender", header: "Newest message from", hideBelow: "md", cell: ({ sender }) => sender ?? "—" },
   { id: "queued", header: "Queued", width: 72, align: "right", cell: ({ queued }) => formatCount(queued) },
-  { id: "mailbox", header: "In mailboxes", width: 110, align: "right", hideBelow: "sm", cell: ({ mailbox }) => formatCount(mailbox) },
-  { id: "age", header: "Age", width: 100, align: "right", hideBelow: "sm", cell: (row) => (row.queued > 0 ? <Duration ms={row.age_ms} /> : "—") },
+  {
+    id: "mailbox",
+    header: "In mailboxes",
+    width: 110,
+    align: "right",
+    hideBelow: "sm",
+    cell: ({ mailbox }) => formatCount(mailbox),
+  },
+  {
+    id: "age",
+    header: "Age",
+    width: 100,
+    align: "right",
+    hideBelow: "sm",
+    cell: (row) => (row.queued > 0 ? <Duration ms={row.age_ms} /> : "—"),
+  },
 ];
 
 export function Backlog(): ReactNode {

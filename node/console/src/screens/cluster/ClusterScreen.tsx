@@ -39,7 +39,9 @@ function Problem({ finding: { severity, title, fix, commands } }: { finding: Fin
           <ErrorText text={title} />
         </Text>
         {fix}
-        {commands?.map((command) => <CommandLine key={command} command={command} />)}
+        {commands?.map((command) => (
+          <CommandLine key={command} command={command} />
+        ))}
       </Stack>
     </Alert>
   );
@@ -48,13 +50,26 @@ function Problem({ finding: { severity, title, fix, commands } }: { finding: Fin
 function Summary({ cluster }: { cluster: Cluster }): ReactNode {
   const { nodes, shards } = cluster;
   const version = useInfo().data?.version;
-  const count = (part: unknown[], all: unknown[]): string => `${formatCount(part.length)} of ${formatCount(all.length)}`;
+  const count = (part: unknown[], all: unknown[]): string =>
+    `${formatCount(part.length)} of ${formatCount(all.length)}`;
   return (
     <Section>
       <Facts
         items={[
-          { label: "Reachable nodes", value: count(nodes.filter(({ state }) => state !== "silent"), nodes) },
-          { label: "Shards with a leader", value: count(shards.filter(({ leader }) => leader != null), shards) },
+          {
+            label: "Reachable nodes",
+            value: count(
+              nodes.filter(({ state }) => state !== "silent"),
+              nodes,
+            ),
+          },
+          {
+            label: "Shards with a leader",
+            value: count(
+              shards.filter(({ leader }) => leader != null),
+              shards,
+            ),
+          },
           { label: "Replicas per shard", value: Math.min(cluster.replicas ?? 0, nodes.length) },
           { label: "Load", value: `${formatCount(shards.reduce((sum, { load = 0 }) => sum + load, 0))} commands/s` },
           { label: "Version", value: version && `${version}, semantics ${cluster.semantics}` },
@@ -69,7 +84,8 @@ export default function ClusterScreen(): ReactNode {
     queryKey: ["cluster", "status"],
     queryFn: ({ signal }) => api.GET("/v1/cluster", { signal }),
     select: sortNodes,
-    refetchInterval: ({ state }) => (state.data?.shards.some((shard) => shard.moving || shard.asked) ? MOVING_POLL_MS : POLL_MS),
+    refetchInterval: ({ state }) =>
+      state.data?.shards.some((shard) => shard.moving || shard.asked) ? MOVING_POLL_MS : POLL_MS,
   });
   const { data } = query;
   return (

@@ -16,16 +16,22 @@ function NodeActions({ cluster, member }: { cluster: Cluster; member: Member }):
   const name = nodeName(cluster, member.id);
   const node = nodeRef(cluster, member);
   const init = { params: { path: { node } } };
-  const drain = useAction(() => api.POST("/v1/cluster/nodes/{node}/drain", init), { success: `Draining ${name}`, inlineError: true });
-  const undrain = useAction(() => api.POST("/v1/cluster/nodes/{node}/undrain", init), { success: `${name} accepts replicas again` });
+  const drain = useAction(() => api.POST("/v1/cluster/nodes/{node}/drain", init), {
+    success: `Draining ${name}`,
+    inlineError: true,
+  });
+  const undrain = useAction(() => api.POST("/v1/cluster/nodes/{node}/undrain", init), {
+    success: `${name} accepts replicas again`,
+  });
   const others = cluster.nodes.filter(({ id, state }) => id !== member.id && state === "live").length;
   const body = (
     <>
-      The cluster moves its {plural(member.replicas, "replica")}, and the leadership of {plural(member.leads, "shard")}, to
-      other nodes.
+      The cluster moves its {plural(member.replicas, "replica")}, and the leadership of {plural(member.leads, "shard")},
+      to other nodes.
       {others < (cluster.replicas ?? 0) && (
         <Text inherit fw={600} mt="xs">
-          Shards will have only {others} of {cluster.replicas} replicas until another node joins or you undrain this one.
+          Shards will have only {others} of {cluster.replicas} replicas until another node joins or you undrain this
+          one.
         </Text>
       )}
     </>
@@ -64,7 +70,10 @@ function Clock({ node: { clock_ahead_ms: ahead, wrong_clock } }: { node: Member 
 }
 
 function columns(cluster: Cluster): Column<Member>[] {
-  const total = Math.max(1, cluster.nodes.reduce((sum, { load = 0 }) => sum + load, 0));
+  const total = Math.max(
+    1,
+    cluster.nodes.reduce((sum, { load = 0 }) => sum + load, 0),
+  );
   return [
     {
       id: "node",
@@ -76,10 +85,28 @@ function columns(cluster: Cluster): Column<Member>[] {
         </Text>
       ),
     },
-    { id: "state", header: "State", width: 104, cell: (node) => <StatusBadge status={isDrained(node) ? "drained" : node.state} /> },
-    { id: "address", header: "Address", grow: 1.6, hideBelow: "lg", cell: ({ http }) => <span className="mono">{http}</span> },
+    {
+      id: "state",
+      header: "State",
+      width: 104,
+      cell: (node) => <StatusBadge status={isDrained(node) ? "drained" : node.state} />,
+    },
+    {
+      id: "address",
+      header: "Address",
+      grow: 1.6,
+      hideBelow: "lg",
+      cell: ({ http }) => <span className="mono">{http}</span>,
+    },
     { id: "leads", header: "Leads", width: 60, align: "right", cell: ({ leads }) => leads },
-    { id: "replicas", header: "Replicas", width: 80, align: "right", hideBelow: "xs", cell: ({ replicas }) => replicas },
+    {
+      id: "replicas",
+      header: "Replicas",
+      width: 80,
+      align: "right",
+      hideBelow: "xs",
+      cell: ({ replicas }) => replicas,
+    },
     {
       id: "load",
       header: "Load",
@@ -93,16 +120,43 @@ function columns(cluster: Cluster): Column<Member>[] {
         </Group>
       ),
     },
-    { id: "clock", header: "Clock", align: "right", minWidth: 120, grow: 0.6, hideBelow: "sm", cell: (node) => <Clock node={node} /> },
-    { id: "semantics", header: "Semantics", width: 96, align: "right", hideBelow: "md", cell: (node) => node.semantics?.join(" to ") },
-    { id: "actions", header: "", width: 48, align: "right", cell: (member) => <NodeActions cluster={cluster} member={member} /> },
+    {
+      id: "clock",
+      header: "Clock",
+      align: "right",
+      minWidth: 120,
+      grow: 0.6,
+      hideBelow: "sm",
+      cell: (node) => <Clock node={node} />,
+    },
+    {
+      id: "semantics",
+      header: "Semantics",
+      width: 96,
+      align: "right",
+      hideBelow: "md",
+      cell: (node) => node.semantics?.join(" to "),
+    },
+    {
+      id: "actions",
+      header: "",
+      width: 48,
+      align: "right",
+      cell: (member) => <NodeActions cluster={cluster} member={member} />,
+    },
   ];
 }
 
 export function Nodes({ cluster }: { cluster: Cluster }): ReactNode {
   return (
     <Section flush title="Nodes">
-      <DataTable label="Nodes" rows={cluster.nodes} columns={columns(cluster)} rowId={({ id }) => String(id)} maxHeight={456} />
+      <DataTable
+        label="Nodes"
+        rows={cluster.nodes}
+        columns={columns(cluster)}
+        rowId={({ id }) => String(id)}
+        maxHeight={456}
+      />
     </Section>
   );
 }

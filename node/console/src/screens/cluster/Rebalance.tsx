@@ -20,23 +20,47 @@ function Plan({ plan: { changes, cluster } }: { plan: Schemas["RebalanceView"] }
   const list = (id: number | null | undefined): number[] => (id == null ? [] : [id]);
   const columns: Column<Schemas["PlacementView"]>[] = [
     { id: "shard", header: "Shard", width: 56, cell: ({ shard }) => shard },
-    { id: "load", header: "Load", width: 72, hideBelow: "xs", cell: ({ shard }) => `${formatCount(shards.get(shard)?.load ?? 0)}/s` },
-    { id: "leader", header: "Leader", wrap: true, cell: ({ shard, leader }) => change(list(shards.get(shard)?.leader), list(leader)) },
-    { id: "replicas", header: "Replicas", wrap: true, cell: ({ shard, replicas }) => change(shards.get(shard)?.replicas ?? [], replicas) },
+    {
+      id: "load",
+      header: "Load",
+      width: 72,
+      hideBelow: "xs",
+      cell: ({ shard }) => `${formatCount(shards.get(shard)?.load ?? 0)}/s`,
+    },
+    {
+      id: "leader",
+      header: "Leader",
+      wrap: true,
+      cell: ({ shard, leader }) => change(list(shards.get(shard)?.leader), list(leader)),
+    },
+    {
+      id: "replicas",
+      header: "Replicas",
+      wrap: true,
+      cell: ({ shard, replicas }) => change(shards.get(shard)?.replicas ?? [], replicas),
+    },
   ];
   return (
     <Stack gap="sm">
       <Text size="sm" fw={600}>
-        {changes.length > 0 ? `${plural(changes.length, "shard")} will move.` : "Leaders and replicas are already balanced by count and by load."}
+        {changes.length > 0
+          ? `${plural(changes.length, "shard")} will move.`
+          : "Leaders and replicas are already balanced by count and by load."}
       </Text>
       {changes.length > 0 && (
         <Paper withBorder style={{ overflow: "clip" }}>
-          <DataTable label="Planned moves" rows={changes} columns={columns} rowId={({ shard }) => String(shard)} maxHeight={280} />
+          <DataTable
+            label="Planned moves"
+            rows={changes}
+            columns={columns}
+            rowId={({ shard }) => String(shard)}
+            maxHeight={280}
+          />
         </Paper>
       )}
       <Text size="sm">
-        A rebalance also clears the leaders chosen by transfers. It measures the load again, so its moves can differ from
-        this preview.
+        A rebalance also clears the leaders chosen by transfers. It measures the load again, so its moves can differ
+        from this preview.
       </Text>
     </Stack>
   );
@@ -50,7 +74,8 @@ function RebalanceDialog({ onClose }: { onClose: () => void }): ReactNode {
     gcTime: 0,
   });
   const rebalance = useAction(() => api.POST("/v1/cluster/rebalance", { body: {} }), {
-    success: ({ changes }) => (changes.length > 0 ? `Moving ${plural(changes.length, "shard")}` : "The cluster is balanced"),
+    success: ({ changes }) =>
+      changes.length > 0 ? `Moving ${plural(changes.length, "shard")}` : "The cluster is balanced",
     inlineError: true,
   });
   return (

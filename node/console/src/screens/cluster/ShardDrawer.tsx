@@ -11,7 +11,17 @@ import { StatusBadge } from "../../components/StatusBadge";
 import { troupe } from "../../lib/command";
 import { formatCount } from "../../lib/format";
 import { recoverCommand } from "./findings";
-import { type Cluster, describeAgreement, describeMove, nodeName, nodeRef, replicaCondition, type Shard, shardCondition, workingReplicas } from "./model";
+import {
+  type Cluster,
+  describeAgreement,
+  describeMove,
+  nodeName,
+  nodeRef,
+  replicaCondition,
+  type Shard,
+  shardCondition,
+  workingReplicas,
+} from "./model";
 
 type Props = { cluster: Cluster; shard: Shard };
 
@@ -22,7 +32,8 @@ function Transfer({ cluster, shard }: Props): ReactNode {
     .map((node) => ({ value: nodeRef(cluster, node), label: nodeName(cluster, node.id) }));
   const to = (candidates.find(({ value }) => value === chosen) ?? candidates[0])?.value ?? "";
   const transfer = useAction(
-    () => api.POST("/v1/cluster/shards/{shard}/transfer", { params: { path: { shard: String(shard.id) } }, body: { to } }),
+    () =>
+      api.POST("/v1/cluster/shards/{shard}/transfer", { params: { path: { shard: shard.id } }, body: { to } }),
     { success: `Requested the transfer of shard ${shard.id}` },
   );
   return (
@@ -32,7 +43,14 @@ function Transfer({ cluster, shard }: Props): ReactNode {
         rebalance.
       </Text>
       <Group gap={8} align="flex-end">
-        {to && <NativeSelect label="New leader" data={candidates} value={to} onChange={(event) => setChosen(event.currentTarget.value)} />}
+        {to && (
+          <NativeSelect
+            label="New leader"
+            data={candidates}
+            value={to}
+            onChange={(event) => setChosen(event.currentTarget.value)}
+          />
+        )}
         <ActionButton
           label="Transfer leadership"
           icon={Crown}
@@ -50,7 +68,12 @@ export function ShardDrawer({ cluster, shard, onClose }: Props & { onClose: () =
   const { label, tone } = shardCondition(cluster, shard);
   const replicas = cluster.nodes.map((node) => {
     const replica = replicaCondition(shard, node);
-    return replica && { label: nodeName(cluster, node.id), value: <StatusBadge status={replica.label} tone={replica.tone} /> };
+    return (
+      replica && {
+        label: nodeName(cluster, node.id),
+        value: <StatusBadge status={replica.label} tone={replica.tone} />,
+      }
+    );
   });
   return (
     <Drawer opened size={480} title={`Shard ${shard.id}`} onClose={onClose}>

@@ -12,7 +12,16 @@ import { formatCount } from "../../lib/format";
 import { useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { statusIcon, TONE_COLORS } from "../../lib/status";
-import { type Cluster, type Condition, describeAgreement, describeMove, nodeName, replicaCondition, type Shard, shardCondition } from "./model";
+import {
+  type Cluster,
+  type Condition,
+  describeAgreement,
+  describeMove,
+  nodeName,
+  replicaCondition,
+  type Shard,
+  shardCondition,
+} from "./model";
 import { ShardDrawer } from "./ShardDrawer";
 
 /** Beyond this number of nodes, the matrix shows only the shapes. */
@@ -22,7 +31,13 @@ function Mark({ condition, compact }: { condition: Condition | undefined; compac
   if (!condition) return <VisuallyHidden>no replica</VisuallyHidden>;
   const { label, tone } = condition;
   return (
-    <Group gap={6} wrap="nowrap" title={label} c={tone === "neutral" ? "dimmed" : TONE_COLORS[tone]} fw={tone === "neutral" ? 400 : 500}>
+    <Group
+      gap={6}
+      wrap="nowrap"
+      title={label}
+      c={tone === "neutral" ? "dimmed" : TONE_COLORS[tone]}
+      fw={tone === "neutral" ? 400 : 500}
+    >
       {createElement(tone === "accent" ? Crown : statusIcon(label, tone), { size: 14, style: { flex: "none" } })}
       {compact ? <VisuallyHidden>{label}</VisuallyHidden> : label}
     </Group>
@@ -33,7 +48,11 @@ function columns(cluster: Cluster, isPhone: boolean, show: string | undefined): 
   const compact = isPhone || cluster.nodes.length > LABELLED_NODES_MAX;
   const status = (shard: Shard): ReactNode => {
     const condition = shardCondition(cluster, shard);
-    return isPhone ? <Mark condition={condition} compact /> : <StatusBadge status={condition.label} tone={condition.tone} />;
+    return isPhone ? (
+      <Mark condition={condition} compact />
+    ) : (
+      <StatusBadge status={condition.label} tone={condition.tone} />
+    );
   };
   const nodes = cluster.nodes.map((node): Column<Shard> => {
     const name = nodeName(cluster, node.id);
@@ -44,14 +63,28 @@ function columns(cluster: Cluster, isPhone: boolean, show: string | undefined): 
       cell: (shard) => <Mark condition={replicaCondition(shard, node)} compact={compact} />,
     };
   });
-  const moves: Column<Shard> = { id: "move", header: "Move", grow: 2, minWidth: 160, hideBelow: "sm", wrap: true, cell: (shard) => describeMove(cluster, shard) };
+  const moves: Column<Shard> = {
+    id: "move",
+    header: "Move",
+    grow: 2,
+    minWidth: 160,
+    hideBelow: "sm",
+    wrap: true,
+    cell: (shard) => describeMove(cluster, shard),
+  };
   return [
     {
       id: "shard",
       header: "Shard",
       width: isPhone ? 54 : 64,
       cell: ({ id }) => (
-        <AppLink href={paths.cluster({ shard: id, show })} display="block" lh="24px" fw={500} aria-label={`Shard ${id}`}>
+        <AppLink
+          href={paths.cluster({ shard: id, show })}
+          display="block"
+          lh="24px"
+          fw={500}
+          aria-label={`Shard ${id}`}
+        >
           {id}
         </AppLink>
       ),
@@ -59,8 +92,22 @@ function columns(cluster: Cluster, isPhone: boolean, show: string | undefined): 
     { id: "status", header: "Status", width: isPhone ? 56 : 124, cell: status },
     ...nodes,
     ...(cluster.shards.some((shard) => shard.moving || shard.asked) ? [moves] : []),
-    { id: "load", header: "Load", width: 80, align: "right", hideBelow: "sm", cell: ({ load = 0 }) => `${formatCount(load)}/s` },
-    { id: "applied", header: "Applied", width: 100, align: "right", hideBelow: "lg", cell: ({ applied }) => formatCount(applied) },
+    {
+      id: "load",
+      header: "Load",
+      width: 80,
+      align: "right",
+      hideBelow: "sm",
+      cell: ({ load = 0 }) => `${formatCount(load)}/s`,
+    },
+    {
+      id: "applied",
+      header: "Applied",
+      width: 100,
+      align: "right",
+      hideBelow: "lg",
+      cell: ({ applied }) => formatCount(applied),
+    },
     { id: "agreed", header: "Replicas agree", width: 140, align: "right", hideBelow: "md", cell: describeAgreement },
   ];
 }

@@ -2,7 +2,16 @@
 import type { Schemas } from "../../api/client";
 import { troupe } from "../../lib/command";
 import { plural } from "../../lib/format";
-import { type Cluster, isDrained, isUnderReplicated, type Member, nodeName, nodeRef, type Shard, workingReplicas } from "./model";
+import {
+  type Cluster,
+  isDrained,
+  isUnderReplicated,
+  type Member,
+  nodeName,
+  nodeRef,
+  type Shard,
+  workingReplicas,
+} from "./model";
 
 export interface Finding {
   severity: "danger" | "warning" | "info";
@@ -26,24 +35,26 @@ function ofResponder({ removed, off_bus, waits }: Cluster): Finding[] {
     return [{ severity: "danger", title: "This node was removed from the cluster", fix }];
   }
   if (off_bus) {
-    const fix = "Healthy nodes may appear silent. Start the NATS server or repair the network; do not remove any nodes.";
+    const fix =
+      "Healthy nodes may appear silent. Start the NATS server or repair the network; do not remove any nodes.";
     return [{ severity: "danger", title: "This node is disconnected from the bus", fix }];
   }
   if (!waits) return [];
-  const fix = "The data below may be out of date. Start the missing nodes. If they are permanently lost, recover the cluster.";
-  return [{ severity: "danger", title: `This node is not ready: ${waits}`, fix, commands: ["troupe cluster recover --help"] }];
+  const fix =
+    "The data below may be out of date. Start the missing nodes. If they are permanently lost, recover the cluster.";
+  return [
+    { severity: "danger", title: `This node is not ready: ${waits}`, fix, commands: ["troupe cluster recover --help"] },
+  ];
 }
 
 function ofNode(cluster: Cluster, node: Member): Finding[] {
   const name = nodeName(cluster, node.id);
   const remove = troupe("cluster", "remove", nodeRef(cluster, node));
-  const findings = (node.problems ?? []).map(
-    ({ kind, message, warning }: Schemas["NodeProblem"]): Finding => ({
-      severity: warning ? "warning" : "danger",
-      title: `${name}: ${message}`,
-      fix: FIXES[kind] ?? "See that node's log.",
-    }),
-  );
+  const findings = (node.problems ?? []).map(({ kind, message, warning }: Schemas["NodeProblem"]): Finding => ({
+    severity: warning ? "warning" : "danger",
+    title: `${name}: ${message}`,
+    fix: FIXES[kind] ?? "See that node's log.",
+  }));
   if (node.state === "silent" && !cluster.off_bus) {
     const fix = "Start it, or repair the network. If it is permanently lost, drain it and then remove it.";
     findings.push({ severity: "danger", title: `${name} is silent`, fix, commands: [remove] });
@@ -69,11 +80,20 @@ export function recoverCommand(cluster: Cluster, shard: Shard): string {
 }
 
 function ofShards(cluster: Cluster): Finding[] {
-  const find = (test: (shard: Shard) => unknown, severity: Finding["severity"], label: string, fix: string): Finding[] => {
+  const find = (
+    test: (shard: Shard) => unknown,
+    severity: Finding["severity"],
+    label: string,
+    fix: string,
+  ): Finding[] => {
     const shards = cluster.shards.filter(test);
     const [first] = shards;
     if (!first) return [];
-    const ids = shards.slice(0, LISTED_MAX).map(({ id }) => id).join(", ") + (shards.length > LISTED_MAX ? ", …" : "");
+    const ids =
+      shards
+        .slice(0, LISTED_MAX)
+        .map(({ id }) => id)
+        .join(", ") + (shards.length > LISTED_MAX ? ", …" : "");
     const commands = severity === "danger" && !cluster.off_bus ? [recoverCommand(cluster, first)] : [];
     return [{ severity, title: `${plural(shards.length, "shard")} ${label}: ${ids}`, fix, commands }];
   };
@@ -101,6 +121,10 @@ const SEVERITIES = ["danger", "warning", "info"];
 /** Returns the problems of a cluster, the most severe first. */
 export function findProblems(cluster: Cluster): Finding[] {
   if (cluster.removed) return ofResponder(cluster);
-  const all = [...ofResponder(cluster), ...cluster.nodes.flatMap((node) => ofNode(cluster, node)), ...ofShards(cluster)];
+  const all = [
+    ...ofResponder(cluster),
+    ...cluster.nodes.flatMap((node) => ofNode(cluster, node)),
+    ...ofShards(cluster),
+  ];
   return all.toSorted((one, other) => SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity));
 }

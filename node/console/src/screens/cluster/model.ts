@@ -19,7 +19,10 @@ export function nodeName(cluster: Cluster, id: number): string {
 }
 
 export function nodeNames(cluster: Cluster, ids: number[]): string {
-  return ids.map((id) => nodeName(cluster, id)).toSorted().join(", ");
+  return ids
+    .map((id) => nodeName(cluster, id))
+    .toSorted()
+    .join(", ");
 }
 
 export function isDrained({ state, leads, replicas }: Member): boolean {
@@ -65,8 +68,12 @@ export function replicaCondition(shard: Shard, { id, state }: Member): Condition
 }
 
 /** Describes the move of a shard that is in progress or was requested. */
-export function describeMove(cluster: Cluster, { moving, reason, caught_up_percent, asked }: Shard): string | undefined {
-  if (moving) return `${moving}${caught_up_percent == null ? "" : `, ${caught_up_percent}%`}${reason ? ` (${reason})` : ""}`;
+export function describeMove(
+  cluster: Cluster,
+  { moving, reason, caught_up_percent, asked }: Shard,
+): string | undefined {
+  if (moving)
+    return `${moving}${caught_up_percent == null ? "" : `, ${caught_up_percent}%`}${reason ? ` (${reason})` : ""}`;
   if (!asked) return undefined;
   const leader = asked.leader == null ? [] : [`leader ${nodeName(cluster, asked.leader)}`];
   const replicas = asked.replicas.length > 0 ? [`replicas ${nodeNames(cluster, asked.replicas)}`] : [];

@@ -43,7 +43,8 @@ function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): 
       return migrates ? migrate(programs, overrides) : [];
     },
     {
-      onSuccess: ([id, ...others]) => go(id ? paths.migration(id, { with: others.join(",") }) : paths.deploys(), { replace: true }),
+      onSuccess: ([id, ...others]) =>
+        go(id ? paths.migration(id, { with: others.join(",") }) : paths.deploys(), { replace: true }),
       inlineError: true,
     },
   );
@@ -58,7 +59,10 @@ function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): 
         icon={hasInstances ? undefined : Rocket}
         permission="deploy"
         command={troupe("deploy", draft.entries)}
-        confirm={{ title: `Deploy ${scripts}?`, body: "New runs use the new version. Running instances keep theirs until you migrate them." }}
+        confirm={{
+          title: `Deploy ${scripts}?`,
+          body: "New runs use the new version. Running instances keep theirs until you migrate them.",
+        }}
         onAction={() => run.mutateAsync(false)}
       />
       {hasInstances && (
@@ -69,7 +73,10 @@ function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): 
           permission="deploy"
           disabledReason={notReviewed(result)}
           command={troupe("deploy", draft.entries, "--migrate", overrideFlags(overrides))}
-          confirm={{ title: `Deploy ${scripts} and migrate?`, body: <Consequences result={result} overrides={overrides} /> }}
+          confirm={{
+            title: `Deploy ${scripts} and migrate?`,
+            body: <Consequences result={result} overrides={overrides} />,
+          }}
           onAction={() => run.mutateAsync(true)}
         />
       )}
@@ -123,7 +130,8 @@ export function DeployReview({ draft, first, onEdit, onDeployed }: DeployReviewP
   const { data, error, isFetching, refetch } = useQuery({
     ...ONCE,
     queryKey: ["deploys", "review", useId(), overrides],
-    queryFn: ({ signal }) => api.POST("/v1/programs", { body: { ...toRequest(draft), migrate: { dry_run: true, ...overrides } }, signal }),
+    queryFn: ({ signal }) =>
+      api.POST("/v1/programs", { body: { ...toRequest(draft), migrate: { dry_run: true, ...overrides } }, signal }),
     initialData: overrides === NO_OVERRIDES ? first : undefined,
     placeholderData: keepPreviousData,
   });
@@ -160,7 +168,12 @@ export function DeployReview({ draft, first, onEdit, onDeployed }: DeployReviewP
       <QueryState query={workers}>
         {(page) =>
           programs.map((program) => (
-            <ProgramChanges key={program.file} program={program} files={programFiles(draft, program)} deployed={page.workers} />
+            <ProgramChanges
+              key={program.file}
+              program={program}
+              files={programFiles(draft, program)}
+              deployed={page.workers}
+            />
           ))
         }
       </QueryState>

@@ -91,7 +91,13 @@ export default function DeploysScreen(): ReactNode {
       title="Deploys"
       description="New runs use the deployed version of a worker. Running instances keep theirs until you migrate them."
       actions={
-        <ActionButton primary label="New deploy" icon={Upload} permission="deploy" onAction={() => go(paths.newDeploy())} />
+        <ActionButton
+          primary
+          label="New deploy"
+          icon={Upload}
+          permission="deploy"
+          onAction={() => go(paths.newDeploy())}
+        />
       }
     >
       <Section title="Workers" flush>

@@ -22,7 +22,12 @@ export function Diagnostics({ title, isWarning, diagnostics, onShow }: Diagnosti
   if (diagnostics.length === 0) return null;
   const Icon = isWarning ? TriangleAlert : CircleAlert;
   return (
-    <Alert color={isWarning ? "yellow" : "red"} title={title} icon={<Icon size={16} />} styles={{ body: { minWidth: 0 } }}>
+    <Alert
+      color={isWarning ? "yellow" : "red"}
+      title={title}
+      icon={<Icon size={16} />}
+      styles={{ body: { minWidth: 0 } }}
+    >
       <Stack gap="sm">
         {diagnostics.map((text, index) => {
           const location = locate(text);

@@ -68,7 +68,13 @@ function FileList({ draft, onChange, active }: DraftProps & { active: string }):
             checked={draft.entries.includes(name)}
             onChange={(event) => setEntry(name, event.currentTarget.checked)}
           />
-          <UnstyledButton flex={1} miw={0} h={28} aria-current={name === active} onClick={() => setParams({ file: name, line: null }, { replace: true })}>
+          <UnstyledButton
+            flex={1}
+            miw={0}
+            h={28}
+            aria-current={name === active}
+            onClick={() => setParams({ file: name, line: null }, { replace: true })}
+          >
             <Text size="xs" ff="monospace" truncate title={name}>
               {name}
             </Text>
@@ -99,7 +105,9 @@ export function DraftEditor({ draft, onChange, errors, onSubmit }: DraftEditorPr
   const own = draft.files.filter(({ name }) => !isPackageFile(name));
   const file = findFile(own, params.file) ?? findFile(own, draft.entries[0]) ?? own[0];
   const line = Math.max(0, Number.parseInt(params.line ?? "", 10)) || undefined;
-  const marks = errors.filter((error) => error.file === file?.name).map((error) => ({ line: error.line, tone: "danger" as const }));
+  const marks = errors
+    .filter((error) => error.file === file?.name)
+    .map((error) => ({ line: error.line, tone: "danger" as const }));
   const edit = (source: string): void =>
     onChange({ ...draft, files: draft.files.map((other) => (other === file ? { name: file.name, source } : other)) });
   return (

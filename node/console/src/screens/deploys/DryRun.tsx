@@ -66,7 +66,12 @@ export function Consequences({ result, overrides }: Pick<DryRunProps, "result" |
   );
 }
 
-function WaitControls({ wait, files, overrides, onChange }: OverrideProps & { wait: Wait; files: SourceFile[] }): ReactNode {
+function WaitControls({
+  wait,
+  files,
+  overrides,
+  onChange,
+}: OverrideProps & { wait: Wait; files: SourceFile[] }): ReactNode {
   const [dialog, setDialog] = useState<"line" | "name">();
   const from = lineToMap(wait);
   const risk = isRisk(wait.accept) ? wait.accept : undefined;
@@ -178,7 +183,11 @@ export function DryRun(props: DryRunProps): ReactNode {
               danger
               label="Restart the rest"
               permission="deploy"
-              confirm={{ title: "Restart the instances that cannot migrate?", confirmLabel: "Allow restarts", body: restartBody }}
+              confirm={{
+                title: "Restart the instances that cannot migrate?",
+                confirmLabel: "Allow restarts",
+                body: restartBody,
+              }}
               onAction={() => onChange({ ...overrides, restart: true })}
             />
           )}

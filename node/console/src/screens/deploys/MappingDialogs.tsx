@@ -77,7 +77,12 @@ export function RenameDialog({ onMap, onClose }: MappingProps): ReactNode {
         function, enter its old and new line.
       </Text>
       <Group grow>
-        <TextInput label="Old name" data-autofocus value={from} onChange={(event) => setFrom(event.currentTarget.value)} />
+        <TextInput
+          label="Old name"
+          data-autofocus
+          value={from}
+          onChange={(event) => setFrom(event.currentTarget.value)}
+        />
         <TextInput label="New name" value={to} onChange={(event) => setTo(event.currentTarget.value)} />
       </Group>
     </ConfirmDialog>

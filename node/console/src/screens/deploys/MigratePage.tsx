@@ -36,20 +36,28 @@ function Review({ name, hash, isRollback, ...dryRun }: ReviewProps): ReactNode {
   // The differences that matter are those from the version that most instances leave.
   const [mostUsed] = versions.filter((version) => !version.current).toSorted((a, b) => b.running - a.running);
   const base = isCurrent ? mostUsed?.program : current;
-  const start = useAction(() => api.POST("/v1/migrations", { body: { worker: name, program: hash, ...dryRun.overrides } }), {
-    onSuccess: (job) => go(paths.migration(job.id), { replace: true }),
-    inlineError: true,
-  });
+  const start = useAction(
+    () => api.POST("/v1/migrations", { body: { worker: name, program: hash, ...dryRun.overrides } }),
+    {
+      onSuccess: (job) => go(paths.migration(job.id), { replace: true }),
+      inlineError: true,
+    },
+  );
   const verb = isRollback ? "Roll back" : "Migrate";
   const command = isRollback ? ["rollback", name] : ["migrate", name, "--to", hash?.slice(0, 12)];
   return (
     <Page
       title={`${verb} ${name}`}
-      breadcrumbs={[{ label: "Deploys", href: paths.deploys() }, { label: name, href: paths.worker(name) }]}
+      breadcrumbs={[
+        { label: "Deploys", href: paths.deploys() },
+        { label: name, href: paths.worker(name) },
+      ]}
       description={
         target && (
           <>
-            {isCurrent ? "Moves running instances to the deployed version " : "Moves new runs and running instances to version "}
+            {isCurrent
+              ? "Moves running instances to the deployed version "
+              : "Moves new runs and running instances to version "}
             <ProgramHash hash={target.program} worker={name} />. Nothing has changed yet.
           </>
         )
@@ -103,10 +111,23 @@ export function RollbackPage({ name }: { name: string }): ReactNode {
     ...ONCE,
     queryKey: ["deploys", "rollback", name, overrides],
     queryFn: ({ signal }) =>
-      api.POST("/v1/programs/{name}/rollback", { params: { path: { name } }, body: { dry_run: true, ...overrides }, signal }),
+      api.POST("/v1/programs/{name}/rollback", {
+        params: { path: { name } },
+        body: { dry_run: true, ...overrides },
+        signal,
+      }),
     placeholderData: keepPreviousData,
     enabled: useCan("deploy"),
   });
   const result = { workers: data && (data.migrated ?? []), error, isRunning: isFetching, repeat: refetch };
-  return <Review isRollback name={name} hash={data?.served.program} result={result} overrides={overrides} onChange={setOverrides} />;
+  return (
+    <Review
+      isRollback
+      name={name}
+      hash={data?.served.program}
+      result={result}
+      overrides={overrides}
+      onChange={setOverrides}
+    />
+  );
 }

@@ -54,13 +54,18 @@ function State({ label, text }: { label: string; text: string }): ReactNode {
   const parsed = parseJson(text);
   return (
     <Side label={label}>
-      {"value" in parsed ? <JsonView value={parsed.value} label={label} maxHeight={240} /> : <code className="mono">{text}</code>}
+      {"value" in parsed ? (
+        <JsonView value={parsed.value} label={label} maxHeight={240} />
+      ) : (
+        <code className="mono">{text}</code>
+      )}
     </Side>
   );
 }
 
 function Outcome({ wait, dryRun, restart }: { wait: Wait; dryRun: boolean; restart: boolean }): ReactNode {
-  if (wait.to) return <StatusBadge status={dryRun ? "can migrate" : "not migrated yet"} tone={dryRun ? "success" : "info"} />;
+  if (wait.to)
+    return <StatusBadge status={dryRun ? "can migrate" : "not migrated yet"} tone={dryRun ? "success" : "info"} />;
   if (!dryRun) return <StatusBadge status="not migrated" tone="warning" />;
   return <StatusBadge status={restart ? "will restart" : "cannot migrate"} tone={restart ? "danger" : "warning"} />;
 }

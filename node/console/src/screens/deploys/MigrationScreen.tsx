@@ -46,7 +46,8 @@ function JobAction({ job }: { job: Job }): ReactNode {
     inlineError: true,
   });
   if (job.status === "running") {
-    const body = "Migrated instances keep the new version, and the others keep theirs. The deployed version does not change.";
+    const body =
+      "Migrated instances keep the new version, and the others keep theirs. The deployed version does not change.";
     return (
       <ActionButton
         danger
@@ -92,7 +93,11 @@ function JobSection({ job }: { job: Job }): ReactNode {
         <Text component="output" fw={500}>
           {outcome(job)}
         </Text>
-        <Progress value={percent} color={TONE_COLORS[statusTone(job.status)]} aria-label={`Progress of ${job.worker}`} />
+        <Progress
+          value={percent}
+          color={TONE_COLORS[statusTone(job.status)]}
+          aria-label={`Progress of ${job.worker}`}
+        />
         {job.error && (
           <Alert color="red" icon={<CircleAlert size={16} />}>
             <ErrorText text={job.error} />
@@ -107,7 +112,9 @@ function JobSection({ job }: { job: Job }): ReactNode {
             { label: "Duration", value: <Duration from={job.started_ms} to={job.ended_ms} /> },
             {
               label: "Instances",
-              value: <AppLink href={paths.instances({ worker: job.worker, program: job.program })}>On this version</AppLink>,
+              value: (
+                <AppLink href={paths.instances({ worker: job.worker, program: job.program })}>On this version</AppLink>
+              ),
             },
           ]}
         />
@@ -121,7 +128,13 @@ function Migration({ id }: { id: string }): ReactNode {
   return (
     <QueryState
       query={useMigration(id)}
-      notFound={<EmptyState icon={SearchX} title="This migration does not exist or is no longer retained" command={troupe("jobs")} />}
+      notFound={
+        <EmptyState
+          icon={SearchX}
+          title="This migration does not exist or is no longer retained"
+          command={troupe("jobs")}
+        />
+      }
     >
       {(job) => <JobSection job={job} />}
     </QueryState>

@@ -30,7 +30,14 @@ function LeaveGuard({ hasChanges }: { hasChanges: () => boolean }): ReactNode {
   });
   if (status !== "blocked") return null;
   return (
-    <ConfirmDialog opened danger title="Discard this deploy?" confirmLabel="Discard" onConfirm={proceed} onClose={reset}>
+    <ConfirmDialog
+      opened
+      danger
+      title="Discard this deploy?"
+      confirmLabel="Discard"
+      onConfirm={proceed}
+      onClose={reset}
+    >
       The files that you added or edited have not been deployed.
     </ConfirmDialog>
   );
@@ -45,11 +52,13 @@ interface SourceStepProps {
 
 function SourceStep({ draft, onChange, onCompiled, onShow }: SourceStepProps): ReactNode {
   const check = useMutation({
-    mutationFn: (checked: Draft) => api.POST("/v1/programs", { body: { ...toRequest(checked), migrate: { dry_run: true } } }),
+    mutationFn: (checked: Draft) =>
+      api.POST("/v1/programs", { body: { ...toRequest(checked), migrate: { dry_run: true } } }),
     onSuccess: (response, checked) => onCompiled(checked, response),
   });
   const diagnostics = (check.error && toProblem(check.error).diagnostics) ?? [];
-  const missing = draft.entries.length === 0 && (draft.files.length > 0 ? "Choose an entry file" : "Add a script first");
+  const missing =
+    draft.entries.length === 0 && (draft.files.length > 0 ? "Choose an entry file" : "Add a script first");
   return (
     <Page
       title="New deploy"
@@ -89,7 +98,12 @@ function Steps({ initial }: { initial: Draft }): ReactNode {
     <>
       <LeaveGuard hasChanges={() => hasChanges.current} />
       {params.step === "review" && compiled?.draft === draft ? (
-        <DeployReview draft={draft} first={compiled.response} onEdit={edit} onDeployed={() => (hasChanges.current = false)} />
+        <DeployReview
+          draft={draft}
+          first={compiled.response}
+          onEdit={edit}
+          onDeployed={() => (hasChanges.current = false)}
+        />
       ) : (
         <SourceStep
           draft={draft}

@@ -30,7 +30,14 @@ const COLUMNS: Column<Schemas["MigrationView"]>[] = [
   { id: "version", header: "To version", hideBelow: "sm", cell: ({ program }) => <ProgramHash hash={program} /> },
   { id: "started", header: "Started", minWidth: 88, cell: (job) => <Time ms={job.started_ms} /> },
   { id: "by", header: "By", hideBelow: "md", cell: (job) => job.started_by ?? "—" },
-  { id: "moved", header: "Migrated", width: 90, align: "right", hideBelow: "xs", cell: (job) => formatCount(job.moved) },
+  {
+    id: "moved",
+    header: "Migrated",
+    width: 90,
+    align: "right",
+    hideBelow: "xs",
+    cell: (job) => formatCount(job.moved),
+  },
   {
     id: "blocked",
     header: "Not migrated",
@@ -59,7 +66,11 @@ export function RecentMigrations(): ReactNode {
             rowHref={({ id }) => paths.migration(id)}
             maxHeight={400}
             empty={
-              <EmptyState icon={ArrowRightLeft} title="No recent migrations" command={troupe("migrate", "NAME", "--dry-run")}>
+              <EmptyState
+                icon={ArrowRightLeft}
+                title="No recent migrations"
+                command={troupe("migrate", "NAME", "--dry-run")}
+              >
                 A migration moves running instances to another version. Open a worker to preview one.
               </EmptyState>
             }

@@ -39,7 +39,13 @@ function columns(name: string): Column<Version>[] {
       ),
     },
     { id: "file", header: "File", hideBelow: "md", cell: ({ file }) => <span className="mono">{file}</span> },
-    { id: "deployed", header: "Deployed", hideBelow: "xs", minWidth: 170, cell: (row) => <Time ms={row.deployed_ms} mode="datetime" /> },
+    {
+      id: "deployed",
+      header: "Deployed",
+      hideBelow: "xs",
+      minWidth: 170,
+      cell: (row) => <Time ms={row.deployed_ms} mode="datetime" />,
+    },
     { id: "by", header: "By", hideBelow: "sm", cell: (row) => row.deployed_by ?? "—" },
     {
       id: "running",
@@ -157,14 +163,24 @@ function WorkerPage({ name }: { name: string }): ReactNode {
     <Page
       title={name}
       breadcrumbs={[{ label: "Deploys", href: paths.deploys() }]}
-      badges={versions && <StatusBadge status={isDeployed ? "deployed" : "not deployed"} tone={isDeployed ? "success" : "neutral"} />}
-      description={versions && !isDeployed && "This worker was undeployed, or is a child that only its own script can start."}
+      badges={
+        versions && (
+          <StatusBadge status={isDeployed ? "deployed" : "not deployed"} tone={isDeployed ? "success" : "neutral"} />
+        )
+      }
+      description={
+        versions && !isDeployed && "This worker was undeployed, or is a child that only its own script can start."
+      }
       actions={versions && <Actions name={name} versions={versions} />}
     >
       <QueryState
         query={query}
         notFound={
-          <EmptyState icon={SearchX} title={`There is no worker named ${name}`} command={troupe("list", "--deployed")} />
+          <EmptyState
+            icon={SearchX}
+            title={`There is no worker named ${name}`}
+            command={troupe("list", "--deployed")}
+          />
         }
       >
         {(page) => <Versions name={name} versions={page.versions} />}

@@ -11,7 +11,12 @@ type Program = Schemas["ProgramView"];
 export function programFiles({ files }: Draft, { file, modules = [] }: Program): SourceFile[] {
   // The names within a program omit the directory that its files share, which is the entry's or one above it.
   const parts = file.split("/");
-  const roots = parts.map((_, index) => parts.slice(0, parts.length - 1 - index).map((part) => `${part}/`).join(""));
+  const roots = parts.map((_, index) =>
+    parts
+      .slice(0, parts.length - 1 - index)
+      .map((part) => `${part}/`)
+      .join(""),
+  );
   const own = modules.filter((name) => !isPackageFile(name) && !/^(npm|troupe):/.test(name));
   const root = roots.find((prefix) => own.every((name) => files.some((other) => other.name === prefix + name))) ?? "";
   return [file.slice(root.length), ...own].flatMap((name) => {
@@ -36,9 +41,16 @@ export function sideEffects(programs: Program[], deployed: Schemas["DeployedWork
 
 /** Deploys a draft. The warnings that only a real deploy reports stay on the screen until they are closed. */
 export async function deploy(draft: Draft): Promise<Program[]> {
-  const { programs, replaced = [], unserved, services = [] } = await api.POST("/v1/programs", { body: toRequest(draft) });
+  const {
+    programs,
+    replaced = [],
+    unserved,
+    services = [],
+  } = await api.POST("/v1/programs", { body: toRequest(draft) });
   notifySuccess(`Deployed ${programs.map(({ file }) => file).join(", ")}`);
-  const absent = unserved.filter((name) => !services.some((service) => service.name === name && service.served == null));
+  const absent = unserved.filter(
+    (name) => !services.some((service) => service.name === name && service.served == null),
+  );
   const warnings = [
     ...replaced.flatMap(({ name, lost }) => lost.map((option) => `${name} no longer has the option “${option}”.`)),
     ...absent.map((name) => `No worker or service answers ${name} yet.`),

@@ -43,7 +43,11 @@ export async function readFiles(picked: File[]): Promise<SourceFile[]> {
       (!isPackageFile(name) || packages.some((directory) => name.startsWith(directory))),
   );
   if (wanted.length === 0) {
-    throw localError(400, "No scripts found", "Choose JavaScript or TypeScript files. Tests and type declarations are ignored.");
+    throw localError(
+      400,
+      "No scripts found",
+      "Choose JavaScript or TypeScript files. Tests and type declarations are ignored.",
+    );
   }
   const bytes = wanted.reduce((sum, [, file]) => sum + file.size, 0);
   if (bytes > MAX_BYTES) {

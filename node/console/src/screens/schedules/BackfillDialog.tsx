@@ -37,18 +37,29 @@ function TimeInput({ label, initial, error, onChange }: TimeInputProps): ReactNo
       label={`${label} (${zone === "utc" ? "UTC" : "local time"})`}
       error={error}
       defaultValue={initial && `${formatTime(initial, zone, "date")}T${formatTime(initial, zone, "minute")}`}
-      onChange={({ currentTarget: { value } }) => onChange(Date.parse(zone === "utc" ? `${value}Z` : value) || undefined)}
+      onChange={({ currentTarget: { value } }) =>
+        onChange(Date.parse(zone === "utc" ? `${value}Z` : value) || undefined)
+      }
     />
   );
 }
 
-export function BackfillDialog({ name, range, onClose }: { name: string; range: Range; onClose: () => void }): ReactNode {
+export function BackfillDialog({
+  name,
+  range,
+  onClose,
+}: {
+  name: string;
+  range: Range;
+  onClose: () => void;
+}): ReactNode {
   // The inputs show whole minutes.
   const [from, setFrom] = useState(range.from && range.from - (range.from % 60_000));
   const [to, setTo] = useState(range.to);
   const isReversed = from !== undefined && to !== undefined && to < from;
   const backfill = useAction(
-    (from_ms: number) => api.POST("/v1/schedules/{name}/backfill", { params: { path: { name } }, body: { from_ms, to_ms: to } }),
+    (from_ms: number) =>
+      api.POST("/v1/schedules/{name}/backfill", { params: { path: { name } }, body: { from_ms, to_ms: to } }),
     { success: outcome, inlineError: true },
   );
   return (

@@ -60,10 +60,18 @@ function Actions({ schedule: { name, paused }, onBackfill }: BackfillProps): Rea
         label="Trigger"
         icon={Zap}
         command={troupe("schedules", "trigger", name)}
-        confirm={{ title: `Start a run of ${name} now?`, body: "The run starts even if an earlier one is still active." }}
+        confirm={{
+          title: `Start a run of ${name} now?`,
+          body: "The run starts even if an earlier one is still active.",
+        }}
         onAction={trigger.mutateAsync}
       />
-      <ActionButton {...shared} label="Backfill" icon={History} onAction={() => onBackfill({ from: Date.now() - DAY_MS })} />
+      <ActionButton
+        {...shared}
+        label="Backfill"
+        icon={History}
+        onAction={() => onBackfill({ from: Date.now() - DAY_MS })}
+      />
       <ActionButton
         {...shared}
         label={paused ? "Resume" : "Pause"}
@@ -78,8 +86,19 @@ function Actions({ schedule: { name, paused }, onBackfill }: BackfillProps): Rea
 function MissedTimes({ schedule: { name, missed = [] }, onBackfill }: BackfillProps): ReactNode {
   if (missed.length === 0) return null;
   const columns: Column<Schemas["MissedView"]>[] = [
-    { id: "first", header: "From", minWidth: 160, cell: ({ first }) => <Time ms={Date.parse(first)} mode="datetime" /> },
-    { id: "last", header: "To", minWidth: 160, hideBelow: "sm", cell: ({ last }) => <Time ms={Date.parse(last)} mode="datetime" /> },
+    {
+      id: "first",
+      header: "From",
+      minWidth: 160,
+      cell: ({ first }) => <Time ms={Date.parse(first)} mode="datetime" />,
+    },
+    {
+      id: "last",
+      header: "To",
+      minWidth: 160,
+      hideBelow: "sm",
+      cell: ({ last }) => <Time ms={Date.parse(last)} mode="datetime" />,
+    },
     { id: "count", header: "Times", width: 60, cell: ({ count }) => formatCount(count) },
     { id: "reason", header: "Reason", hideBelow: "xs", wrap: true, cell: ({ reason }) => REASONS[reason] ?? reason },
     {
@@ -99,30 +118,58 @@ function MissedTimes({ schedule: { name, missed = [] }, onBackfill }: BackfillPr
   ];
   return (
     <Section flush title="Missed times" description="A range stays listed until one backfill covers all of it.">
-      <DataTable label="Missed times" rows={missed.toReversed()} columns={columns} rowId={({ first }) => first} maxHeight={256} />
+      <DataTable
+        label="Missed times"
+        rows={missed.toReversed()}
+        columns={columns}
+        rowId={({ first }) => first}
+        maxHeight={256}
+      />
     </Section>
   );
 }
 
 const RUN_COLUMNS: Column<Schemas["InstanceSummary"]>[] = [
-  { id: "run", header: "Run", grow: 2, cell: ({ name, key }) => <AppLink href={paths.instance(name, key)}>{key}</AppLink> },
+  {
+    id: "run",
+    header: "Run",
+    grow: 2,
+    cell: ({ name, key }) => <AppLink href={paths.instance(name, key)}>{key}</AppLink>,
+  },
   { id: "status", header: "Status", width: 124, cell: ({ status }) => <StatusBadge status={status} /> },
   { id: "error", header: "Error", grow: 2, hideBelow: "md", cell: ({ error }) => error?.message },
   { id: "started", header: "Started", hideBelow: "xs", cell: (run) => <Time ms={run.started_ms} /> },
-  { id: "duration", header: "Duration", align: "right", hideBelow: "sm", cell: (run) => <Duration from={run.started_ms} to={run.ended_ms} /> },
+  {
+    id: "duration",
+    header: "Duration",
+    align: "right",
+    hideBelow: "sm",
+    cell: (run) => <Duration from={run.started_ms} to={run.ended_ms} />,
+  },
 ];
 
 function RecentRuns({ name }: { name: string }): ReactNode {
   const query = useInfiniteQuery({
     queryKey: ["schedules", "runs", name],
     queryFn: ({ signal, pageParam }) =>
-      api.GET("/v1/workers/{name}/instances", { params: { path: { name }, query: { order: "newest", cursor: pageParam } }, signal }),
+      api.GET("/v1/workers/{name}/instances", {
+        params: { path: { name }, query: { order: "newest", cursor: pageParam } },
+        signal,
+      }),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (page) => page.next,
     refetchInterval: POLL_MS,
   });
   return (
-    <Section flush title="Recent runs" actions={<AppLink href={paths.instances({ worker: name })} fz="sm">All instances</AppLink>}>
+    <Section
+      flush
+      title="Recent runs"
+      actions={
+        <AppLink href={paths.instances({ worker: name })} fz="sm">
+          All instances
+        </AppLink>
+      }
+    >
       <QueryState query={query} rows={2}>
         {({ pages }) => (
           <DataTable
@@ -133,7 +180,13 @@ function RecentRuns({ name }: { name: string }): ReactNode {
             rowHref={({ key }) => paths.instance(name, key)}
             more={query}
             maxHeight={376}
-            empty={<EmptyState icon={CalendarClock} title="No runs are retained" command={troupe("schedules", "trigger", name)} />}
+            empty={
+              <EmptyState
+                icon={CalendarClock}
+                title="No runs are retained"
+                command={troupe("schedules", "trigger", name)}
+              />
+            }
           />
         )}
       </QueryState>

@@ -37,7 +37,12 @@ const COLUMNS: Column<Schedule>[] = [
       </AppLink>
     ),
   },
-  { id: "status", header: "Status", width: 100, cell: ({ paused }) => <StatusBadge status={paused ? "paused" : "active"} /> },
+  {
+    id: "status",
+    header: "Status",
+    width: 100,
+    cell: ({ paused }) => <StatusBadge status={paused ? "paused" : "active"} />,
+  },
   {
     id: "schedule",
     header: "Schedule",
@@ -56,9 +61,27 @@ const COLUMNS: Column<Schedule>[] = [
       );
     },
   },
-  { id: "next", header: "Next run", width: 96, cell: ({ next, paused }) => <Time ms={next && !paused ? Date.parse(next) : null} /> },
-  { id: "last", header: "Last run", minWidth: 190, hideBelow: "lg", cell: (schedule) => <LastRun schedule={schedule} /> },
-  { id: "missed", header: "Missed", width: 90, align: "right", hideBelow: "xs", cell: (schedule) => <Missed schedule={schedule} /> },
+  {
+    id: "next",
+    header: "Next run",
+    width: 96,
+    cell: ({ next, paused }) => <Time ms={next && !paused ? Date.parse(next) : null} />,
+  },
+  {
+    id: "last",
+    header: "Last run",
+    minWidth: 190,
+    hideBelow: "lg",
+    cell: (schedule) => <LastRun schedule={schedule} />,
+  },
+  {
+    id: "missed",
+    header: "Missed",
+    width: 90,
+    align: "right",
+    hideBelow: "xs",
+    cell: (schedule) => <Missed schedule={schedule} />,
+  },
 ];
 
 export default function SchedulesScreen(): ReactNode {

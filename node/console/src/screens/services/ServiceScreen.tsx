@@ -27,11 +27,37 @@ import { CallError, type Service, ServiceStatus, useServices } from "./shared";
 const COLUMNS: Column<Schemas["ServiceRequestView"]>[] = [
   { id: "from", header: "Instance", cell: ({ from }) => (from ? <InstanceLink address={from} /> : "a client") },
   { id: "status", header: "Status", width: 124, cell: ({ status }) => <StatusBadge status={status} /> },
-  { id: "request", header: "Request", grow: 2, hideBelow: "lg", cell: ({ message }) => <JsonPreview value={message} /> },
-  { id: "error", header: "Last error", grow: 2, hideBelow: "sm", cell: (request) => <CallError error={request.last_error} /> },
+  {
+    id: "request",
+    header: "Request",
+    grow: 2,
+    hideBelow: "lg",
+    cell: ({ message }) => <JsonPreview value={message} />,
+  },
+  {
+    id: "error",
+    header: "Last error",
+    grow: 2,
+    hideBelow: "sm",
+    cell: (request) => <CallError error={request.last_error} />,
+  },
   { id: "attempts", header: "Failures", width: 76, align: "right", cell: ({ attempts }) => formatCount(attempts) },
-  { id: "sent", header: "Sent", width: 100, align: "right", hideBelow: "xs", cell: (request) => <Time ms={request.at_ms} /> },
-  { id: "retry", header: "Next retry", width: 100, align: "right", hideBelow: "md", cell: (request) => <Time ms={request.next_retry_ms} /> },
+  {
+    id: "sent",
+    header: "Sent",
+    width: 100,
+    align: "right",
+    hideBelow: "xs",
+    cell: (request) => <Time ms={request.at_ms} />,
+  },
+  {
+    id: "retry",
+    header: "Next retry",
+    width: 100,
+    align: "right",
+    hideBelow: "md",
+    cell: (request) => <Time ms={request.next_retry_ms} />,
+  },
 ];
 
 function Summary({ service }: { service: Service }): ReactNode {
@@ -78,7 +104,10 @@ function Requests({ service }: { service: string }): ReactNode {
   const query = useInfiniteQuery({
     queryKey: ["services", "requests", service],
     queryFn: ({ signal, pageParam }) =>
-      api.GET("/v1/services/{service}/requests", { params: { path: { service }, query: { cursor: pageParam } }, signal }),
+      api.GET("/v1/services/{service}/requests", {
+        params: { path: { service }, query: { cursor: pageParam } },
+        signal,
+      }),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (page) => page.next,
     refetchInterval: POLL_MS,
@@ -87,12 +116,19 @@ function Requests({ service }: { service: string }): ReactNode {
   const byId = new Map(query.data?.pages.flatMap((page) => page.requests).map((request) => [request.id, request]));
   return (
     <Section flush title="Open requests" description="Select a request to see its message, or to retry it.">
-      <QueryState query={query} notFound={<EmptyState icon={SearchX} title={`There is no service named ${service}`} command={troupe("services")} />}>
+      <QueryState
+        query={query}
+        notFound={
+          <EmptyState icon={SearchX} title={`There is no service named ${service}`} command={troupe("services")} />
+        }
+      >
         {() => (
           <DataTable
             label="Open requests"
             // Retries change the order of the queue, which must not move the rows.
-            rows={[...byId.values()].toSorted((one, other) => one.at_ms - other.at_ms || one.id.localeCompare(other.id))}
+            rows={[...byId.values()].toSorted(
+              (one, other) => one.at_ms - other.at_ms || one.id.localeCompare(other.id),
+            )}
             columns={COLUMNS}
             rowId={({ id }) => id}
             activeId={params.request}
@@ -107,7 +143,11 @@ function Requests({ service }: { service: string }): ReactNode {
         )}
       </QueryState>
       {params.request && query.data && (
-        <RequestDrawer service={service} request={byId.get(params.request)} onClose={() => setParams({ request: null })} />
+        <RequestDrawer
+          service={service}
+          request={byId.get(params.request)}
+          onClose={() => setParams({ request: null })}
+        />
       )}
     </Section>
   );

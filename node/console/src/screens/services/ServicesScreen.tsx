@@ -25,9 +25,28 @@ const COLUMNS: Column<Service>[] = [
   },
   { id: "status", header: "Status", width: 124, cell: (service) => <ServiceStatus service={service} /> },
   { id: "listeners", header: "Listeners", grow: 1.3, hideBelow: "md", cell: ({ listening }) => listening },
-  { id: "backlog", header: "Backlog", width: 80, align: "right", cell: ({ backlog }) => (backlog == null ? "—" : formatCount(backlog)) },
-  { id: "oldest", header: "Oldest request", width: 130, align: "right", hideBelow: "sm", cell: (service) => <Time ms={service.oldest_ms} /> },
-  { id: "error", header: "Last error", grow: 2.5, hideBelow: "sm", cell: (service) => <CallError error={service.last_error} /> },
+  {
+    id: "backlog",
+    header: "Backlog",
+    width: 80,
+    align: "right",
+    cell: ({ backlog }) => (backlog == null ? "—" : formatCount(backlog)),
+  },
+  {
+    id: "oldest",
+    header: "Oldest request",
+    width: 130,
+    align: "right",
+    hideBelow: "sm",
+    cell: (service) => <Time ms={service.oldest_ms} />,
+  },
+  {
+    id: "error",
+    header: "Last error",
+    grow: 2.5,
+    hideBelow: "sm",
+    cell: (service) => <CallError error={service.last_error} />,
+  },
 ];
 
 export default function ServicesScreen(): ReactNode {
@@ -44,7 +63,8 @@ export default function ServicesScreen(): ReactNode {
               rowHref={({ name }) => paths.service(name)}
               empty={
                 <EmptyState icon={Plug} title="No deployed script uses a service" command={troupe("deploy", "FILE")}>
-                  A service is listed once a script uses <code className="mono">fetch</code>, or calls a name that is not a worker.
+                  A service is listed once a script uses <code className="mono">fetch</code>, or calls a name that is
+                  not a worker.
                 </EmptyState>
               }
             />
