@@ -82,7 +82,7 @@ impl<O: ExternalServices> Sandbox<O> {
     /// Returns the summary of an instance of `program`, or `None` if the instance never existed.
     ///
     /// # Errors
-    /// Fails if the instance runs a different program.
+    /// Fails if the instance cannot be decoded.
     pub fn summary_of(
         &self,
         program: &Program,
@@ -96,12 +96,29 @@ impl<O: ExternalServices> Sandbox<O> {
                 self.summary(instance, status, ended.result.as_ref())
             }));
         };
-        let state = query::open_states(program, &view).map_err(ShardError::from)?;
+        let other = self.other_program(program, &view)?;
+        let state = query::open_states(other.as_ref().unwrap_or(program), &view)
+            .map_err(ShardError::from)?;
         let status = Status::of(view.status, view.error.as_ref());
         Ok(Some(InstanceSummary {
             state,
             ..self.summary(instance, status, view.result.as_ref())
         }))
+    }
+
+    /// Returns the program of an instance unless it is `expected`. In a fork, an instance that started after a later
+    /// deploy runs the program that its name had at the fork point.
+    pub(crate) fn other_program(
+        &self,
+        expected: &Program,
+        view: &query::InstanceView,
+    ) -> Result<Option<Program>, SandboxError> {
+        if view.program.0 == expected.hash().0 {
+            return Ok(None);
+        }
+        let decoded =
+            query::decoded_program(self.state(), view.program).map_err(ShardError::from)?;
+        Ok(decoded.map(|(program, _)| program))
     }
 
     fn summary(

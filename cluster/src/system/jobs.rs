@@ -108,14 +108,20 @@ mod tests {
     use transport::{ClusterId, Namespace};
 
     use super::*;
-    use crate::store::memory::MemoryStore;
+    use crate::store::GroupId;
+    use crate::store::memory::{FlushMode, MemoryStores};
 
-    fn setup() -> (SystemState, MemoryStore) {
+    fn setup() -> (SystemState, Box<dyn StateStore>) {
         let state = SystemState {
             cluster: Some(ClusterId([1; 16])),
             ..SystemState::default()
         };
-        (state, MemoryStore::default())
+        (
+            state,
+            MemoryStores::new(FlushMode::OnDemand)
+                .open(GroupId(0))
+                .unwrap(),
+        )
     }
 
     fn job(number: u8) -> NewJob {
@@ -141,12 +147,12 @@ mod tests {
     #[test]
     fn only_the_current_revision_of_a_running_job_can_be_updated() {
         let (mut state, mut store) = setup();
-        start(&mut state, &mut store, &job(1)).unwrap();
-        update(&mut state, &mut store, &checkpoint(0, b"new")).unwrap();
-        update(&mut state, &mut store, &checkpoint(0, b"stale")).unwrap_err();
-        start(&mut state, &mut store, &job(1)).unwrap();
-        cancel(&mut state, &mut store, job(1).id);
-        update(&mut state, &mut store, &checkpoint(1, b"late")).unwrap_err();
+        start(&mut state, &mut *store, &job(1)).unwrap();
+        update(&mut state, &mut *store, &checkpoint(0, b"new")).unwrap();
+        update(&mut state, &mut *store, &checkpoint(0, b"stale")).unwrap_err();
+        start(&mut state, &mut *store, &job(1)).unwrap();
+        cancel(&mut state, &mut *store, job(1).id);
+        update(&mut state, &mut *store, &checkpoint(1, b"late")).unwrap_err();
         let stored = &state.jobs[&job(1).id];
         assert_eq!(
             (stored.status, &*stored.progress),
@@ -158,13 +164,13 @@ mod tests {
     fn running_jobs_are_limited_and_the_oldest_finished_jobs_are_removed() {
         let (mut state, mut store) = setup();
         for number in 0..16 {
-            start(&mut state, &mut store, &job(number)).unwrap();
+            start(&mut state, &mut *store, &job(number)).unwrap();
         }
-        start(&mut state, &mut store, &job(16)).unwrap_err();
+        start(&mut state, &mut *store, &job(16)).unwrap_err();
         for number in 15..=250 {
             state.time_ms += 1;
-            start(&mut state, &mut store, &job(number)).unwrap();
-            cancel(&mut state, &mut store, job(number).id);
+            start(&mut state, &mut *store, &job(number)).unwrap();
+            cancel(&mut state, &mut *store, job(number).id);
         }
         assert_eq!(state.jobs.len(), 15 + FINISHED_MAX);
         let kept = [0, 50, 51].map(|number| state.jobs.contains_key(&job(number).id));

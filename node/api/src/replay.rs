@@ -125,6 +125,9 @@ pub struct StepView {
     pub event: HistoryEvent,
     /// The number of the instance's latest step.
     pub last: u64,
+    /// The hash of the program that ran the step; absent if no script ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
     /// The details of the turn; absent if no script ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turn: Option<TurnView>,

@@ -137,3 +137,25 @@ fn answers_are_changed_before_the_call_and_while_it_is_in_flight() {
         assert_eq!(seen(&changed.run().unwrap()), r#"["half"]"#, "step {step}");
     }
 }
+
+#[test]
+fn an_instance_that_started_after_a_later_deploy_runs_the_program_of_the_fork_point() {
+    let mut setup = fork_after(5);
+    let newer = compiler::compile(
+        &Source::new("job.js", JOB.replace("[]", "[1]")),
+        &BuildLimits::default(),
+    );
+    setup
+        .names
+        .insert("Job".to_owned(), Arc::clone(&setup.loaded[0].program));
+    setup.injected.push(("Job/2".to_owned(), Data::text("go")));
+    setup.loaded.push(ForkedInstance {
+        instance: "Job/2".to_owned(),
+        program: Arc::new(newer.unwrap().program),
+        worker: None,
+        later: Vec::new(),
+        ..setup.loaded[0].clone()
+    });
+    let forked = setup.run().unwrap();
+    assert_eq!(forked.now.instances[1].states[0].1.to_json(), "[]");
+}

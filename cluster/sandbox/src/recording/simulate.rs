@@ -332,6 +332,11 @@ impl Simulation {
                 .summary_of(program, &address)?
                 .unwrap_or_default();
             let view = self.view(&address)?;
+            let other = view
+                .as_ref()
+                .map(|view| self.sandbox.other_program(program, view));
+            let other = other.transpose()?.flatten();
+            let program = other.as_ref().unwrap_or(program);
             let run = view.map(|view| query::run(program, &view)).transpose();
             let run = run.map_err(ShardError::from).map_err(SandboxError::from)?;
             let states = run.flatten().map(|run| states(&run, program));

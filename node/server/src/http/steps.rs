@@ -45,6 +45,7 @@ pub(super) async fn show(
         .inspection()?
         .trace_step(&address, step, parameters.command)
         .await?;
+    let (program, trace) = trace.unzip();
     let result = match (&parameters.show, &trace) {
         (Some(show), Some(trace)) => {
             Some(evaluate(show, trace, parameters.command, step, &record)?)
@@ -55,6 +56,7 @@ pub(super) async fn show(
         instance: address.to_string(),
         event: views::event(step, &record)?,
         last,
+        program: program.map(|program| program.to_string()),
         turn: trace.as_ref().map(turn),
         threw: result.clone().and_then(Result::err),
         value: result

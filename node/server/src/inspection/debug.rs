@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::engine::script;
+use cluster::message::ProgramId;
 use cluster::record::HistoryRecord;
 use sandbox::recording::{self, StepTrace};
 use transport::Address;
@@ -54,7 +55,7 @@ impl Inspection {
         address: &Address,
         step: u64,
         statement: Option<usize>,
-    ) -> Result<(HistoryRecord, Option<StepTrace>), GatewayError> {
+    ) -> Result<(HistoryRecord, Option<(ProgramId, StepTrace)>), GatewayError> {
         let shard = self.gateway.shard_of(address)?;
         let part = Part {
             of: address.clone(),
@@ -82,7 +83,7 @@ impl Inspection {
             .map(|(.., snapshot)| script::run(&program, &snapshot));
         let before = before.transpose().map_err(GatewayError::NotFound)?;
         let trace_step = recording::trace_step(&Arc::new(program), before, &seen, statement)?;
-        Ok((record, Some(trace_step)))
+        Ok((record, Some((id, trace_step))))
     }
 
     /// Searches the steps `first..=last` by the value of an expression after each step.
