@@ -19,7 +19,7 @@ import { forkCommand, usePlan } from "./plan";
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 const DURATIONS = [
-  { value: "", label: "Until the latest step" },
+  { value: "", label: "To the last step" },
   { value: "1m", label: "1 minute", ms: MINUTE_MS },
   { value: "1h", label: "1 hour", ms: 60 * MINUTE_MS },
   { value: "1d", label: "1 day", ms: DAY_MS },
@@ -132,7 +132,11 @@ export function ForkInputs({ instance }: { instance: Schemas["InstanceView"] }):
           </Stack>
         </Grid.Col>
         <Grid.Col span={{ base: 12, lg: 7 }}>
-          <Section flush title="Later inputs" description={`The messages and replies after step ${formatCount(step)}.`}>
+          <Section
+            flush
+            title="Later inputs"
+            description={`Inputs after step ${formatCount(step)}. Workers that run in the fork send their own messages instead.`}
+          >
             <LaterInputs instance={instance} step={step} plan={plan} onChange={updatePlan} />
           </Section>
         </Grid.Col>

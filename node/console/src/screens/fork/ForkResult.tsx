@@ -40,6 +40,11 @@ function Side({ title, status, states, result }: SideProps): ReactNode {
       {states.map((state, index) => (
         <JsonView key={index} value={state} label={`State ${index + 1}`} depth={1} maxHeight={260} />
       ))}
+      {states.length === 0 && (
+        <Text size="sm" c="dimmed">
+          No state.
+        </Text>
+      )}
       {result !== undefined && (
         <Text size="sm">
           Result: <JsonPreview value={result} maxLength={300} />
@@ -136,7 +141,7 @@ export function ForkResult({ address, view }: { address: string; view: Schemas["
         color={isSame ? "gray" : "blue"}
         title={isSame ? "The fork ends like history" : "The fork differs from history"}
       >
-        {plural(different, "instance")} of {outcomes.length} ended differently. Messages: {view.same} unchanged,{" "}
+        {different} of {plural(outcomes.length, "instance")} ended differently. Messages: {view.same} unchanged,{" "}
         {view.then.length} only in history, {view.now.length} only in the fork.
       </Alert>
       {view.warnings && view.warnings.length > 0 && (

@@ -1,5 +1,5 @@
 // The messages and replies after the fork point, each of which the fork can keep, omit or replace.
-import { Button, Stack, Text } from "@mantine/core";
+import { Box, Button, Stack, Text } from "@mantine/core";
 import { useInfiniteQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { api, type Schemas } from "../../api/client";
@@ -69,8 +69,21 @@ function columns(instance: InstanceName, plan: Plan, choose: (event: Event, choi
       width: 68,
       cell: ({ step }) => <AppLink href={stepHref(instance, step)}>{formatCount(step)}</AppLink>,
     },
-    { id: "input", header: "Input", minWidth: 190, wrap: true, cell: (event) => <Input event={event} plan={plan} /> },
-    { id: "choice", header: "In the fork", width: 204, cell: buttons },
+    {
+      id: "input",
+      header: "Input",
+      minWidth: 204,
+      wrap: true,
+      cell: (event) => (
+        <>
+          <Input event={event} plan={plan} />
+          <Box hiddenFrom="sm" my={4}>
+            {buttons(event)}
+          </Box>
+        </>
+      ),
+    },
+    { id: "choice", header: "In the fork", width: 204, hideBelow: "sm", cell: buttons },
   ];
 }
 

@@ -5,11 +5,11 @@ import { useMutation } from "@tanstack/react-query";
 import { Download, FlaskConical } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { CommandLine } from "../../components/CommandLine";
-import { CopyIcon } from "../../components/CopyIcon";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { download } from "../../lib/browser";
 import { option, quote, troupe } from "../../lib/command";
 import { formatBytes } from "../../lib/format";
+import { CopyCommand } from "./CopyCommand";
 import classes from "./past.module.css";
 import { addressOf } from "./queries";
 import { defaultName, fetchRecording, missingChildren, type Subject, testSource } from "./recording";
@@ -37,7 +37,7 @@ function Files({ subject, name, recording }: { subject: Subject; name: string; r
         <Button
           key={file}
           variant="default"
-          justify="space-between"
+          styles={{ label: { flex: 1 } }}
           leftSection={<Download size={14} />}
           rightSection={formatBytes(new Blob([text]).size)}
           onClick={() => download(file, text)}
@@ -96,7 +96,7 @@ function RecordForm({ subject }: { subject: Subject }): ReactNode {
       />
       <ErrorAlert error={record.error} />
       <Group gap="xs" justify="flex-end">
-        <CopyIcon value={command} label="Copy as command" />
+        <CopyCommand command={command} of="Record" />
         <Button loading={record.isPending} disabled={!FILE_NAME.test(name)} onClick={() => record.mutate()}>
           Record
         </Button>

@@ -3,11 +3,11 @@ import { Button, Group, Stack, Text, TextInput } from "@mantine/core";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 import type { Schemas } from "../../api/client";
-import { CopyIcon } from "../../components/CopyIcon";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { JsonView } from "../../components/JsonView";
 import { Section } from "../../components/Section";
 import { troupe } from "../../lib/command";
+import { CopyCommand } from "./CopyCommand";
 import { toFunction } from "./expressions";
 import { addressOf, fetchStep, type InstanceName, PAST_CACHE_MS } from "./queries";
 
@@ -62,9 +62,9 @@ export function Evaluate({ instance, view, selected }: Props): ReactNode {
             <Button type="submit" variant="default">
               Evaluate
             </Button>
-            <CopyIcon
-              value={troupe("debug", addressOf(instance), "--at", step, "--do", script)}
-              label="Copy as command: Evaluate"
+            <CopyCommand
+              command={troupe("debug", addressOf(instance), "--at", step, "--do", script)}
+              of="Evaluate"
             />
           </Group>
         </form>

@@ -3,13 +3,13 @@ import { Alert, Stack, Text } from "@mantine/core";
 import { Braces } from "lucide-react";
 import type { ReactNode } from "react";
 import type { Schemas } from "../../api/client";
-import { CopyIcon } from "../../components/CopyIcon";
 import { EmptyState } from "../../components/EmptyState";
 import { JsonView } from "../../components/JsonView";
 import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { troupe } from "../../lib/command";
 import { formatCount } from "../../lib/format";
+import { CopyCommand } from "./CopyCommand";
 import { MissingStep } from "./MissingStep";
 import { addressOf, isRetained, usePastStates } from "./queries";
 import { useWhy } from "./Why";
@@ -55,7 +55,7 @@ export function PastState({ instance, step }: Props): ReactNode {
         <Section
           title={`State after step ${formatCount(past?.event.step ?? step)}`}
           description="Reconstructed from history."
-          actions={<CopyIcon value={command} label="Copy as command" />}
+          actions={<CopyCommand command={command} of="State" />}
         >
           {difference != null && (
             <Alert color="red" mb="sm" title="This state is unreliable">

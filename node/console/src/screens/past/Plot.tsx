@@ -1,5 +1,5 @@
 // Plots an expression over the steps of an instance.
-import { Group, NumberInput, Progress, Stack, Text } from "@mantine/core";
+import { Anchor, Group, NumberInput, Progress, Stack, Text } from "@mantine/core";
 import { useDebouncedValue, useThrottledValue } from "@mantine/hooks";
 import { type ReactNode, useCallback, useMemo, useState } from "react";
 import type { Schemas } from "../../api/client";
@@ -19,25 +19,33 @@ import { TaskButton } from "./TaskButton";
 import { type Task, useTask } from "./useTask";
 
 function plotOption({ points, from, to, reached }: Samples, step: number): ChartProps["option"] {
-  const isNumeric = points.every(([, value]) => typeof value !== "string");
   const last = points.at(-1);
   const closed: Point[] = last && last[0] < reached ? [...points, [reached, last[1]]] : points;
-  // A category axis would read a number as the index of a category.
-  const data = isNumeric ? closed : closed.map(([at, value]): Point => [at, value === null ? null : String(value)]);
+  // Other values are plotted by their index in `names`. A category axis would turn the line's steps sideways.
+  const isNumeric = points.every(([, value]) => typeof value !== "string");
+  const names = isNumeric ? [] : [...new Set(points.flatMap(([, value]) => value ?? []))];
+  const indexes = new Map(names.map((name, index) => [name, index]));
+  const data = isNumeric ? closed : closed.map(([at, value]) => [at, value === null ? null : indexes.get(value)]);
+  const nameAxis = {
+    type: "value",
+    max: Math.max(names.length - 1, 1),
+    minInterval: 1,
+    splitNumber: Math.min(names.length, 10),
+    axisLabel: { width: 120, overflow: "truncate", formatter: (index: number) => String(names[index] ?? "") },
+  } as const;
   return (colors) => ({
-    animation: false,
-    grid: { left: 8, right: 24, top: 24, bottom: 40 },
+    grid: { left: 8, right: 24, top: 24, bottom: 54 },
     tooltip: {
       trigger: "axis",
       formatter: (params) => {
-        const [at, value] = data[[params].flat()[0]?.dataIndex ?? 0] ?? [from, null];
+        const [at, value] = closed[[params].flat()[0]?.dataIndex ?? 0] ?? [from, null];
         return `Step ${formatCount(at)}: ${value ?? "no value"}`;
       },
     },
     xAxis: { type: "value", min: from, max: Math.max(to, from + 1), minInterval: 1, splitLine: { show: false } },
     yAxis: isNumeric
       ? { type: "value", scale: true }
-      : { type: "category", axisLabel: { width: 120, overflow: "truncate" } },
+      : nameAxis,
     dataZoom: [
       {
         type: "slider",
@@ -79,9 +87,10 @@ function PlotChart({ samples, step }: { samples: Samples; step: number }): React
   const table = useMemo(
     () => ({
       columns: ["From step", "Value"],
-      rows: drawn.points.map(([at, value]) => [formatCount(at), String(value ?? "no value")]),
+      rows: drawn.points.map(([at, value]) => [
+ <Anchor key="step" component="button" size="sm" onClick={() => goToStep(at)}>{formatCount(at)}</Anchor>, String(value ?? "no value")]),
     }),
-    [drawn],
+    [drawn, goToStep],
   );
   const onClick = useCallback(
     ({ value }: { value?: unknown }) => {

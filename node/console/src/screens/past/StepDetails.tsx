@@ -4,7 +4,6 @@ import { GitFork, Waypoints } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import type { Schemas } from "../../api/client";
 import { useCan } from "../../api/permissions";
-import { CopyIcon } from "../../components/CopyIcon";
 import { ErrorCode } from "../../components/ErrorCode";
 import { JsonPreview, JsonView } from "../../components/JsonView";
 import { InstanceLink, RouterLink, TraceLink } from "../../components/links";
@@ -15,6 +14,7 @@ import { troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
 import { paths } from "../../lib/paths";
 import { ChangeList } from "./ChangeList";
+import { CopyCommand } from "./CopyCommand";
 import { Evaluate } from "./Evaluate";
 import classes from "./past.module.css";
 import { addressOf } from "./queries";
@@ -42,9 +42,9 @@ function Heading({ instance, view: { event } }: Props): ReactNode {
         <Text size="sm" c="dimmed">
           <Time ms={event.at_ms} mode="precise" />
         </Text>
-        <CopyIcon
-          value={troupe("debug", addressOf(instance), "--at", event.step, "--do", "here")}
-          label="Copy as command: Step"
+        <CopyCommand
+          command={troupe("debug", addressOf(instance), "--at", event.step, "--do", "here")}
+          of="Step"
         />
       </Group>
       <Group gap="xs">
@@ -157,6 +157,7 @@ export function StepDetails({ instance, view }: Props): ReactNode {
               worker={instance.name}
               program={instance.program}
               turn={turn}
+              thrownAt={event.error?.stack?.[0]}
               selected={selected}
               onSelect={(index) => setSelection({ step: event.step, index })}
             />

@@ -1,7 +1,7 @@
 // The source of a step, with the lines that ran and a way to walk through them.
 import { ActionIcon, Group, NativeSelect, Skeleton, Stack, Text } from "@mantine/core";
 import { ChevronLeft, ChevronRight } from "lucide-react";
-import { type ReactNode, useMemo } from "react";
+import type { ReactNode } from "react";
 import type { Schemas } from "../../api/client";
 import { CodeView } from "../../components/Code";
 import { ErrorAlert } from "../../components/ErrorAlert";
@@ -13,17 +13,19 @@ import { ChangeList } from "./ChangeList";
 import { useProgram } from "./queries";
 
 type Turn = Schemas["TurnView"];
+type Location = Pick<Schemas["LineView"], "file" | "line">;
 
 /** The node traces at most this many commands of a turn. */
 const COMMANDS_MAX = 1000;
 
-function markLines(turn: Turn, file: string, selected: number | undefined): { line: number; tone: Tone }[] {
+function markLines({ turn, thrownAt, selected }: Pick<Props, "turn" | "thrownAt" | "selected">, file: string): { line: number; tone: Tone }[] {
   const tones = new Map<number, Tone>();
-  const mark = (at: Schemas["LineView"] | null | undefined, tone: Tone): void => {
+  const mark = (at: Location | undefined, tone: Tone): void => {
     if (at?.file === file) tones.set(at.line, tone);
   };
   for (const { at } of turn.commands) mark(at, "info");
   for (const { at, state } of turn.commands) if (state) mark(at, "success");
+  mark(thrownAt, "danger");
   if (selected !== undefined) mark(turn.commands[selected]?.at, "warning");
   return [...tones].map(([line, tone]) => ({ line, tone })).toSorted((one, other) => one.line - other.line);
 }
@@ -32,12 +34,14 @@ interface Props {
   worker: string;
   program: string;
   turn: Turn;
+  /** The line at which the turn failed. */
+  thrownAt: Location | undefined;
   /** The index of the selected command, if the user has entered the turn. */
   selected: number | undefined;
   onSelect: (index: number | undefined) => void;
 }
 
-function CommandPicker({ turn, selected, onSelect }: Omit<Props, "worker" | "program">): ReactNode {
+function CommandPicker({ turn, selected, onSelect }: Pick<Props, "turn" | "selected" | "onSelect">): ReactNode {
   const noun = turn.stacks ? "statement" : "command";
   const options = turn.commands.map(({ at }, index) => ({
     value: String(index),
@@ -81,7 +85,7 @@ function Line({ label, at }: { label: string; at: Schemas["LineView"] }): ReactN
   );
 }
 
-function Positions({ turn, selected }: Pick<Props, "turn" | "selected">): ReactNode {
+function Positions({ turn, thrownAt, selected }: Pick<Props, "turn" | "thrownAt" | "selected">): ReactNode {
   const command = selected === undefined ? undefined : turn.commands[selected];
   if (command) {
     const before = turn.commands.slice(0, selected).findLast(({ state }) => state)?.state ?? turn.before;
@@ -92,6 +96,8 @@ function Positions({ turn, selected }: Pick<Props, "turn" | "selected">): ReactN
       </Stack>
     );
   }
+  // The trace of a failed turn names the wait that it was rolled back to, even if the run has ended.
+  if (thrownAt) return turn.began_at && <Line label="Resumed at" at={turn.began_at} />;
   const stackTops = (turn.stacks ?? []).flatMap(({ frames }) => frames[0]?.at ?? []);
   const waits = stackTops.length > 0 ? stackTops : turn.waits_at ? [turn.waits_at] : [];
   const distinct = new Map(waits.map((at) => [`${at.file}:${at.line}`, at]));
@@ -110,14 +116,14 @@ function Positions({ turn, selected }: Pick<Props, "turn" | "selected">): ReactN
   );
 }
 
-/** Shows the file of the selected command, or else that in which the turn first changed the state. */
-export function StepSource({ worker, program, turn, selected, onSelect }: Props): ReactNode {
+/** Shows the file of the selected command, or else that in which the turn failed or first changed the state. */
+export function StepSource({ worker, program, turn, thrownAt, selected, onSelect }: Props): ReactNode {
   const source = useProgram(worker, program);
   const main = turn.commands.find(({ state }) => state) ?? turn.commands[0];
-  const focus = (selected === undefined ? main : turn.commands[selected])?.at ?? turn.waits_at ?? turn.began_at;
+  const focus = turn.commands[selected ?? -1]?.at ?? thrownAt ?? main?.at ?? turn.waits_at ?? turn.began_at;
   const name = focus?.file ?? source.data?.file ?? "";
   const file = source.data?.files.find((candidate) => candidate.name === name);
-  const highlights = useMemo(() => markLines(turn, name, selected), [turn, name, selected]);
+  const highlights = markLines({ turn, thrownAt, selected }, name);
   const selectLine = (line: number): void => {
     const index = turn.commands.findIndex(({ at }) => at.file === name && at.line === line);
     onSelect(index < 0 || index === selected ? undefined : index);
@@ -125,7 +131,7 @@ export function StepSource({ worker, program, turn, selected, onSelect }: Props)
   return (
     <Section
       title="Lines that ran"
-      description={file && `${name}: blue lines ran, green lines changed the state.`}
+      description={file && `${name}: blue lines ran, green lines changed the state${thrownAt ? ", the red line threw" : ""}.`}
       actions={turn.commands.length > 0 && <CommandPicker turn={turn} selected={selected} onSelect={onSelect} />}
     >
       <Stack gap="sm">
@@ -141,7 +147,7 @@ export function StepSource({ worker, program, turn, selected, onSelect }: Props)
             maxHeight={340}
           />
         )}
-        <Positions turn={turn} selected={selected} />
+        <Positions turn={turn} thrownAt={thrownAt} selected={selected} />
       </Stack>
     </Section>
   );

@@ -1,7 +1,7 @@
 // The button that starts and stops a task.
 import { Button, Group, Loader } from "@mantine/core";
 import type { ReactNode } from "react";
-import { CopyIcon } from "../../components/CopyIcon";
+import { CopyCommand } from "./CopyCommand";
 import type { Task } from "./useTask";
 
 interface Props {
@@ -25,7 +25,7 @@ export function TaskButton({ label, task, command, disabled, onStart }: Props): 
       >
         {isRunning ? "Stop" : label}
       </Button>
-      {!disabled && <CopyIcon value={command} label={`Copy as command: ${label}`} />}
+      {!disabled && <CopyCommand command={command} of={label} />}
     </Group>
   );
 }

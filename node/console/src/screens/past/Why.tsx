@@ -5,7 +5,6 @@ import { type ReactNode, useState } from "react";
 import { api, type Schemas } from "../../api/client";
 import { isStatus } from "../../api/errors";
 import { useCan } from "../../api/permissions";
-import { CopyIcon } from "../../components/CopyIcon";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { AppLink, RouterLink, SourceLine } from "../../components/links";
 import { Time } from "../../components/Time";
@@ -14,6 +13,7 @@ import { formatCount, splitAddress } from "../../lib/format";
 import { formatSearch, paths } from "../../lib/paths";
 import { ValueChange } from "./ChangeList";
 import { isEqual, valueAt } from "./changes";
+import { CopyCommand } from "./CopyCommand";
 import { pathLabel, type StatePath, watchFunction } from "./expressions";
 import classes from "./past.module.css";
 import { stepHref } from "./position";
@@ -145,7 +145,7 @@ function WhyBody({ question, onClose }: { question: Question; onClose: () => voi
       {data === null && <Text size="sm">No step in the retained history changed this value.</Text>}
       {data && <Explanation answer={data} path={question.path} onLeave={onClose} />}
       <Group gap="xs" justify="flex-end">
-        <CopyIcon value={whyCommand(question)} label="Copy as command" />
+        <CopyCommand command={whyCommand(question)} of="Why" />
         {isPending && (
           <Button variant="default" onClick={onClose}>
             Stop

@@ -4,7 +4,6 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { api, type Schemas } from "../../api/client";
 import { POLL_MS } from "../../api/queries";
-import { CopyIcon } from "../../components/CopyIcon";
 import { type Column, DataTable } from "../../components/DataTable";
 import { JsonPreview } from "../../components/JsonView";
 import { AppLink, InstanceLink } from "../../components/links";
@@ -12,6 +11,7 @@ import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { option, troupe } from "../../lib/command";
 import { formatCount, splitAddress } from "../../lib/format";
+import { CopyCommand } from "../past/CopyCommand";
 import { stepHref } from "../past/position";
 import { inTurn, PAST_CACHE_MS } from "../past/queries";
 import type { Entry } from "./model";
@@ -68,7 +68,7 @@ export function MomentStates({ moments, selected }: { moments: Entry[]; selected
       title={selected ? "States at this moment" : "States now"}
       description={description + limit}
       actions={
-        <CopyIcon value={troupe("replay", body.instances, option("--at", body.at))} label="Copy as command: States" />
+        <CopyCommand command={troupe("replay", body.instances, option("--at", body.at))} of="States" />
       }
     >
       <QueryState query={query} rows={3}>

@@ -6,7 +6,6 @@ import { type ReactNode, useMemo } from "react";
 import { api, type Schemas } from "../../api/client";
 import { useCan } from "../../api/permissions";
 import { POLL_MS } from "../../api/queries";
-import { CopyIcon } from "../../components/CopyIcon";
 import { EmptyState } from "../../components/EmptyState";
 import { TraceLink } from "../../components/links";
 import type { MoreRows } from "../../components/LoadMore";
@@ -17,6 +16,7 @@ import { Time } from "../../components/Time";
 import { troupe } from "../../lib/command";
 import { formatDuration, plural } from "../../lib/format";
 import { usePathParams, useUrlState } from "../../lib/navigation";
+import { CopyCommand } from "../past/CopyCommand";
 import { DownloadTest } from "../past/DownloadTest";
 import { AmberFrame } from "../past/PastFrame";
 import { Scrubber } from "../past/Scrubber";
@@ -77,7 +77,7 @@ function StoryBody({ id, story, isTruncated, more }: Props): ReactNode {
       <Section
         flush
         title="Messages"
-        actions={<CopyIcon value={troupe("trace", id)} label="Copy as command: Messages" />}
+        actions={<CopyCommand command={troupe("trace", id)} of="Messages" />}
       >
         <MessageTree tree={story.tree} opened={id} selected={selected} more={more} onSelect={select} />
       </Section>
