@@ -4,10 +4,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import type { Locator, Page } from "@playwright/test";
-import { checkScreen, editOrderSource, expect, shopSource, test } from "./support/index.ts";
-import { REPOSITORY } from "./support/processes.ts";
-
-const BINARY = process.env.TROUPE_TEST_BINARY || path.join(REPOSITORY, "target/debug/troupe");
+import { BINARY, checkScreen, editOrderSource, expect, shopSource, test } from "./support/index.ts";
 
 async function replaceText(editor: Locator, text: string): Promise<void> {
   await editor.press("ControlOrMeta+a");

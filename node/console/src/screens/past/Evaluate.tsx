@@ -62,10 +62,7 @@ export function Evaluate({ instance, view, selected }: Props): ReactNode {
             <Button type="submit" variant="default">
               Evaluate
             </Button>
-            <CopyCommand
-              command={troupe("debug", addressOf(instance), "--at", step, "--do", script)}
-              of="Evaluate"
-            />
+            <CopyCommand command={troupe("debug", addressOf(instance), "--at", step, "--do", script)} of="Evaluate" />
           </Group>
         </form>
         <ErrorAlert error={error} />

@@ -43,9 +43,7 @@ function plotOption({ points, from, to, reached }: Samples, step: number): Chart
       },
     },
     xAxis: { type: "value", min: from, max: Math.max(to, from + 1), minInterval: 1, splitLine: { show: false } },
-    yAxis: isNumeric
-      ? { type: "value", scale: true }
-      : nameAxis,
+    yAxis: isNumeric ? { type: "value", scale: true } : nameAxis,
     dataZoom: [
       {
         type: "slider",
@@ -88,7 +86,11 @@ function PlotChart({ samples, step }: { samples: Samples; step: number }): React
     () => ({
       columns: ["From step", "Value"],
       rows: drawn.points.map(([at, value]) => [
- <Anchor key="step" component="button" size="sm" onClick={() => goToStep(at)}>{formatCount(at)}</Anchor>, String(value ?? "no value")]),
+        <Anchor key="step" component="button" size="sm" onClick={() => goToStep(at)}>
+          {formatCount(at)}
+        </Anchor>,
+        String(value ?? "no value"),
+      ]),
     }),
     [drawn, goToStep],
   );

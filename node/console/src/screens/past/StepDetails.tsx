@@ -42,10 +42,7 @@ function Heading({ instance, view: { event } }: Props): ReactNode {
         <Text size="sm" c="dimmed">
           <Time ms={event.at_ms} mode="precise" />
         </Text>
-        <CopyCommand
-          command={troupe("debug", addressOf(instance), "--at", event.step, "--do", "here")}
-          of="Step"
-        />
+        <CopyCommand command={troupe("debug", addressOf(instance), "--at", event.step, "--do", "here")} of="Step" />
       </Group>
       <Group gap="xs">
         {event.trace && <TraceLink trace={event.trace} button />}

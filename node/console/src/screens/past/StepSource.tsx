@@ -18,7 +18,10 @@ type Location = Pick<Schemas["LineView"], "file" | "line">;
 /** The node traces at most this many commands of a turn. */
 const COMMANDS_MAX = 1000;
 
-function markLines({ turn, thrownAt, selected }: Pick<Props, "turn" | "thrownAt" | "selected">, file: string): { line: number; tone: Tone }[] {
+function markLines(
+  { turn, thrownAt, selected }: Pick<Props, "turn" | "thrownAt" | "selected">,
+  file: string,
+): { line: number; tone: Tone }[] {
   const tones = new Map<number, Tone>();
   const mark = (at: Location | undefined, tone: Tone): void => {
     if (at?.file === file) tones.set(at.line, tone);
@@ -131,7 +134,9 @@ export function StepSource({ worker, program, turn, thrownAt, selected, onSelect
   return (
     <Section
       title="Lines that ran"
-      description={file && `${name}: blue lines ran, green lines changed the state${thrownAt ? ", the red line threw" : ""}.`}
+      description={
+        file && `${name}: blue lines ran, green lines changed the state${thrownAt ? ", the red line threw" : ""}.`
+      }
       actions={turn.commands.length > 0 && <CommandPicker turn={turn} selected={selected} onSelect={onSelect} />}
     >
       <Stack gap="sm">

@@ -67,9 +67,7 @@ export function MomentStates({ moments, selected }: { moments: Entry[]; selected
       flush
       title={selected ? "States at this moment" : "States now"}
       description={description + limit}
-      actions={
-        <CopyCommand command={troupe("replay", body.instances, option("--at", body.at))} of="States" />
-      }
+      actions={<CopyCommand command={troupe("replay", body.instances, option("--at", body.at))} of="States" />}
     >
       <QueryState query={query} rows={3}>
         {({ instances }) => (

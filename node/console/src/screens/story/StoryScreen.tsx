@@ -74,11 +74,7 @@ function StoryBody({ id, story, isTruncated, more }: Props): ReactNode {
         <Lanes story={story} selected={selected} onSelect={select} />
       </Section>
       {moments.length > 0 && <MomentStates moments={moments} selected={selected} />}
-      <Section
-        flush
-        title="Messages"
-        actions={<CopyCommand command={troupe("trace", id)} of="Messages" />}
-      >
+      <Section flush title="Messages" actions={<CopyCommand command={troupe("trace", id)} of="Messages" />}>
         <MessageTree tree={story.tree} opened={id} selected={selected} more={more} onSelect={select} />
       </Section>
     </AmberFrame>
