@@ -10,7 +10,7 @@ use transport::Address;
 
 pub use filter::{Filter, Order, Position};
 pub(crate) use search::index_progress;
-pub use search::{Found, Search, has_indexes, search};
+pub use search::{Search, SearchResult, has_indexes, search};
 
 use super::instances::{InstanceView, record, view};
 use super::labels::labels_of_slot;

@@ -1,5 +1,7 @@
 //! Types for the state, history and output of instances.
 
+pub(crate) mod overview;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};

@@ -16,7 +16,6 @@ mod isolation;
 mod jobs;
 mod json;
 mod messages;
-mod overview;
 mod problem;
 mod programs;
 mod reactive;
@@ -39,6 +38,7 @@ pub use dead_letters::{
 };
 pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
+pub use instances::overview::{ActivityMinute, ActivityPage, ProblemGroup, ProblemPage};
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HistoryEvent, HistoryPage, InstancePage,
     InstanceSummary, InstanceView, LineView, OutboxMessage, OutboxPage, QueryResultView, SizeView,
@@ -51,7 +51,6 @@ pub use jobs::{
 };
 pub use json::JsonText;
 pub use messages::{Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView};
-pub use overview::{ActivityMinute, ActivityPage, ProblemGroup, ProblemPage};
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,

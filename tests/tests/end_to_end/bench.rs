@@ -211,6 +211,13 @@ fn reading_past_states_is_measured() {
 }
 
 #[test]
+fn the_requests_of_the_console_are_measured() {
+    let _guard = reserve_machine();
+    let results = bench(&["console"], &["--up-to", "100", "--shards", "2"]);
+    assert!(figure(&results, "console with 100 instances: list, deep page") > 0.0);
+}
+
+#[test]
 fn bus_outages_and_partitions_are_measured() {
     let _guard = reserve_machine();
     let (Some(nats), Some(probe)) = (nats_server(), Host::network(1)) else {

@@ -3,6 +3,7 @@
 mod console;
 mod details;
 mod jobs;
+mod overview;
 mod partial_results;
 mod rebalance;
 mod restarts;

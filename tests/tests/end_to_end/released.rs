@@ -65,6 +65,14 @@ fn data_of_earlier_versions_opens_and_accepts_messages() {
         let node = opened(&format, directory.path());
         let http = node.http();
         compare(&http, &format);
+        let listed = |query: &str| {
+            let page = http.get(&format!("/v1/instances?{query}")).body;
+            Some(page["instances"].as_array()?.len()).filter(|_| page["indexing"].is_null())
+        };
+        assert_eventually("the instances to be indexed", TIMEOUT, || {
+            listed("order=newest")
+                .filter(|count| *count > 0 && Some(*count) == listed("order=address"))
+        });
         let counted = || http.get(&path("Tally/counting")).expect(200).body["state"][0].as_u64();
         let before = counted().expect("the counter has a state");
         let add = http.post(

@@ -1,8 +1,8 @@
 //! Finds one page of a shard's instances with a bounded amount of work.
 //!
 //! Instances are stored by address and indexed by start time. A search walks the ranges that have the requested order,
-//! and tests the conditions that those ranges do not cover. If a range of the other order selects only a few instances,
-//! it reads that range instead and sorts the result.
+//! and tests the conditions that those ranges do not cover. If a short walk finds little, and a range of the other order
+//! selects only a few instances, it reads that range instead and sorts the result.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,8 @@ use crate::store::{StateRead, successor};
 const SORTED_MAX: usize = 1000;
 /// The maximum work of reading instance records in order to sort them.
 const SORT_WORK_MAX: u64 = 4 * SORTED_MAX as u64;
+/// The work of the walk that precedes sorting. It fills the page if most instances match.
+const SHORT_WALK_WORK: u64 = 600;
 /// The number of entries up to which terms are counted, to find the one with the fewest.
 const PROBED_MAX: usize = 128;
 /// The work of a point read, in units of one scanned entry.
@@ -44,7 +46,7 @@ pub struct Search {
 
 /// The result of a [`Search`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Found {
+pub struct SearchResult {
     /// The matching instances, in order.
     pub positions: Vec<Position>,
     /// The last position that was examined; `None` if the search reached the end.
@@ -87,58 +89,68 @@ enum Kind<'a> {
 struct Searcher<'a> {
     reader: &'a dyn StateRead,
     search: &'a Search,
-    found: Found,
+    found: SearchResult,
 }
 
 /// Returns the next instances of a list.
-pub fn search(reader: &dyn StateRead, search: &Search) -> Result<Found, QueryError> {
+pub fn search(reader: &dyn StateRead, search: &Search) -> Result<SearchResult, QueryError> {
     let is_indexed = index_progress(reader)? == CountProgress::All;
-    let filter = &search.filter;
+    let is_by_address = search.order == Order::Address;
     let mut searcher = Searcher {
         reader,
         search,
-        found: Found::default(),
+        found: SearchResult {
+            is_indexing: !is_indexed && !is_by_address,
+            ..SearchResult::default()
+        },
     };
-    let after = search.after.as_ref();
-    let is_by_address = search.order == Order::Address;
-    let has_time = filter.since_ms.is_some() || filter.before_ms.is_some();
-    // An index by address covers a single label or rare status, so that the other order cannot do better.
+    let (kind, ranges) = match is_by_address {
+        true => searcher.by_address(search.after.as_ref())?,
+        false => searcher.by_start(search.after.as_ref())?,
+    };
+    let mut merged = Merged::new(reader, ranges, search.order == Order::Newest);
+    if is_indexed && may_sort(search) {
+        searcher.collect(SHORT_WALK_WORK, |searcher| searcher.next(kind, &mut merged))?;
+        if searcher.found.stopped_at.is_none() || searcher.found.positions.len() >= search.limit {
+            return Ok(searcher.found);
+        }
+        let other = match is_by_address {
+            true => searcher.by_start(None)?,
+            false => searcher.by_address(None)?,
+        };
+        if let Some(few) = searcher.sorted(other)? {
+            let mut few = few.into_iter();
+            searcher.collect(search.work_max, |_| Ok(few.next()))?;
+            return Ok(searcher.found);
+        }
+    }
+    searcher.collect(search.work_max, |searcher| searcher.next(kind, &mut merged))?;
+    Ok(searcher.found)
+}
+
+/// Returns whether the ranges of the other order may be narrower than those of the search's own.
+fn may_sort(Search { filter, order, .. }: &Search) -> bool {
+    if *order != Order::Address {
+        return !filter.key_prefix.is_empty();
+    }
+    // A single label or rare status has an index by address.
     let is_covered = match filter.terms().as_slice() {
         [] | [Term::Label(..)] => true,
         [Term::Status(status)] => status.is_indexed(),
         _ => false,
     };
-    let other = match is_by_address {
-        true if is_indexed && (has_time || !is_covered) => Some(searcher.by_start(None)?),
-        false if !filter.key_prefix.is_empty() => Some(searcher.by_address(None)?),
-        _ => None,
-    };
-    let few = other.map(|other| searcher.sorted(other)).transpose()?;
-    match few.flatten() {
-        Some(few) => {
-            let mut few = few.into_iter();
-            searcher.collect(|_| Ok(few.next()))?;
-        }
-        None => {
-            let (kind, ranges) = match is_by_address {
-                true => searcher.by_address(after)?,
-                false => searcher.by_start(after)?,
-            };
-            let mut merged = Merged::new(reader, ranges, search.order == Order::Newest);
-            searcher.collect(|searcher| searcher.next(kind, &mut merged))?;
-            searcher.found.is_indexing = !is_indexed && !is_by_address;
-        }
-    }
-    Ok(searcher.found)
+    !is_covered || filter.since_ms.is_some() || filter.before_ms.is_some()
 }
 
 impl<'a> Searcher<'a> {
-    /// Tests candidates until the page is full or the work is spent.
+    /// Tests candidates until the page is full or `work` is spent.
     fn collect(
         &mut self,
+        work: u64,
         mut next: impl FnMut(&mut Self) -> Result<Option<Candidate>, QueryError>,
     ) -> Result<(), QueryError> {
-        let work_max = self.found.work.saturating_add(self.search.work_max);
+        let work_max = self.found.work.saturating_add(work);
+        self.found.stopped_at = None;
         while let Some(candidate) = next(self)? {
             if self.accepts(&candidate)? {
                 self.found.positions.push(candidate.position.clone());
@@ -226,7 +238,7 @@ impl<'a> Searcher<'a> {
         Ok(Some(Candidate { position, matches }))
     }
 
-    /// Returns the candidates after the cursor in the order of the search, or `None` if there are too many to sort.
+    /// Returns the candidates that the walk has not reached, in order, or `None` if there are too many to sort.
     fn sorted(
         &mut self,
         (kind, ranges): (Kind<'_>, Vec<Range>),
@@ -239,7 +251,7 @@ impl<'a> Searcher<'a> {
             }
             all.extend(Some(candidate).filter(|one| one.matches != Some(false)));
         }
-        let Search { order, after, .. } = self.search;
+        let (order, after) = (self.search.order, &self.found.stopped_at);
         all.retain(|one| {
             after
                 .as_ref()

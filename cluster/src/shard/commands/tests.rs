@@ -14,6 +14,7 @@ mod frames;
 mod gateway;
 mod history;
 mod incarnations;
+mod indexes;
 mod isolation;
 mod legacy_queues;
 mod lifecycle;

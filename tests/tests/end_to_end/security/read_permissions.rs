@@ -142,6 +142,8 @@ fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
             .contains("read default/Account"),
         "{forked:#}"
     );
+    // The requests to a service come from any worker, even if it has the name of the permitted one.
+    support.get("/v1/services/Payment/requests").expect(403);
     // A cursor is a store key. Listing `Payment` from this forged one would include `Account`, so it must be rejected.
     support
         .get("/v1/workers/Payment/instances?cursor=0:A")

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use super::indexes::check_indexes;
 use super::random::{Log, Random, for_seeds};
 use super::*;
 use crate::keys;
@@ -133,6 +134,22 @@ fn instances_are_counted_by_status() {
     });
     let listed = listed.into_inner();
     assert!(listed > SEEDS, "{listed} instances were listed");
+}
+
+#[test]
+fn the_indexes_equal_a_scan() {
+    let checked = Cell::new(0);
+    for_seeds(SEEDS, |seed| {
+        let entries = Log::new(seed, LENGTH).entries(|at| at % 3 == 0);
+        let (mut shard, mut first) = (open(store()), 1);
+        for part in entries.chunks(25) {
+            run(&mut shard, part, first);
+            first += part.len() as u64;
+            checked.update(|checked| checked + check_indexes(&shard, seed) as u64);
+        }
+    });
+    let checked = checked.into_inner();
+    assert!(checked > SEEDS, "{checked} instances were checked");
 }
 
 /// Compares a shard's counts and status index with its instances, and returns the number of indexed instances.

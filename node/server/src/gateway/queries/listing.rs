@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use cluster::engine::script;
-use cluster::query::listing::{self, Filter, Found, Search};
+use cluster::query::listing::{self, Filter, Search, SearchResult};
 use cluster::query::{
     self, InstanceView, LetterCounts, LetterFilter, QueryError, RequestPage, ServiceBacklog,
     overview,
@@ -30,7 +30,7 @@ const FRAMES_MAX: usize = 5;
 pub struct Find(pub Search);
 
 impl ShardQuery for Find {
-    type Response = Found;
+    type Response = SearchResult;
     const QUERY_TAG: u32 = 70;
     const RESPONSE_TAG: u32 = 70;
 
