@@ -1,6 +1,6 @@
 // The time bar and the Steps tab, for a command tree, an async function and a class.
 
-import { checkScreen, expect, instancePath, type Schemas, test } from "./support/index.ts";
+import { checkScreen, expect, instancePath, type Schemas, shopSource, test } from "./support/index.ts";
 
 test("finds the step and the message that changed a value of a command tree", async ({ page, freshNamespace }) => {
   const shop = await freshNamespace();
@@ -61,6 +61,9 @@ test("walks through an async function, and follows a value of a class to its cau
 }) => {
   const shop = await freshNamespace();
   await shop.order("3", "shipping");
+  // Earlier steps must show the source that they ran, in which the lines have other numbers.
+  const { migrated } = await shop.deploy({ "order.ts": `// Version 2\n\n${shopSource("order.ts")}` }, {});
+  expect(migrated?.find(({ name }) => name === "Order")?.moved).toBe(1);
   await page.goto(`/console/ns/${shop.namespace}/instances/Stock/backpack?tab=steps`);
   await expect(page.getByText("available 1000 → 998")).toBeVisible();
   await page.getByRole("button", { name: "Why available" }).click();
@@ -72,7 +75,7 @@ test("walks through an async function, and follows a value of a class to its cau
   await page.getByLabel("Expression to evaluate").fill("`${order.card}/${progress.cents}`");
   await page.getByRole("button", { name: "Evaluate", exact: true }).click();
   await expect(page.getByRole("group", { name: "Value" })).toContainText("visa-4242/17800");
-  await page.locator(".cm-line", { hasText: "progress.cents = order" }).click();
+  await page.locator(".cm-tone-success", { hasText: "progress.cents = order" }).click();
   await expect(page.getByRole("group", { name: "Value" })).toContainText("visa-4242/0");
 });
 

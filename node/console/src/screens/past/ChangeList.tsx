@@ -15,7 +15,7 @@ export function ValueChange({ before, after }: Omit<Change, "path">): ReactNode 
       </Text>
     ) : (
       <span className={`mono ${classes.value}`} data-side={name}>
-        {previewJson(value, 200)}
+        {previewJson(value, 100)}
       </span>
     );
   return (

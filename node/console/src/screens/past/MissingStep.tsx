@@ -30,7 +30,7 @@ export function MissingStep({ instance, step }: { instance: Schemas["InstanceVie
         {hasHistory
           ? `The history has steps ${formatCount(instance.history_first)} to ${formatCount(instance.step)}.`
           : "No step of this instance is retained."}
-        {isPruned && " The worker's retention option and the history_mib setting limit how much is kept."}
+        {isPruned && " Older steps exceeded a retention limit."}
       </EmptyState>
     </Section>
   );

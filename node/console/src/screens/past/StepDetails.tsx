@@ -111,6 +111,21 @@ function Notes({ notes }: { notes: string[] }): ReactNode {
   );
 }
 
+function NoTurn({ instance, view: { event } }: Props): ReactNode {
+  const isAttempt = event.input === "attempt";
+  const isPruned = !isAttempt && instance.history_first > 1;
+  const reason = isPruned
+    ? "Either no script ran in this step, or the history that its replay would start from has been pruned."
+    : "The step has no lines, state changes or messages to show.";
+  return (
+    <Section title={isPruned ? "This step cannot be replayed" : "No script ran in this step"}>
+      <Text size="sm" className={classes.wrap}>
+        {isAttempt ? event.outcome : reason}
+      </Text>
+    </Section>
+  );
+}
+
 /** Shows a step of an instance. */
 export function StepDetails({ instance, view }: Props): ReactNode {
   const { event, turn } = view;
@@ -152,7 +167,7 @@ export function StepDetails({ instance, view }: Props): ReactNode {
           <Stack>
             <StepSource
               worker={instance.name}
-              program={instance.program}
+              program={view.program ?? instance.program}
               turn={turn}
               thrownAt={event.error?.stack?.[0]}
               selected={selected}
@@ -161,11 +176,7 @@ export function StepDetails({ instance, view }: Props): ReactNode {
             <Evaluate instance={instance} view={view} selected={selected} />
           </Stack>
         ) : (
-          <Section title="No script ran in this step">
-            <Text size="sm" className={classes.wrap}>
-              {event.input === "attempt" ? event.outcome : "The step has no lines, state changes or messages to show."}
-            </Text>
-          </Section>
+          <NoTurn instance={instance} view={view} />
         )}
       </div>
       {why.dialog}

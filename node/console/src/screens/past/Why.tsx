@@ -95,7 +95,7 @@ function Explanation({ answer, path, onLeave }: { answer: Answer; path: StatePat
         <Stack gap={8}>
           <Text size="xs" c="dimmed">
             <Time ms={event.at_ms} mode="precise" />
-            {isUnchanged && ". Its value before this step cannot be reconstructed."}
+            {isUnchanged && ". Its last change is too old to reconstruct."}
           </Text>
           {turn && !isUnchanged && (
             <Text size="sm">

@@ -70,9 +70,7 @@ function StoryBody({ id, story, isTruncated, more }: Props): ReactNode {
           caption={selected ? <Time ms={selected.message.at_ms} mode="precise" /> : "Showing current states"}
         />
       )}
-      <Section title="Lanes" description="Each arrow leads from a message to one that it caused." actions={loadMore}>
-        <Lanes story={story} selected={selected} onSelect={select} />
-      </Section>
+      <Lanes story={story} selected={selected} onSelect={select} actions={loadMore} />
       {moments.length > 0 && <MomentStates moments={moments} selected={selected} />}
       <Section flush title="Messages" actions={<CopyCommand command={troupe("trace", id)} of="Messages" />}>
         <MessageTree tree={story.tree} opened={id} selected={selected} more={more} onSelect={select} />

@@ -7,8 +7,6 @@ export interface Entry {
   message: Message;
   /** The position in time, counted from 1. */
   number: number;
-  /** The index of the recipient's lane. */
-  lane: number;
   /** The time since the first message. */
   offsetMs: number;
   /** The message whose processing sent this one, if it is loaded. */
@@ -65,12 +63,10 @@ export function buildStory(pages: Schemas["StoryView"][]): Story {
   const distinct = new Map(pages.flatMap((page) => page.messages).map((message) => [message.id, message]));
   const messages = inProcessingOrder([...distinct.values()]);
   const lanes = [...new Set(messages.map(({ to }) => to))];
-  const laneOf = new Map(lanes.map((lane, index) => [lane, index]));
   const startMs = messages[0]?.at_ms ?? 0;
   const entries = messages.map((message, index): Entry => ({
     message,
     number: index + 1,
-    lane: laneOf.get(message.to) ?? 0,
     offsetMs: Math.max(0, message.at_ms - startMs),
     depth: 0,
   }));
