@@ -64,7 +64,10 @@ function progressText({ status, selected, succeeded, failed }: Batch): string {
   if (status === "running" && selected === 0) return "Selecting instances…";
   const rest = selected - succeeded - failed;
   const text = `${formatCount(succeeded)} succeeded, ${formatCount(failed)} failed`;
-  return rest > 0 ? `${text}, ${formatCount(rest)} ${status === "running" ? "remaining" : "not processed"}` : text;
+  if (rest === 0) return text;
+  if (status === "running") return `${text}, ${formatCount(rest)} remaining`;
+  // A batch records its progress periodically, and actions in flight when it stops still take effect.
+  return `At least ${text}. Some of the other ${formatCount(rest)} may have changed just before the batch stopped.`;
 }
 
 function Details({ batch }: { batch: Batch }): ReactElement {

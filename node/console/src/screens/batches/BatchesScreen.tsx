@@ -42,7 +42,6 @@ const COLUMNS: Column<Batch>[] = [
     id: "succeeded",
     header: "Succeeded",
     width: 150,
-    align: "right",
     hideBelow: "sm",
     cell: (batch) => !batch.dry_run && `${formatCount(batch.succeeded)} of ${formatCount(batch.selected)}`,
   },

@@ -2,6 +2,7 @@
 import { useQuery, type UseMutationResult, type UseQueryResult } from "@tanstack/react-query";
 import { Ban, type LucideIcon, OctagonX, Pause, Play, RotateCcw } from "lucide-react";
 import { api, type Schemas } from "../../../api/client";
+import { POLL_MS } from "../../../api/queries";
 import { useAction } from "../../../api/useAction";
 import { option, troupe } from "../../../lib/command";
 import { plural } from "../../../lib/format";
@@ -59,12 +60,13 @@ export function batchCommand(action: BatchAction, { filter, instances }: BatchTa
   return troupe("batch", action, option("--worker", filter.worker), conditions);
 }
 
-/** Returns a batch, and polls it while it runs. */
+/** Returns a batch, and polls it unless it has completed. */
 export function useBatch(id: string): UseQueryResult<Batch> {
   return useQuery({
     queryKey: ["batches", id],
     queryFn: ({ signal }) => api.GET("/v1/batches/{job}", { params: { path: { job: id } }, signal }),
-    refetchInterval: ({ state }) => state.data?.status === "running" && PROGRESS_MS,
+    refetchInterval: ({ state }) =>
+      state.data?.status !== "completed" && (state.data?.status === "running" ? PROGRESS_MS : POLL_MS),
   });
 }
 
