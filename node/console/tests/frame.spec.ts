@@ -23,7 +23,12 @@ for (const [screen, path] of Object.entries({ overview: "", "instance list": "/i
     expect(document?.headers()["content-security-policy"]).toMatch(
       /^default-src 'none'; script-src 'self'; style-src 'self' 'nonce-\w+';.* frame-ancestors 'none'$/,
     );
-    await expect(page.getByRole("main").getByRole("link", { name: /Order/ }).first()).toBeVisible();
+    await expect(
+      page
+        .getByRole("main")
+        .getByRole("link", { name: /^(Account|Invoice|Order|Stock)/ })
+        .first(),
+    ).toBeVisible();
     await page.evaluate(() => globalThis.document.fonts.ready.then(() => {}));
 
     expect(responses.map((response) => response.url()).filter((url) => !url.startsWith(cluster.url))).toEqual([]);

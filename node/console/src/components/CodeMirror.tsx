@@ -73,6 +73,23 @@ function markLines(highlights: NonNullable<CodeMirrorProps["highlights"]>): Exte
   });
 }
 
+/** Scrolls only the view; `scrollIntoView` would also scroll the page. */
+function centerLine(view: EditorView, line: number): void {
+  view.requestMeasure({
+    read: ({ state: { doc }, scrollDOM }) =>
+      view.lineBlockAt(doc.line(Math.min(line, doc.lines)).from).top - scrollDOM.clientHeight / 2 + 16,
+    write: (top) => view.scrollDOM.scrollTo({ top }),
+  });
+}
+
+/** Replaces selected text on typing. Chromium would add a style attribute, which the security policy forbids. */
+function typeOverSelection({ inputType, data }: InputEvent, view: EditorView): boolean {
+  const { state } = view;
+  if (inputType !== "insertText" || data === null || state.readOnly || state.selection.main.empty) return false;
+  view.dispatch(state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+  return true;
+}
+
 /** Connects events to the latest props. */
 function handlers(latest: () => CodeMirrorProps): Extension {
   const choose = (view: EditorView, position: number): boolean => {
@@ -90,7 +107,10 @@ function handlers(latest: () => CodeMirrorProps): Extension {
       { key: "Enter", run: (view) => choose(view, view.state.selection.main.head) },
     ]),
     lineNumbers({ domEventHandlers: { click: (view, line) => choose(view, line.from) } }),
-    EditorView.domEventHandlers({ click: (event, view) => choose(view, view.posAtCoords(event, false)) }),
+    EditorView.domEventHandlers({
+      beforeinput: typeOverSelection,
+      click: (event, view) => choose(view, view.posAtCoords(event, false)),
+    }),
     EditorView.updateListener.of(({ docChanged, transactions, state }) => {
       if (docChanged && !transactions.some((change) => change.annotation(fromProps)))
         latest().onChange?.(state.doc.toString());
@@ -129,12 +149,15 @@ export default function CodeMirror(props: CodeMirrorProps): ReactNode {
   const shown = props.onChange ? undefined : value;
   useEffect(() => {
     if (!view || !scrollToLine) return;
-    // `scrollIntoView` would also scroll the page.
-    view.requestMeasure({
-      read: ({ state: { doc }, scrollDOM }) =>
-        view.lineBlockAt(doc.line(Math.min(scrollToLine, doc.lines)).from).top - scrollDOM.clientHeight / 2 + 16,
-      write: (top) => view.scrollDOM.scrollTo({ top }),
+    centerLine(view, scrollToLine);
+    // Until the view is on screen, CodeMirror only estimates the height of a line.
+    const observer = new IntersectionObserver((entries) => {
+      if (!entries.some((entry) => entry.isIntersecting)) return;
+      observer.disconnect();
+      requestAnimationFrame(() => centerLine(view, scrollToLine));
     });
+    observer.observe(view.dom);
+    return () => observer.disconnect();
   }, [view, scrollToLine, shown]);
 
   return <div ref={parent} style={{ minWidth: 0 }} />;

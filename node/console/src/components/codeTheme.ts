@@ -31,6 +31,11 @@ const sign = (content: string, hue: string): Record<string, string> => ({
   color: text(hue),
 });
 
+const changedText = (hue: string): Record<string, string> => ({
+  background: `color-mix(in srgb, ${text(hue)} 16%, transparent)`,
+  color: "var(--mantine-color-text)",
+});
+
 const layout = EditorView.theme({
   "&": {
     background: "var(--app-surface)",
@@ -57,6 +62,10 @@ const layout = EditorView.theme({
   "&.cm-merge-b .cm-content .cm-changedLine::before": sign("+", "green"),
   "& .cm-content .cm-deletedChunk": { background: tint("red"), padding: 0 },
   "& .cm-content .cm-deletedLine::before": sign("−", "red"),
+  // Syntax colours lack contrast on the stronger background of changed words.
+  "& .cm-content .cm-deletedChunk .cm-deletedText": changedText("red"),
+  "&.cm-merge-b .cm-content .cm-changedText": changedText("green"),
+  ".cm-content .cm-deletedText *, .cm-content .cm-changedText *": { color: "inherit" },
   "& .cm-content .cm-collapsedLines": { background: "var(--app-subtle)", color: DIMMED, padding: "2px 16px" },
   "& .cm-content .cm-collapsedLines::before, & .cm-content .cm-collapsedLines::after": { content: "none" },
   ...Object.fromEntries(marks),

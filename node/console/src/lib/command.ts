@@ -26,7 +26,11 @@ function words(argument: Argument): string[] {
 
 /** Returns a `troupe` command for this node and namespace. Options at their default are left out. */
 export function troupe(...args: Argument[]): string {
-  const namespace = currentNamespace();
+  return troupeIn(args[0] === "cluster" ? "default" : currentNamespace(), ...args);
+}
+
+/** Returns a `troupe` command for another namespace. */
+export function troupeIn(namespace: string, ...args: Argument[]): string {
   return words([
     "troupe",
     args,
