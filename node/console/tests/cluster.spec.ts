@@ -1,0 +1,50 @@
+// The Cluster screen and its actions, on three nodes.
+
+import { checkScreen, expect, type Schemas, test } from "./support/index.ts";
+
+test("leadership is transferred and rebalanced, and a node is drained", async ({ page, api }) => {
+  const status = (): Promise<Schemas["ClusterView"]> => api.get("/v1/cluster");
+  const leaderOfFirstShard = async (): Promise<string | undefined> => {
+    const { nodes, shards } = await status();
+    return nodes.find(({ id }) => id === shards[0]?.leader)?.name;
+  };
+  const third = async (): Promise<Schemas["NodeView"] | undefined> =>
+    (await status()).nodes.find(({ name }) => name === "node-3");
+  const dialog = page.getByRole("dialog");
+
+  await page.goto("/console/ns/default/cluster");
+  await expect(
+    page.getByRole("table", { name: "Shards" }).getByRole("cell", { name: "leader", exact: true }),
+  ).toHaveCount(4);
+  await checkScreen(page, "cluster");
+
+  await page.getByRole("link", { name: "Shard 0" }).click();
+  const target = await dialog.getByLabel("New leader").inputValue();
+  await dialog.getByRole("button", { name: "Transfer leadership" }).click();
+  await expect.poll(leaderOfFirstShard).toBe(target);
+  await dialog.getByRole("button", { name: "Close" }).click();
+
+  await page.getByRole("button", { name: "Rebalance" }).click();
+  await expect(dialog).toContainText(/will move|already balanced/);
+  await dialog.getByRole("button", { name: "Rebalance" }).click();
+  await expect(page.getByText(/^Moving \d|^The cluster is balanced/)).toBeVisible();
+
+  try {
+    await page.getByRole("button", { name: "Actions for node-3" }).click();
+    await page.getByRole("menuitem", { name: "Drain" }).click();
+    await expect(dialog).toContainText("only 2 of 3 replicas");
+    await dialog.getByRole("button", { name: "Drain" }).click();
+    await expect(page.getByText(/node-3 is drain/)).toBeVisible();
+    expect((await third())?.state).toBe("draining");
+
+    await page.getByRole("button", { name: "Actions for node-3" }).click();
+    await page.getByRole("menuitem", { name: "Undrain", exact: true }).click();
+    await expect.poll(third).toMatchObject({ state: "live" });
+  } finally {
+    // Later tests share the cluster, and some of them stop a node.
+    await api.post("/v1/cluster/nodes/node-3/undrain");
+    await expect
+      .poll(async () => (await status()).shards.filter(({ moving, replicas }) => moving || replicas.length < 3))
+      .toEqual([]);
+  }
+});

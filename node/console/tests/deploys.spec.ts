@@ -1,0 +1,156 @@
+// Deploys, migrations and rollbacks, from the upload to their effect on running instances.
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import type { Locator, Page } from "@playwright/test";
+import { checkScreen, expect, type Schemas, test } from "./support/index.ts";
+
+const FIRST = `export const Ticket = act(async () => {
+  await receive(m => m.type === "open");
+  await receive(m => m.type === "close");
+  return "closed";
+});
+export const Tally = act(class {
+  count = 0;
+  note = "<b>old</b>";
+  add(n) { this.count += n; }
+});
+`;
+
+/** The second wait is ambiguous, and the field `note` is gone. */
+const SECOND = `export const Ticket = act(async () => {
+  await receive(m => m.type === "open");
+  await receive(m => m.kind === "review");
+  await receive(m => m.kind === "resolve");
+  return "resolved";
+});
+export const Tally = act(class {
+  count = 0;
+  add(n) { this.count += n; }
+});
+`;
+
+const button = (scope: Page | Locator, name: string): Locator => scope.getByRole("button", { name, exact: true });
+
+async function confirm(page: Page, name: string, confirmation: string = name): Promise<void> {
+  await button(page, name).click();
+  await button(page.getByRole("dialog"), confirmation).click();
+}
+
+function upload(page: Page, name: string, source: string): Promise<void> {
+  return page.getByLabel("Script files").setInputFiles({ name, mimeType: "text/plain", buffer: Buffer.from(source) });
+}
+
+test("an upload migrates instances after a line is chosen and a risk is accepted", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  await ns.deploy({ "desk.js": FIRST });
+  await Promise.all([ns.send("Ticket/a", { type: "open" }), ns.send("Tally/a", { type: "add", args: [2] })]);
+
+  await page.goto(`/console/ns/${ns.namespace}/deploys`);
+  await button(page, "New deploy").click();
+  await upload(page, "desk.js", SECOND.replace('"open");', '"open";'));
+  await button(page, "Review changes").click();
+  await expect(page.getByRole("alert")).toContainText("desk.js:2");
+  await upload(page, "desk.js", SECOND);
+  await button(page, "Review changes").click();
+  await expect(page.getByText("0 instances will migrate, and 2 will not.")).toBeVisible();
+
+  const ticket = page.getByRole("group", { name: "Ticket at desk.js:3" });
+  await expect(ticket).toContainText("no wait in the new script is an unambiguous match");
+  await button(ticket, "Choose line").click();
+  await page.getByRole("dialog").getByText('"resolve"').click();
+  await button(page, "Use this line").click();
+  await expect(ticket).toContainText('Continues at desk.js:4await receive(m => m.kind === "resolve");');
+  await checkScreen(page, "deploy-review");
+
+  await confirm(page, "Accept risk: lost", "Accept risk");
+  await expect(page.getByText("2 instances will migrate.")).toBeVisible();
+  await expect(page.getByRole("group", { name: /^Tally at/ })).toContainText("<b>old</b>");
+  expect((await ns.get<Schemas["VersionPage"]>("/programs/Ticket/versions")).versions).toHaveLength(1);
+
+  await button(page, "Deploy and migrate").click();
+  await expect(page.getByRole("dialog")).toContainText("--migrate --accept lost --place desk.js:3=desk.js:4");
+  await button(page.getByRole("dialog"), "Deploy and migrate").click();
+  await expect(page.getByText("Migrated 1 instance.")).toHaveCount(2);
+  await page.reload();
+  await expect(page.getByText("Migrated 1 instance.")).toHaveCount(2);
+
+  expect((await ns.instance("Tally/a")).state).toEqual({ count: 2 });
+  await ns.send("Ticket/a", { kind: "resolve" });
+  expect((await ns.waitFor("Ticket/a", "completed")).result).toBe("resolved");
+});
+
+test("a worker is edited, compared, migrated, rolled back and undeployed", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  const first = (await ns.deploy({ "desk.js": FIRST })).programs[0]?.hash;
+  await ns.send("Ticket/a", { type: "open" });
+  const worker = `/console/ns/${ns.namespace}/deploys/workers/Ticket`;
+
+  await page.goto(worker);
+  await button(page, "Edit source").click();
+  await expect(page.getByRole("heading", { name: "New deploy" })).toBeVisible();
+  await page.getByRole("textbox", { name: "Source of desk.js" }).fill(FIRST.replace('"closed"', '"done"'));
+  await page.getByRole("navigation", { name: "Breadcrumbs" }).getByRole("link").click();
+  await button(page.getByRole("dialog", { name: "Discard this deploy?" }), "Go back").click();
+  await button(page, "Review changes").click();
+  await confirm(page, "Deploy only");
+
+  await page.getByRole("link", { name: "Ticket", exact: true }).click();
+  const older = page.getByRole("link", { name: "1 instance" });
+  await expect(older).toHaveAttribute("href", new RegExp(`instances\\?worker=Ticket&program=${first}`));
+  await page.getByRole("tab", { name: "Changes" }).click();
+  await expect(page.getByLabel("Changes to desk.js")).toContainText(/"closed"[^]*"done"/);
+  await checkScreen(page, "worker");
+
+  await button(page, "Preview migration").click();
+  await expect(page.getByText("1 instance will migrate.")).toBeVisible();
+  await confirm(page, "Migrate");
+  await expect(page.getByText("Migrated 1 instance.")).toBeVisible();
+  expect((await ns.instance("Ticket/a")).program).not.toBe(first);
+
+  await page.getByRole("link", { name: "Ticket", exact: true }).click();
+  await button(page, "Roll back").click();
+  await expect(page.getByText("1 instance will migrate.")).toBeVisible();
+  await confirm(page, "Roll back");
+  await expect(page.getByText("Migrated 1 instance.")).toBeVisible();
+  expect((await ns.instance("Ticket/a")).program).toBe(first);
+
+  await page.getByRole("link", { name: "Ticket", exact: true }).click();
+  await button(page, "More").click();
+  await page.getByRole("menuitem", { name: "Undeploy" }).click();
+  await button(page.getByRole("dialog"), "Undeploy").click();
+  await expect(page.getByRole("link", { name: "Migration of Ticket" })).toHaveCount(2);
+  const { workers } = await ns.get<Schemas["DeployedWorkerPage"]>("/programs");
+  expect(workers.map(({ name }) => name)).toEqual(["Tally"]);
+});
+
+test("a folder deploys its entry file with its imports and packages", async ({ page, freshNamespace }, testInfo) => {
+  const ns = await freshNamespace({ empty: true });
+  const project = testInfo.outputPath("project");
+  const files = {
+    "package.json": '{ "dependencies": { "double": "1" } }',
+    "node_modules/double/package.json": '{ "name": "double", "type": "module", "main": "main.js" }',
+    "node_modules/double/main.js": "export const double = n => 2 * n;",
+    "node_modules/unused/index.js": "",
+    "src/lib/base.js": "export const BASE = 21;",
+    "src/flows/answer.test.js": "act(",
+    "src/flows/answer.js": `import { double } from "double";
+import { BASE } from "../lib/base.js";
+export const Answer = act(async () => { await receive(); return double(BASE); });`,
+  };
+  for (const [name, source] of Object.entries(files)) {
+    mkdirSync(path.dirname(path.join(project, name)), { recursive: true });
+    writeFileSync(path.join(project, name), source);
+  }
+
+  await page.goto(`/console/ns/${ns.namespace}/deploys/new`);
+  await page.getByLabel("Project folder").setInputFiles(project);
+  await expect(page.getByText("and 2 files of packages")).toBeVisible();
+  await expect(page.getByRole("checkbox", { checked: true })).toHaveAccessibleName(/^src\/flows\/answer.js/);
+  await button(page, "Review changes").click();
+  await expect(page.getByLabel("Changes to lib/base.js")).toContainText("BASE = 21");
+  await confirm(page, "Deploy");
+  await expect(page.getByRole("link", { name: "Answer" })).toBeVisible();
+  await ns.send("Answer/a", {});
+  expect((await ns.waitFor("Answer/a", "completed")).result).toBe(42);
+});
