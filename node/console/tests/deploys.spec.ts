@@ -89,7 +89,9 @@ test("a worker is edited, compared, migrated, rolled back and undeployed", async
   await page.goto(worker);
   await button(page, "Edit source").click();
   await expect(page.getByRole("heading", { name: "New deploy" })).toBeVisible();
-  await page.getByRole("textbox", { name: "Source of desk.js" }).fill(FIRST.replace('"closed"', '"done"'));
+  await page.getByRole("textbox", { name: "Source of desk.js" }).getByText('"closed"').click();
+  await page.keyboard.press("End");
+  await page.keyboard.type(" // edited");
   await page.getByRole("navigation", { name: "Breadcrumbs" }).getByRole("link").click();
   await button(page.getByRole("dialog", { name: "Discard this deploy?" }), "Go back").click();
   await button(page, "Review changes").click();
@@ -99,7 +101,7 @@ test("a worker is edited, compared, migrated, rolled back and undeployed", async
   const older = page.getByRole("link", { name: "1 instance" });
   await expect(older).toHaveAttribute("href", new RegExp(`instances\\?worker=Ticket&program=${first}`));
   await page.getByRole("tab", { name: "Changes" }).click();
-  await expect(page.getByLabel("Changes to desk.js")).toContainText(/"closed"[^]*"done"/);
+  await expect(page.getByLabel("Changes to desk.js")).toContainText('return "closed"; // edited');
   await checkScreen(page, "worker");
 
   await button(page, "Preview migration").click();

@@ -40,7 +40,7 @@ function Status({ row }: { row: Row }): ReactNode {
       "quota",
       "show",
     );
-  if (row.chain_hops < LOOP_HOPS) return <StatusBadge status="queued" />;
+  if (row.chain_hops < LOOP_HOPS) return <StatusBadge status={row.queued > 0 ? "queued" : "in mailboxes"} />;
   return withCommand(<StatusBadge status="in a loop" tone="danger" />, `pause ${cause}`, "pause", "--all", cause);
 }
 

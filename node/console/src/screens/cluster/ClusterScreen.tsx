@@ -92,7 +92,7 @@ export default function ClusterScreen(): ReactNode {
     <Page
       title="Cluster"
       badges={data && !query.error && <Health cluster={data} />}
-      description={data && `${data.name}, as seen by ${nodeName(data, data.answered_by)}`}
+      description={data && `The cluster “${data.name}”, as seen by ${nodeName(data, data.answered_by)}`}
       actions={<Rebalance />}
     >
       <QueryState query={query} rows={8}>

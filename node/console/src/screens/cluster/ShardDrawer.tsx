@@ -32,8 +32,7 @@ function Transfer({ cluster, shard }: Props): ReactNode {
     .map((node) => ({ value: nodeRef(cluster, node), label: nodeName(cluster, node.id) }));
   const to = (candidates.find(({ value }) => value === chosen) ?? candidates[0])?.value ?? "";
   const transfer = useAction(
-    () =>
-      api.POST("/v1/cluster/shards/{shard}/transfer", { params: { path: { shard: shard.id } }, body: { to } }),
+    () => api.POST("/v1/cluster/shards/{shard}/transfer", { params: { path: { shard: shard.id } }, body: { to } }),
     { success: `Requested the transfer of shard ${shard.id}` },
   );
   return (

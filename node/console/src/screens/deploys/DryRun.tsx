@@ -126,6 +126,7 @@ function ActiveOverrides({ overrides, onChange }: OverrideProps): ReactNode {
         <Pill
           key={label}
           size="md"
+          bg="var(--mantine-color-indigo-light)"
           className="mono"
           withRemoveButton
           removeButtonProps={{ "aria-label": `Remove ${label}`, "aria-hidden": false, tabIndex: 0 }}

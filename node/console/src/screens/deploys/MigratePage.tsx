@@ -15,7 +15,7 @@ import { troupe } from "../../lib/command";
 import { useGo } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { Consequences, DryRun, type DryRunProps, notReviewed } from "./DryRun";
-import { ONCE, useMigration, useVersion, useVersions } from "./queries";
+import { ONCE, useCancelOnLeave, useMigration, useVersion, useVersions } from "./queries";
 import { NO_OVERRIDES, overrideFlags } from "./plan";
 import { DiffFromVersion } from "./SourceDiff";
 
@@ -94,6 +94,7 @@ export function MigratePage({ name, hash }: { name: string; hash: string }): Rea
     enabled: useCan("deploy"),
   });
   const { data: job, error } = useMigration(started.data?.id);
+  useCancelOnLeave(started.data?.id);
   const hasStopped = job?.status === "failed" || job?.status === "cancelled";
   const failure = hasStopped ? localError(400, "The dry run has failed", job.error ?? "It was cancelled.") : null;
   const result = {

@@ -38,7 +38,7 @@ export function SourceDiff({ before, after }: { before: SourceFile[]; after: Sou
     );
   }
   return changed.map((change) => (
-    <div key={change.name}>
+    <div key={change.name} className={classes.code}>
       <Group className={classes.heading} gap={8}>
         <span className="mono">{change.name}</span>
         {change.before === undefined && <Badge color="green">added</Badge>}

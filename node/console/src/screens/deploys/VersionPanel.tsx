@@ -14,6 +14,7 @@ import { formatTime } from "../../lib/format";
 import { useGo, useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { useTimeZone } from "../../lib/time";
+import classes from "./deploys.module.css";
 import { findFile } from "./plan";
 import { useVersion } from "./queries";
 import { SourceDiff } from "./SourceDiff";
@@ -65,7 +66,7 @@ function Source({ details: { files, file: entry } }: { details: Details }): Reac
   if (!file) return <EmptyState title="This version has no source files" />;
   return (
     <>
-      <Group px="md" py={8} gap={8} wrap="nowrap">
+      <Group className={classes.heading} mt={-1} gap={8} wrap="nowrap">
         {files.length > 1 ? (
           <NativeSelect
             size="xs"
@@ -158,7 +159,7 @@ export function VersionPanel({ name, hash, versions }: Props & { hash: string })
                 <Tabs.Tab value="source">Source</Tabs.Tab>
                 <Tabs.Tab value="changes">Changes</Tabs.Tab>
               </Tabs.List>
-              <Tabs.Panel value="source">
+              <Tabs.Panel value="source" className={classes.code}>
                 <Source details={details} />
               </Tabs.Panel>
               <Tabs.Panel value="changes">

@@ -118,7 +118,7 @@ function Outdated({ name, versions }: Props): ReactNode {
         <Group gap={8} wrap="nowrap">
           <History size={16} />
           {current.is_more && "At least "}
-          {plural(count, "running instance uses", "running instances use")} another version than the deployed one.
+          {plural(count, "running instance uses", "running instances use")} a version that is no longer deployed.
         </Group>
         <ActionButton
           size="xs"

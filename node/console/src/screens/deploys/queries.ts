@@ -1,7 +1,8 @@
 // Queries for the versions of a worker and for migration jobs.
 import { skipToken, useQuery, type UseQueryResult } from "@tanstack/react-query";
+import { useEffect } from "react";
 import { api, type Schemas } from "../../api/client";
-import { POLL_MS } from "../../api/queries";
+import { POLL_MS, queryClient } from "../../api/queries";
 
 const JOB_POLL_MS = 500;
 
@@ -35,4 +36,17 @@ export function useMigration(job: string | undefined): UseQueryResult<Schemas["M
     queryFn: job ? ({ signal }) => api.GET("/v1/migrations/{job}", { params: { path: { job } }, signal }) : skipToken,
     refetchInterval: ({ state }) => state.data?.status === "running" && JOB_POLL_MS,
   });
+}
+
+/** Cancels a dry run that is still running when nobody waits for its result any more. */
+export function useCancelOnLeave(job: string | undefined): void {
+  useEffect(() => {
+    if (!job) return undefined;
+    return () => {
+      const known = queryClient.getQueryData<Schemas["MigrationView"]>(["deploys", "migration", job]);
+      if (known && known.status !== "running") return;
+      // If this fails, the dry run ends by itself.
+      api.DELETE("/v1/migrations/{job}", { params: { path: { job } } }).catch(() => undefined);
+    };
+  }, [job]);
 }
