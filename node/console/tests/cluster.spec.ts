@@ -22,6 +22,8 @@ test("leadership is transferred and rebalanced, and a node is drained", async ({
   const target = await dialog.getByLabel("New leader").inputValue();
   await dialog.getByRole("button", { name: "Transfer leadership" }).click();
   await expect.poll(leaderOfFirstShard).toBe(target);
+  await expect(dialog).toContainText("healthy");
+  await expect(dialog).toContainText(`Preferred leader${target}`);
   await dialog.getByRole("button", { name: "Close" }).click();
 
   await page.getByRole("button", { name: "Rebalance" }).click();

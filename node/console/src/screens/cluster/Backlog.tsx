@@ -11,16 +11,13 @@ import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { StatusBadge } from "../../components/StatusBadge";
 import { Duration } from "../../components/Time";
-import { quote } from "../../lib/command";
+import { troupeIn } from "../../lib/command";
 import { formatCount } from "../../lib/format";
 
 type Row = Schemas["BacklogView"];
 
 /** The length from which a chain of messages suggests a loop, as in `troupe doctor`. */
 const LOOP_HOPS = 1000;
-
-const troupeIn = (namespace: string, args: string[]): string =>
-  ["troupe", ...args, "--namespace", namespace, "--url", location.origin].map(quote).join(" ");
 
 function Status({ row }: { row: Row }): ReactNode {
   const withCommand = (badge: ReactNode, purpose: string, ...command: string[]): ReactNode => (

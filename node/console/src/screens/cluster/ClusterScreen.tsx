@@ -12,11 +12,11 @@ import { Page } from "../../components/Page";
 import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { StatusBadge } from "../../components/StatusBadge";
-import { formatCount } from "../../lib/format";
+import { formatCount, plural } from "../../lib/format";
 import { TONE_COLORS } from "../../lib/status";
 import { Backlog } from "./Backlog";
 import { type Finding, findProblems } from "./findings";
-import { type Cluster, nodeName, sortNodes } from "./model";
+import { type Cluster, isMoving, nodeName, sortNodes, totalLoad } from "./model";
 import { Nodes } from "./Nodes";
 import { Rebalance } from "./Rebalance";
 import { Shards } from "./Shards";
@@ -71,7 +71,7 @@ function Summary({ cluster }: { cluster: Cluster }): ReactNode {
             ),
           },
           { label: "Replicas per shard", value: Math.min(cluster.replicas ?? 0, nodes.length) },
-          { label: "Load", value: `${formatCount(shards.reduce((sum, { load = 0 }) => sum + load, 0))} commands/s` },
+          { label: "Load", value: `${plural(totalLoad(cluster), "command")}/s` },
           { label: "Version", value: version && `${version}, semantics ${cluster.semantics}` },
         ]}
       />
@@ -84,8 +84,7 @@ export default function ClusterScreen(): ReactNode {
     queryKey: ["cluster", "status"],
     queryFn: ({ signal }) => api.GET("/v1/cluster", { signal }),
     select: sortNodes,
-    refetchInterval: ({ state }) =>
-      state.data?.shards.some((shard) => shard.moving || shard.asked) ? MOVING_POLL_MS : POLL_MS,
+    refetchInterval: ({ state }) => (state.data?.shards.some(isMoving) ? MOVING_POLL_MS : POLL_MS),
   });
   const { data } = query;
   return (

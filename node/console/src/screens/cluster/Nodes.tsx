@@ -10,7 +10,7 @@ import { Section } from "../../components/Section";
 import { StatusBadge } from "../../components/StatusBadge";
 import { troupe } from "../../lib/command";
 import { formatCount, formatDuration, plural } from "../../lib/format";
-import { type Cluster, isDrained, type Member, nodeName, nodeRef } from "./model";
+import { type Cluster, isDrained, type Member, nodeName, nodeRef, totalLoad } from "./model";
 
 function NodeActions({ cluster, member }: { cluster: Cluster; member: Member }): ReactNode {
   const name = nodeName(cluster, member.id);
@@ -69,11 +69,17 @@ function Clock({ node: { clock_ahead_ms: ahead, wrong_clock } }: { node: Member 
   return wrong_clock ? <StatusBadge status="wrong" tone="danger" label={`wrong: ${offset}`} /> : offset;
 }
 
-function columns(cluster: Cluster): Column<Member>[] {
-  const total = Math.max(
-    1,
-    cluster.nodes.reduce((sum, { load = 0 }) => sum + load, 0),
+function Load({ load, total }: { load: number; total: number }): ReactNode {
+  const percent = Math.min(100, (100 * load) / Math.max(total, 1));
+  return (
+    <Group gap={8} wrap="nowrap" justify="flex-end">
+      {formatCount(load)}/s
+      <Progress w={56} size="sm" value={percent} aria-label="Share of the cluster's load" />
+    </Group>
   );
+}
+
+function columns(cluster: Cluster): Column<Member>[] {
   return [
     {
       id: "node",
@@ -113,12 +119,7 @@ function columns(cluster: Cluster): Column<Member>[] {
       align: "right",
       minWidth: 130,
       hideBelow: "sm",
-      cell: ({ load = 0 }) => (
-        <Group gap={8} wrap="nowrap" justify="flex-end">
-          {formatCount(load)}/s
-          <Progress w={56} size="sm" value={(100 * load) / total} aria-label="Share of the cluster's load" />
-        </Group>
-      ),
+      cell: ({ load = 0 }) => <Load load={load} total={totalLoad(cluster)} />,
     },
     {
       id: "clock",

@@ -9,7 +9,7 @@ import { CommandLine } from "../../components/CommandLine";
 import { Facts } from "../../components/Facts";
 import { StatusBadge } from "../../components/StatusBadge";
 import { troupe } from "../../lib/command";
-import { formatCount } from "../../lib/format";
+import { formatCount, plural } from "../../lib/format";
 import { recoverCommand } from "./findings";
 import {
   type Cluster,
@@ -82,7 +82,8 @@ export function ShardDrawer({ cluster, shard, onClose }: Props & { onClose: () =
           items={[
             { label: "Status", value: <StatusBadge status={label} tone={tone} /> },
             { label: "Move", value: describeMove(cluster, shard) },
-            { label: "Load", value: `${formatCount(shard.load ?? 0)} commands/s` },
+            shard.asked?.leader != null && { label: "Preferred leader", value: nodeName(cluster, shard.asked.leader) },
+            { label: "Load", value: `${plural(shard.load ?? 0, "command")}/s` },
             { label: "Applied index", value: formatCount(shard.applied) },
             { label: "State hash", value: <span className="mono">{shard.state_hash.slice(0, 12)}</span> },
             { label: "Replicas agree", value: describeAgreement(shard) },

@@ -17,6 +17,7 @@ import {
   type Condition,
   describeAgreement,
   describeMove,
+  isMoving,
   nodeName,
   replicaCondition,
   type Shard,
@@ -91,7 +92,7 @@ function columns(cluster: Cluster, isPhone: boolean, show: string | undefined): 
     },
     { id: "status", header: "Status", width: isPhone ? 56 : 124, cell: status },
     ...nodes,
-    ...(cluster.shards.some((shard) => shard.moving || shard.asked) ? [moves] : []),
+    ...(cluster.shards.some(isMoving) ? [moves] : []),
     {
       id: "load",
       header: "Load",

@@ -39,6 +39,16 @@ export function isUnderReplicated(cluster: Cluster, shard: Shard): boolean {
   return workingReplicas(cluster, shard).length < Math.min(cluster.replicas ?? 0, cluster.nodes.length);
 }
 
+/** Returns the requested placement until the shard has reached it. A transfer stays listed as a preference. */
+function pendingPlacement({ asked, leader, replicas }: Shard): Shard["asked"] {
+  const isReached = (asked?.leader ?? leader) === leader && asked?.replicas.every((id) => replicas.includes(id));
+  return isReached ? undefined : asked;
+}
+
+export function isMoving(shard: Shard): boolean {
+  return Boolean(shard.moving ?? pendingPlacement(shard));
+}
+
 export interface Condition {
   label: string;
   tone: Tone;
@@ -47,7 +57,7 @@ export interface Condition {
 export function shardCondition(cluster: Cluster, shard: Shard): Condition {
   if (shard.stopped) return { label: "stopped", tone: "danger" };
   if (shard.leader == null) return { label: "no leader", tone: "danger" };
-  if (shard.moving || shard.asked) return { label: "moving", tone: "info" };
+  if (isMoving(shard)) return { label: "moving", tone: "info" };
   if (isUnderReplicated(cluster, shard)) return { label: "degraded", tone: "warning" };
   return shard.behind?.length ? { label: "lagging", tone: "warning" } : { label: "healthy", tone: "success" };
 }
@@ -68,10 +78,9 @@ export function replicaCondition(shard: Shard, { id, state }: Member): Condition
 }
 
 /** Describes the move of a shard that is in progress or was requested. */
-export function describeMove(
-  cluster: Cluster,
-  { moving, reason, caught_up_percent, asked }: Shard,
-): string | undefined {
+export function describeMove(cluster: Cluster, shard: Shard): string | undefined {
+  const { moving, reason, caught_up_percent } = shard;
+  const asked = pendingPlacement(shard);
   if (moving)
     return `${moving}${caught_up_percent == null ? "" : `, ${caught_up_percent}%`}${reason ? ` (${reason})` : ""}`;
   if (!asked) return undefined;
@@ -88,4 +97,8 @@ export function describeAgreement({ agreed, stopped }: Shard): string {
 export function sortNodes(cluster: Cluster): Cluster {
   const nodes = cluster.nodes.toSorted((one, other) => one.name.localeCompare(other.name, "en", { numeric: true }));
   return { ...cluster, nodes };
+}
+
+export function totalLoad({ shards }: Cluster): number {
+  return shards.reduce((sum, { load = 0 }) => sum + load, 0);
 }

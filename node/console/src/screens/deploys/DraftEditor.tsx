@@ -131,7 +131,6 @@ export function DraftEditor({ draft, onChange, errors, onSubmit }: DraftEditorPr
               label={`Source of ${file.name}`}
               language={file.name.endsWith(".json") ? "json" : "javascript"}
               value={file.source}
-              minHeight={320}
               highlights={marks.length > 0 || !line ? marks : [{ line }]}
               scrollToLine={line}
               onChange={edit}

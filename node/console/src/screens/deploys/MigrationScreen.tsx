@@ -30,7 +30,8 @@ function outcome(job: Job): string {
   if (job.dry_run) return job.status === "completed" ? summarize(job.migrated, job) : "The dry run has not completed.";
   const moved = plural(job.moved, "instance");
   if (job.status === "running") return `Migrated ${moved} so far.`;
-  if (job.status !== "completed") return `Stopped after migrating at least ${moved}, which keep the new version.`;
+  if (job.status !== "completed")
+    return `Stopped early. ${job.moved > 0 ? `At least ${moved} migrated before that.` : "Some instances may have migrated."}`;
   const restarted = job.migrated.reduce((sum, worker) => sum + (worker.restarted ?? 0), 0);
   const { blocked } = totals(job.migrated);
   return [
@@ -95,7 +96,7 @@ function JobSection({ job }: { job: Job }): ReactNode {
         </Text>
         <Progress
           value={percent}
-          color={TONE_COLORS[statusTone(job.status)]}
+          color={totals(job.migrated).blocked > 0 ? "yellow" : TONE_COLORS[statusTone(job.status)]}
           aria-label={`Progress of ${job.worker}`}
         />
         {job.error && (
