@@ -75,7 +75,7 @@ test("an upload migrates instances after a line is chosen and a risk is accepted
   await page.reload();
   await expect(page.getByText("Migrated 1 instance.")).toHaveCount(2);
 
-  expect((await ns.instance("Tally/a")).state).toEqual({ count: 2 });
+  expect((await ns.instance("Tally/a")).state).toEqual([{ count: 2 }]);
   await ns.send("Ticket/a", { kind: "resolve" });
   expect((await ns.waitFor("Ticket/a", "completed")).result).toBe("resolved");
 });
