@@ -64,7 +64,7 @@ export function MomentBar({ value, onChange }: Props): ReactNode {
           setDragged(undefined);
           onChange(timeAt(end));
         }}
-        label={describe}
+        label={null}
         thumbLabel="Time"
         thumbValueText={describe(position)}
         thumbSize={18}
