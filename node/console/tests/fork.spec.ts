@@ -26,7 +26,7 @@ async function runFork(page: Page): Promise<void> {
 async function downloadTest(page: Page, name: string, directory: string): Promise<void> {
   await page.getByRole("button", { name: "Download as test" }).click();
   await page.getByLabel("File name").fill(name);
-  await page.getByRole("button", { name: "Record" }).click();
+  await page.getByRole("button", { name: "Record", exact: true }).click();
   for (const file of [`${name}.test.js`, `${name}.story.json`]) {
     const [download] = await Promise.all([
       page.waitForEvent("download"),

@@ -102,8 +102,8 @@ test("keeps one request open while the time bar moves, and ends at the newest po
   ] as const) {
     await slider.press(key);
     await expect(page).toHaveURL(new RegExp(`step=${step}$`));
+    await expect.poll(() => requested).toEqual(["1"]);
   }
-  await expect.poll(() => requested).toEqual(["1"]);
   release();
   await expect(page.getByRole("heading", { name: "Step 22" })).toBeVisible();
   expect(requested).toEqual(["1", "22"]);
