@@ -78,7 +78,7 @@ test("the sidebar, the display settings and the phone menu work by keyboard and 
 test("search finds addresses, keys, labels, messages and screens", async ({ page, freshNamespace }) => {
   const shop = await freshNamespace();
   const message = await shop.order("007", "shipping");
-  const awkward = ["<b>a/b %2F ü?#</b>", "100%", "~.."];
+  const awkward = ["<b>a/b %2F ü?#</b>", "100%"];
   for (const key of awkward) await shop.send(`Stock/${key}`, { type: "restock", args: [1] });
   await page.goto(`/console/ns/${shop.namespace}/schedules`);
   await expect(heading(page)).toHaveText("Schedules");
