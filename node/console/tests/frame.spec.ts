@@ -8,10 +8,10 @@ const FIRST_LOAD_BYTES = 300_000;
 
 const heading = (page: Page) => page.getByRole("heading", { level: 1 });
 
-/** Types into the search box and returns its results. */
+/** Opens the search box, types at once without waiting for it, and returns the results. */
 async function search(page: Page, text: string) {
   await page.keyboard.press("Control+k");
-  await page.getByRole("combobox", { name: "Search" }).fill(text);
+  await page.keyboard.insertText(text);
   return page.getByRole("listbox", { name: "Results" }).getByRole("option");
 }
 

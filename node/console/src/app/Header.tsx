@@ -2,7 +2,8 @@
 import { ActionIcon, Button, Kbd, Menu, Text, UnstyledButton, useMantineColorScheme } from "@mantine/core";
 import { useHotkeys } from "@mantine/hooks";
 import { Check, Globe, LogOut, MenuIcon, Monitor, Moon, Search, Sun, UserRound } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { type ReactNode, useRef, useState } from "react";
+import { flushSync } from "react-dom";
 import { usePermissions } from "../api/permissions";
 import { useTimeZone } from "../lib/time";
 import { storedToken } from "../lib/token";
@@ -18,10 +19,19 @@ const THEMES = {
 
 function SearchBox(): ReactNode {
   const [opened, setOpened] = useState(false);
-  useHotkeys([["mod+K", () => setOpened(true)]], [], true);
+  const opener = useRef<Element>(null);
+  const open = (): void => {
+    if (!opened) opener.current = document.activeElement;
+    setOpened(true);
+  };
+  const close = (): void => {
+    setOpened(false);
+    if (opener.current instanceof HTMLElement) opener.current.focus({ preventScroll: true });
+  };
+  useHotkeys([["mod+K", () => flushSync(open)]], [], true);
   return (
     <>
-      <UnstyledButton className={classes.search} aria-keyshortcuts="Control+K Meta+K" onClick={() => setOpened(true)}>
+      <UnstyledButton className={classes.search} aria-keyshortcuts="Control+K Meta+K" onClick={open}>
         <Search size={14} />
         <Text span size="sm" truncate flex={1}>
           Search instances and messages
@@ -30,7 +40,7 @@ function SearchBox(): ReactNode {
           {navigator.userAgent.includes("Mac") ? "⌘ K" : "Ctrl K"}
         </Kbd>
       </UnstyledButton>
-      <SearchDialog opened={opened} onClose={() => setOpened(false)} />
+      {opened && <SearchDialog onClose={close} />}
     </>
   );
 }

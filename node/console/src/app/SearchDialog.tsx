@@ -27,6 +27,7 @@ function Results({ onClose }: { onClose: () => void }): ReactNode {
           placeholder="Order/17, a key, a message id or label=value"
           size="lg"
           variant="unstyled"
+          autoFocus
           data-autofocus
           leftSection={<Search size={18} />}
           rightSection={loading && <Loader size="xs" />}
@@ -66,10 +67,11 @@ function Results({ onClose }: { onClose: () => void }): ReactNode {
   );
 }
 
-export function SearchDialog({ opened, onClose }: { opened: boolean; onClose: () => void }): ReactNode {
+/** Mount it to open it: a transition would lose the first keys that are typed after Ctrl-K. */
+export function SearchDialog({ onClose }: { onClose: () => void }): ReactNode {
   return (
     <Modal.Root
-      opened={opened}
+      opened
       onClose={onClose}
       size={620}
       padding={0}
