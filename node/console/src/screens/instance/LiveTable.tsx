@@ -12,8 +12,8 @@ import type { Instance } from "./model";
 import type { LiveList } from "./useLiveList";
 
 export function StreamBadge<Item>({ list: { stream } }: { list: LiveList<Item> }): ReactNode {
-  if (stream?.status === "live") return <StatusBadge status="live" />;
-  return stream?.status === "reconnecting" && <StatusBadge status="reconnecting" />;
+  if (stream.status === "live") return <StatusBadge status="live" />;
+  return stream.status === "reconnecting" && <StatusBadge status="reconnecting" />;
 }
 
 export function LiveTable<Item, Row>({ list, ...table }: { list: LiveList<Item> } & DataTableProps<Row>): ReactNode {
@@ -27,7 +27,7 @@ export function LiveTable<Item, Row>({ list, ...table }: { list: LiveList<Item> 
     <QueryState query={list.query} rows={6}>
       {() => (
         <div className={classes.live}>
-          {list.stream?.status === "failed" && <ErrorAlert error={list.stream.error} />}
+          {list.stream.status === "failed" && <ErrorAlert error={list.stream.error} />}
           <div
             onScrollCapture={({ target }) => {
               if (target instanceof Element) scroller.current = target;

@@ -72,7 +72,7 @@ export function Summary({ instance, scope, runs }: ScopeProps & { runs: RunsQuer
               label={`The deployed program is ${deployed.slice(0, 8)}. A run keeps its program until it is migrated.`}
             >
               <span>
-                <StatusBadge status="outdated" tone="warning" />
+                <StatusBadge status="outdated" tone={instance.status === "completed" ? "neutral" : "warning"} />
               </span>
             </Tooltip>
           )}

@@ -10,7 +10,7 @@ import {
 import { useMemo, useState } from "react";
 import { type StreamState, useEventStream } from "../../api/useEventStream";
 import type { Search } from "../../lib/paths";
-import { type Instance, pathOf } from "./model";
+import { pathOf, type ScopeProps } from "./model";
 import { instanceKey } from "./queries";
 
 /** After this many streamed items the list starts again from its newest page, which bounds its memory. */
@@ -24,8 +24,7 @@ export interface LivePage<Item> {
   resume: Search;
 }
 
-export interface LiveSource<Item> {
-  instance: Instance;
+export interface LiveSource<Item> extends ScopeProps {
   route: "history" | "outbox";
   /** Distinguishes lists that read the same route. */
   name: string;
@@ -33,14 +32,12 @@ export interface LiveSource<Item> {
   readPage: (cursor: string | undefined, signal: AbortSignal) => Promise<LivePage<Item>>;
   /** Selects the streamed items to keep. */
   keep?: (item: Item) => boolean;
-  /** Whether new items can still appear. */
-  follow: boolean;
 }
 
 export interface LiveList<Item> {
   query: UseInfiniteQueryResult<InfiniteData<LivePage<Item>>>;
   items: Item[];
-  stream: StreamState | undefined;
+  stream: StreamState;
   /** The number of new items that are held back. */
   held: number;
   /** Holds new items back, so that rows stay in place while they are being read. */
@@ -54,7 +51,7 @@ interface Streamed<Item> {
 }
 
 export function useLiveList<Item>(source: LiveSource<Item>): LiveList<Item> {
-  const { instance, route, name, filter, readPage, keep = () => true, follow } = source;
+  const { instance, scope, route, name, filter, readPage, keep = () => true } = source;
   const [generation, setGeneration] = useState(0);
   const query = useInfiniteQuery({
     queryKey: ["instance", instance.name, instance.key, name, filter, generation],
@@ -84,8 +81,8 @@ export function useLiveList<Item>(source: LiveSource<Item>): LiveList<Item> {
   const stream = useEventStream<Item>({
     path: `/v1/workers/{name}/instances/{key}/${route}`,
     params: pathOf(instance),
-    query: { ...filter, ...first?.resume },
-    enabled: follow && first !== undefined && !query.isPlaceholderData && !isFull,
+    query: { ...filter, ...first?.resume, until: scope.run && "end" },
+    enabled: !scope.earlier && first !== undefined && !query.isPlaceholderData && !isFull,
     onEvents(events) {
       const items = events.map((event) => event.data).filter(keep);
       setReceived((old) => ({
@@ -102,7 +99,7 @@ export function useLiveList<Item>(source: LiveSource<Item>): LiveList<Item> {
   return {
     query,
     items,
-    stream: follow ? stream : undefined,
+    stream,
     held: (latest?.length ?? 0) - (shown?.length ?? 0),
     setHolding: (wanted) => {
       if (wanted !== isHolding) setHold(wanted ? { after: first, items: latest ?? [] } : undefined);

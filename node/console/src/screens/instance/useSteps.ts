@@ -20,7 +20,7 @@ export function useSteps({ instance, scope }: ScopeProps, { name, input, keep, p
     name,
     filter,
     keep,
-    follow: !scope.earlier,
+    scope,
     async readPage(cursor, signal) {
       const from = cursor === undefined ? scope.earlier?.last_step : Number(cursor);
       const { events, next } = await api.GET("/v1/workers/{name}/instances/{key}/history", {

@@ -12,13 +12,14 @@ import { AppLink } from "../../../components/links";
 import { StatusBadge } from "../../../components/StatusBadge";
 import { Time } from "../../../components/Time";
 import { option, troupe } from "../../../lib/command";
-import { plural } from "../../../lib/format";
+import { formatCount } from "../../../lib/format";
 import { parseJson, previewJson } from "../../../lib/json";
 import { paths } from "../../../lib/paths";
 import { usePastStep } from "../../past";
 import { JsonField, verbatim } from "../../send/JsonField";
 import { addressOf, IN_THE_PAST, type Instance, pathOf } from "../model";
 import { Block, FirstBlocks } from "./Block";
+import { Due } from "./Due";
 
 interface CallProps {
   instance: Instance;
@@ -122,7 +123,7 @@ function Call({ instance, call }: CallProps): ReactNode {
   const canReadServices = useCan("read");
   const progress = (
     <>
-      {attempts > 0 ? `${plural(attempts, "attempt")} failed` : "None failed"}
+      {attempts > 0 ? `${formatCount(attempts)} failed` : "None failed"}
       {last_error && (
         <>
           , the last <Time ms={last_error.at_ms} />
@@ -131,7 +132,7 @@ function Call({ instance, call }: CallProps): ReactNode {
       {next_retry_ms != null && (
         <>
           {" "}
-          · next <Time ms={next_retry_ms} />
+          · next <Due ms={next_retry_ms} />
         </>
       )}
       {expires_ms != null && (

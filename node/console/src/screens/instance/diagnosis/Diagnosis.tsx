@@ -62,7 +62,12 @@ function Details({ instance, scope }: ScopeProps): ReactNode {
 
 export function Diagnosis({ instance, scope }: ScopeProps): ReactNode {
   const { tone, title, detail } = verdictOf({ instance, scope });
-  const color = { "--tone": `var(--mantine-color-${TONE_COLORS[tone]}-text)` } as CSSProperties;
+  const hue = `--mantine-color-${TONE_COLORS[tone]}`;
+  const color = {
+    "--tone": `var(${hue}-text)`,
+    "--tint": `var(${hue}-light)`,
+    "--edge": `var(${hue}-5)`,
+  } as CSSProperties;
   return (
     <section className={classes.panel} style={color} aria-label="Diagnosis">
       <header>

@@ -6,6 +6,7 @@ import { plural } from "../../../lib/format";
 import { paths } from "../../../lib/paths";
 import { statusTone, type Tone } from "../../../lib/status";
 import { blockingError, type Instance, isRunning, type ScopeProps } from "../model";
+import { Due } from "./Due";
 
 export interface Verdict {
   tone: Tone;
@@ -48,7 +49,7 @@ function waiting({ waits = [], calls = [], undoes, waits_until_ms }: Instance): 
   if (failing) {
     const detail = failing.next_retry_ms != null && (
       <>
-        Next attempt <Time ms={failing.next_retry_ms} />
+        Next attempt <Due ms={failing.next_retry_ms} />
       </>
     );
     return { tone: "warning", title: `${prefix} for ${failing.service}, which is failing`, detail };
@@ -60,7 +61,7 @@ function waiting({ waits = [], calls = [], undoes, waits_until_ms }: Instance): 
     others.length > 1 ? ` and ${others.length} other events` : others.map((other) => ` and ${other}`).join("");
   const detail = waits_until_ms != null && (
     <>
-      Next timer <Time ms={waits_until_ms} />
+      Next timer <Due ms={waits_until_ms} />
     </>
   );
   // An idle class has no open wait.
@@ -76,9 +77,9 @@ export function verdictOf(props: ScopeProps): Verdict {
     return { tone: "warning", title: "Paused", detail: `It processes nothing until it is resumed.${queued}` };
   }
   if (status === "backing-off") {
-    const detail = (
+    const detail = waits_until_ms != null && (
       <>
-        Next attempt <Time ms={waits_until_ms} />. Messages queue until then.
+        Next attempt <Due ms={waits_until_ms} />. Messages queue until then.
       </>
     );
     return { tone: "warning", title: "Backing off after an error", detail };

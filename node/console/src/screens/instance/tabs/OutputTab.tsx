@@ -33,7 +33,7 @@ export function OutputTab({ instance, scope }: ScopeProps): ReactNode {
     route: "outbox",
     name: "output",
     filter,
-    follow: !scope.earlier,
+    scope,
     async readPage(after, signal) {
       const { messages, next } = await api.GET("/v1/workers/{name}/instances/{key}/outbox", {
         params: { path: pathOf(instance), query: { ...filter, order: "newest", after } },

@@ -29,7 +29,7 @@ function renderer({ lanes, marks, scale }: Drawing, colors: ChartColors): Custom
     const pixel = (ms: number): number => api.coord([scale.position(ms), lane])[0] ?? 0;
     const [x, y] = [pixel(mark.startMs), api.coord([0, lane])[1] ?? 0];
     const color = colors[mark.tone];
-    if (mark.shape === "attempt") {
+    if (mark.shape === "failure") {
       const shape = { pathData: CROSS, x: x - 4.5, y: y - 4.5, width: 9, height: 9 };
       return { type: "path", shape, z2: 3, style: { fill: color } };
     }
@@ -87,6 +87,7 @@ function chartOption(drawing: Drawing, colors: ChartColors): EChartsOption {
   const { lanes, marks, scale, zone } = drawing;
   const offset = (position: number): string => {
     const ms = scale.time(position) - scale.startMs;
+    if (position > 0 && ms < 1) return "";
     return position === 0 ? formatTime(scale.startMs, zone, "time") : `+${formatDuration(ms)}`;
   };
   return {

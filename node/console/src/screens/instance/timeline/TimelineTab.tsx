@@ -30,6 +30,8 @@ function Lanes({
   const now = useReadTime(instance);
   const recent = useMemo(() => steps.slice(0, PAGE_SIZE), [steps]);
   const open = useMemo(() => (showsWaits ? openMarks(instance, recent, now) : []), [showsWaits, instance, recent, now]);
+  // Steps that all happened in one instant have nothing to show on a time axis.
+  if (open.length === 0 && recent[0]?.at_ms === recent.at(-1)?.at_ms && !recent[0]?.call) return null;
   return (
     <div className={classes.lanes}>
       <LaneChart
@@ -60,7 +62,7 @@ export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
       description={isPartial && `The chart shows the latest ${Math.min(PAGE_SIZE, list.items.length)} steps.`}
       actions={
         <>
-          <StreamBadge list={list} />
+          {list.stream.status !== "live" && <StreamBadge list={list} />}
           <Switch
             size="xs"
             mx={4}

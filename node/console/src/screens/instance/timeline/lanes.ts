@@ -9,7 +9,7 @@ const LANES_MAX = 8;
 export interface Mark {
   lane: string;
   /** `call` has ended, `open` is still waiting; the others are points in time. */
-  shape: "call" | "open" | "event" | "attempt" | "progress";
+  shape: "call" | "open" | "event" | "failure" | "progress";
   tone: Tone;
   startMs: number;
   endMs: number;
@@ -28,7 +28,7 @@ function stepMark(step: Step): Mark {
   const { input, at_ms, outcome } = step;
   const description = [inputLabel(step), describeInput(step, 60)].filter(Boolean).join(": ");
   const point = { lane: counterpart(step), startMs: at_ms, endMs: at_ms, step: step.step, description, label: "" };
-  if (input === "attempt") return { ...point, shape: "attempt", tone: "danger" };
+  if (input === "attempt") return { ...point, shape: "failure", tone: "danger" };
   if (input === "progress") return { ...point, shape: "progress", tone: "info" };
   const tone = step.error
     ? "danger"
@@ -38,6 +38,7 @@ function stepMark(step: Step): Mark {
   const duration = callDuration(step);
   if (duration !== undefined)
     return { ...point, shape: "call", tone, startMs: at_ms - duration, label: formatDuration(duration) };
+  if (step.error) return { ...point, shape: "failure", tone, description: `${description} (failed)` };
   const label = (input === "message" && messageType(step.message)) || inputLabel(step).toLowerCase();
   return { ...point, shape: "event", tone, label };
 }

@@ -34,42 +34,39 @@ export function foldSteps(steps: Step[], opened: ReadonlySet<number>): StepRow[]
   });
 }
 
-function InputCell({
-  row: { step, series },
-  onToggle,
-}: {
-  row: StepRow;
-  onToggle: (oldest: number) => void;
-}): ReactNode {
+function InputCell({ step }: { step: Step }): ReactNode {
   return (
     <Group gap={6} wrap="nowrap">
       {createElement(INPUTS[step.input]?.icon ?? Circle, { size: 14, color: "var(--mantine-color-dimmed)" })}
       {inputLabel(step)}
+    </Group>
+  );
+}
+
+function Details({ row: { step, series }, onToggle }: { row: StepRow; onToggle: (oldest: number) => void }): ReactNode {
+  const isError = step.error != null || step.input === "attempt";
+  const text = step.error?.message.slice(0, 300) ?? describeInput(step, 300);
+  return (
+    <Group gap={8} wrap="nowrap">
       {series && (
         <Anchor
           component="button"
           inherit
           lh="24px"
+          flex="none"
           aria-expanded={series.isOpen}
           onClick={() => onToggle(series.oldest)}
         >
-          <Group component="span" gap={0} wrap="nowrap">
-            {formatCount(series.size)} steps
+          <Group component="span" gap={2} wrap="nowrap">
             {series.isOpen ? <ChevronDown size={14} /> : <ChevronRight size={14} />}
+            {formatCount(series.size)} steps
           </Group>
         </Anchor>
       )}
+      <Text inherit truncate c={isError ? "red" : "dimmed"} title={text}>
+        {isError ? text : <span className="mono">{text}</span>}
+      </Text>
     </Group>
-  );
-}
-
-function Details({ step }: { step: Step }): ReactNode {
-  const isError = step.error != null || step.input === "attempt";
-  const text = step.error?.message.slice(0, 300) ?? describeInput(step, 300);
-  return (
-    <Text span inherit className={isError ? undefined : "mono"} c={isError ? "red" : "dimmed"} title={text}>
-      {text}
-    </Text>
   );
 }
 
@@ -97,7 +94,7 @@ function duration({ step }: StepRow): string {
 /** Returns the columns. `digits` is the length of the longest step number. */
 export function stepColumns(digits: number, onToggle: (oldest: number) => void): Column<StepRow>[] {
   return [
-    { id: "step", header: "Step", width: 44 + 12 * digits, cell: stepNumbers },
+    { id: "step", header: "Step", width: 32 + 17 * digits, cell: stepNumbers },
     {
       id: "time",
       header: "Time",
@@ -105,14 +102,20 @@ export function stepColumns(digits: number, onToggle: (oldest: number) => void):
       hideBelow: "sm",
       cell: ({ step }) => <Time ms={step.at_ms} mode="time" />,
     },
-    { id: "input", header: "Input", width: 204, cell: (row) => <InputCell row={row} onToggle={onToggle} /> },
+    { id: "input", header: "Input", width: 132, cell: ({ step }) => <InputCell step={step} /> },
     {
       id: "from",
       header: "From",
-      minWidth: 120,
+      minWidth: 130,
       cell: ({ step }) => (step.from ? <InstanceLink address={step.from} /> : step.input === "message" && "Client"),
     },
-    { id: "details", header: "Details", grow: 3, minWidth: 160, cell: ({ step }) => <Details step={step} /> },
+    {
+      id: "details",
+      header: "Details",
+      grow: 3,
+      minWidth: 160,
+      cell: (row) => <Details row={row} onToggle={onToggle} />,
+    },
     { id: "duration", header: "Duration", width: 92, align: "right", hideBelow: "md", cell: duration },
     { id: "outcome", header: "Outcome", width: 120, cell: ({ step }) => <Outcome step={step} /> },
     {
