@@ -84,7 +84,14 @@ export function SendResult({ receipt }: { receipt: Receipt }): ReactNode {
           </Group>
         </Stack>
       </Alert>
-      {value !== undefined && <JsonView value={value} label={label} maxHeight={320} />}
+      {value !== undefined && (
+        <div>
+          <Text size="sm" fw={600}>
+            {label}
+          </Text>
+          <JsonView value={value} label={label} maxHeight={320} />
+        </div>
+      )}
     </Stack>
   );
 }

@@ -84,5 +84,7 @@ export async function submit(draft: Draft, idempotencyKey: string, signal: Abort
     : await api.request("post", "/v1/workers/{name}/messages", { ...init, params: { path: { name }, query } });
   // Only a reply has this header. Its body could look like an acknowledgement.
   const repliedTo = response.headers.get("Troupe-Message");
-  return repliedTo ? { draft, id: repliedTo, reply: data } : { draft, id: data.message, accepted: data };
+  if (repliedTo) return { draft, id: repliedTo, reply: data };
+  const accepted = data as Schemas["Accepted"];
+  return { draft, id: accepted.message, accepted };
 }

@@ -89,7 +89,7 @@ function CallActions({ instance, call }: CallProps): ReactNode {
       <ActionButton
         {...common}
         label="Answer"
-        command={command("answer", reply || "null")}
+        command={command("answer", reply || "REPLY")}
         onAction={() => answer.mutateAsync()}
         confirm={{
           title: `Answer the call to ${service}`,

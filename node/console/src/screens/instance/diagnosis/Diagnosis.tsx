@@ -1,9 +1,12 @@
 // The panel that explains why an instance stands still, beside the source line responsible.
-import { Text, Title } from "@mantine/core";
-import { createElement, type CSSProperties, type ReactNode } from "react";
+import { ActionIcon, Text, Title } from "@mantine/core";
+import { ChevronDown, ChevronUp } from "lucide-react";
+import { createElement, type CSSProperties, type ReactNode, useState } from "react";
 import { CodeView } from "../../../components/Code";
 import { JsonView } from "../../../components/JsonView";
+import { useUrlState } from "../../../lib/navigation";
 import { statusIcon, type Tone, TONE_COLORS } from "../../../lib/status";
+import { usePastStep } from "../../past";
 import { useProgram } from "../../send/program";
 import classes from "../instance.module.css";
 import { blockingError, type ScopeProps, waitLocations } from "../model";
@@ -62,6 +65,11 @@ function Details({ instance, scope }: ScopeProps): ReactNode {
 
 export function Diagnosis({ instance, scope }: ScopeProps): ReactNode {
   const { tone, title, detail } = verdictOf({ instance, scope });
+  const [{ tab }] = useUrlState();
+  const [choice, setChoice] = useState<boolean>();
+  // The Steps tab needs the room, and shows source lines of its own.
+  const isOpen = choice ?? tab !== "steps";
+  const describesPresent = usePastStep() !== undefined && !scope.earlier;
   const hue = `--mantine-color-${TONE_COLORS[tone]}`;
   const color = {
     "--tone": `var(${hue}-text)`,
@@ -73,6 +81,7 @@ export function Diagnosis({ instance, scope }: ScopeProps): ReactNode {
       <header>
         {createElement(statusIcon((scope.earlier ?? instance).status, tone), { size: 18 })}
         <Title order={2} maw="calc(100% - 28px)">
+          {describesPresent && "Now: "}
           {title}
         </Title>
         {detail && (
@@ -80,13 +89,25 @@ export function Diagnosis({ instance, scope }: ScopeProps): ReactNode {
             {detail}
           </Text>
         )}
+        <ActionIcon
+          className={classes.toggle}
+          variant="subtle"
+          color="gray"
+          aria-label="Details"
+          aria-expanded={isOpen}
+          onClick={() => setChoice(!isOpen)}
+        >
+          {isOpen ? <ChevronUp size={16} /> : <ChevronDown size={16} />}
+        </ActionIcon>
       </header>
-      <div className={classes.body}>
-        <div className={classes.blocks}>
-          <Details instance={instance} scope={scope} />
+      {isOpen && (
+        <div className={classes.body}>
+          <div className={classes.blocks}>
+            <Details instance={instance} scope={scope} />
+          </div>
+          <Excerpt instance={instance} scope={scope} tone={tone} />
         </div>
-        <Excerpt instance={instance} scope={scope} tone={tone} />
-      </div>
+      )}
     </section>
   );
 }

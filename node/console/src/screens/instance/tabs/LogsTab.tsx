@@ -31,7 +31,7 @@ function linesOf(step: Step): Line[] {
     id: `${step.step}-${index}`,
     step,
     text,
-    isError: index === 0 && step.error != null,
+    isError: step.error != null && text.startsWith(`[${step.error.code}] `),
   }));
 }
 

@@ -40,8 +40,8 @@ export function MailboxTab({ instance }: ScopeProps): ReactNode {
         params: { path: pathOf(instance), query: { cursor: pageParam } },
         signal,
       }),
-    initialPageParam: undefined as string | undefined,
-    getNextPageParam: (page) => page.next,
+    initialPageParam: undefined as number | undefined,
+    getNextPageParam: ({ next }) => (next == null ? undefined : Number(next)),
     // Each refresh reads all loaded pages again.
     refetchInterval: ({ state }) => POLL_MS * (state.data?.pages.length ?? 1),
   });
