@@ -39,8 +39,13 @@ function renderer({ lanes, marks, scale }: Drawing, colors: ChartColors): Custom
     const width = mark.label.length * CHARACTER_WIDTH + 12;
     const isFree = (from: number, to: number): boolean =>
       !others.some((other) => pixel(other.endMs) > from + 1 && pixel(other.startMs) < to - 1);
-    const isInside = right - x > width && isFree(right - width, right);
-    const isBeside = !isInside && right + width < api.getWidth() && isFree(right, right + width);
+    // Of the points at one instant, only the last is labelled.
+    const isCovered = marks.some(
+      (other, index) =>
+        index > dataIndex && other.lane === mark.lane && other.endMs === mark.endMs && other.startMs === mark.startMs,
+    );
+    const isInside = !isCovered && right - x > width && isFree(right - width, right);
+    const isBeside = !isCovered && !isInside && right + width < api.getWidth() && isFree(right, right + width);
     const text = {
       type: "text" as const,
       z2: 4,
