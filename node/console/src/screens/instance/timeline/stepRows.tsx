@@ -79,7 +79,7 @@ function Outcome({ step: { input, outcome, attempt } }: { step: Step }): ReactNo
       </span>
     );
   }
-  return <StatusBadge status={outcome} label={{ taken: "processed", undone: "rolled back" }[outcome]} />;
+  return <StatusBadge status={outcome} />;
 }
 
 function stepNumbers({ step, series }: StepRow): string {
