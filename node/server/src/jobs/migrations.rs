@@ -24,6 +24,12 @@ pub(super) struct Request {
     is_rollback: bool,
 }
 
+impl Request {
+    pub(super) fn is_dry_run(&self) -> bool {
+        self.options.dry_run
+    }
+}
+
 impl Jobs {
     /// Starts a migration to a version of a worker. Unless it is a dry run, that version is deployed first.
     ///

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use api::JobView;
 use bytes::Bytes;
-use cluster::system::{Job, JobStatus, NewJob, SystemCommand, SystemOutcome};
+use cluster::system::{Job, JobStatus, NewJob, SystemCommand, SystemOutcome, SystemState};
 use serde::{Deserialize, Serialize};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use transport::{MessageId, Namespace};
@@ -184,6 +184,20 @@ fn view(job: &Job, progress: &Progress) -> JobView {
     }
 }
 
+/// Returns whether a migration must wait for an earlier one in its namespace. The workers of one program share their
+/// child workers, so concurrent migrations could restart a child twice.
+fn is_queued(job: &Job, state: &SystemState) -> bool {
+    let migrates = |job: &Job| matches!(Request::of(job), Some(Request::Migration(request)) if !request.is_dry_run());
+    let position = |job: &Job| (job.started_ms, job.definition.id);
+    let is_ahead = |other: &Job| {
+        other.status == JobStatus::Running
+            && other.definition.namespace == job.definition.namespace
+            && position(other) < position(job)
+            && migrates(other)
+    };
+    migrates(job) && state.jobs.values().any(is_ahead)
+}
+
 /// Starts the task that runs all unfinished jobs while this node leads the system group.
 pub fn run_jobs(jobs: &Arc<Jobs>) -> JoinHandle<()> {
     let jobs = Arc::clone(jobs);
@@ -194,7 +208,8 @@ pub fn run_jobs(jobs: &Arc<Jobs>) -> JoinHandle<()> {
         loop {
             let state = Arc::clone(&states.borrow_and_update());
             let leads = jobs.gateway.groups().leads_system();
-            let is_due = |job: &&Job| leads && job.status == JobStatus::Running;
+            let is_due =
+                |job: &&Job| leads && job.status == JobStatus::Running && !is_queued(job, &state);
             let is_over = |id: &MessageId, task: &mut AbortHandle| {
                 task.is_finished() || state.jobs.get(id).filter(is_due).is_none()
             };
