@@ -52,14 +52,19 @@ pub(super) fn update(
     store: &mut dyn StateStore,
     update: &JobUpdate,
 ) -> Result<(), Rejection> {
-    let is_current =
-        |job: &&Job| job.status == JobStatus::Running && job.revision == update.revision;
+    // A cancelled job still reports the work that was in flight.
+    let is_current = |job: &&Job| {
+        matches!(job.status, JobStatus::Running | JobStatus::Cancelled)
+            && job.revision == update.revision
+    };
     let Some(mut job) = state.jobs.get(&update.id).filter(is_current).cloned() else {
         let reason = format!("job {} has ended or was updated by another node", update.id);
         return Err(Rejection::new(codes::ENDED, reason));
     };
     job.revision += 1;
-    job.status = update.status;
+    if job.status == JobStatus::Running {
+        job.status = update.status;
+    }
     job.progress = update.progress.clone();
     if update.selection.is_some() {
         job.definition.selection.clone_from(&update.selection);
@@ -82,7 +87,9 @@ pub(super) fn cancel(state: &mut SystemState, store: &mut dyn StateStore, id: Me
 
 fn put(state: &mut SystemState, store: &mut dyn StateStore, mut job: Job) {
     let id = job.definition.id;
-    job.ended_ms = (job.status != JobStatus::Running).then_some(state.time_ms);
+    job.ended_ms = job
+        .ended_ms
+        .or((job.status != JobStatus::Running).then_some(state.time_ms));
     store.put(&keys::system_job(id), keys::encode_record(&(id, &job)));
     state.jobs.insert(id, job);
     remove_oldest(state, store);
@@ -145,18 +152,18 @@ mod tests {
     }
 
     #[test]
-    fn only_the_current_revision_of_a_running_job_can_be_updated() {
+    fn an_update_needs_the_current_revision_and_does_not_undo_a_cancellation() {
         let (mut state, mut store) = setup();
         start(&mut state, &mut *store, &job(1)).unwrap();
         update(&mut state, &mut *store, &checkpoint(0, b"new")).unwrap();
         update(&mut state, &mut *store, &checkpoint(0, b"stale")).unwrap_err();
         start(&mut state, &mut *store, &job(1)).unwrap();
         cancel(&mut state, &mut *store, job(1).id);
-        update(&mut state, &mut *store, &checkpoint(1, b"late")).unwrap_err();
+        update(&mut state, &mut *store, &checkpoint(1, b"last")).unwrap();
         let stored = &state.jobs[&job(1).id];
         assert_eq!(
             (stored.status, &*stored.progress),
-            (JobStatus::Cancelled, &b"new"[..])
+            (JobStatus::Cancelled, &b"last"[..])
         );
     }
 

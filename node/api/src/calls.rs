@@ -55,3 +55,24 @@ pub struct FailCallRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
+
+/// The call to which a reply or progress report belongs.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct StepCallView {
+    /// The call's id.
+    pub id: String,
+    /// The time at which the instance made the call, in Unix milliseconds. Absent if the request's record was pruned,
+    /// and if a worker replied in a later step than the one that received the call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_ms: Option<u64>,
+}
+
+/// A failed attempt to call a service.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AttemptView {
+    /// Why the attempt failed.
+    pub error: String,
+    /// The delay before the next attempt, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_ms: Option<u64>,
+}

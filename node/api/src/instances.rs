@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{AttemptView, CallView, JsonText, OpenWaitView, ReactiveView, StepCallView};
+use super::{AttemptView, CallView, JsonText, ReactiveView, StepCallView};
 
 /// The body of `POST /v1/workers/{name}/instances`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -121,6 +121,19 @@ pub struct InstanceView {
     /// With `details`: the open waits; at most 100.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<OpenWaitView>,
+}
+
+/// An open wait of a run.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct OpenWaitView {
+    /// What the run waits for, such as `a message` or `a reply from Bank`.
+    pub waits_for: String,
+    /// The location of the wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<LineView>,
+    /// The time at which the wait ends or times out, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ms: Option<u64>,
 }
 
 /// A chain of suspended calls, each of which awaits the one before it.

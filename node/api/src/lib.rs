@@ -26,7 +26,7 @@ mod services;
 mod versions;
 
 pub use access::{IdentityView, InfoView, NamespacePage};
-pub use calls::{CallErrorView, CallView, FailCallRequest};
+pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
 pub use cluster::{
     ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
     RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest,
@@ -41,8 +41,8 @@ pub use health::{FailingSubscription, Readiness};
 pub use instances::overview::{ActivityMinute, ActivityPage, ProblemGroup, ProblemPage};
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HistoryEvent, HistoryPage, InstancePage,
-    InstanceSummary, InstanceView, LineView, OutboxMessage, OutboxPage, QueryResultView, SizeView,
-    StackFrame, StackView, StartRequest, UnresolvedView,
+    InstanceSummary, InstanceView, LineView, OpenWaitView, OutboxMessage, OutboxPage,
+    QueryResultView, SizeView, StackFrame, StackView, StartRequest, UnresolvedView,
 };
 pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
 pub use jobs::{
@@ -63,9 +63,7 @@ pub use replay::{
     MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
     RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
-pub use runs::{
-    AttemptView, MailboxMessage, MailboxPage, OpenWaitView, RunPage, RunView, StepCallView,
-};
+pub use runs::{MailboxMessage, MailboxPage, RunPage, RunView};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView};
 pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};

@@ -1,22 +1,9 @@
-//! Types for the runs, mailbox and open waits of an instance.
+//! Types for the runs and the mailbox of an instance.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{ErrorView, JsonText, LineView};
-
-/// An open wait of a run.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct OpenWaitView {
-    /// What the run waits for, such as `a message` or `a reply from Bank`.
-    pub waits_for: String,
-    /// The location of the wait.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at: Option<LineView>,
-    /// The time at which the wait ends or times out, in Unix milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until_ms: Option<u64>,
-}
+use super::{ErrorView, JsonText};
 
 /// A page of an instance's mailbox.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -76,25 +63,4 @@ pub struct RunView {
     /// The error that ended the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorView>,
-}
-
-/// The call to which a reply or progress report belongs.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct StepCallView {
-    /// The call's id.
-    pub id: String,
-    /// The time at which the instance made the call, in Unix milliseconds. Absent if the request's record was pruned,
-    /// and if a worker replied in a later step than the one that received the call.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub started_ms: Option<u64>,
-}
-
-/// A failed attempt to call a service.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct AttemptView {
-    /// Why the attempt failed.
-    pub error: String,
-    /// The delay before the next attempt, in milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retry_ms: Option<u64>,
 }

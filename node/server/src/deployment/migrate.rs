@@ -189,13 +189,9 @@ impl Deployment {
         let plans = plans.map(|(program, path)| (*program, Bytes::from(path.plan.encode())));
         let plans: Vec<(ProgramId, Bytes)> = plans.collect();
         if !dry_run {
-            let shards = stream::iter(self.gateway.shards());
-            let migrations =
-                shards.map(|shard| self.migrate_in(shard, name, to, &plans, &options.progress));
-            migrations
-                .buffer_unordered(SHARDS)
-                .try_collect::<()>()
-                .await?;
+            let migrate = |shard| self.migrate_in(shard, name, to, &plans, &options.progress);
+            let shards = stream::iter(self.gateway.shards()).map(migrate);
+            shards.buffer_unordered(SHARDS).try_collect::<()>().await?;
         }
         let by = MigrationTarget {
             program: Bytes::from(new.encode()),

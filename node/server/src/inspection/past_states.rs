@@ -81,7 +81,7 @@ impl Inspection {
     pub async fn past_states(
         &self,
         address: &Address,
-        range: StepRange,
+        mut range: StepRange,
     ) -> Result<PastStates, GatewayError> {
         let shard = self.gateway.shard_of(address)?;
         let mut first_step = 0;
@@ -93,6 +93,8 @@ impl Inspection {
         {
             self.resume(shard, &mut replay, step, &frame).await?;
             first_step = step + 1;
+        } else if range.with.is_none() {
+            range.limit = self.steps_until_frame(shard, address, &range).await?;
         }
         let with = range.with.clone();
         let seen = (PastStates::default(), range, 0_usize);
@@ -284,6 +286,27 @@ impl Inspection {
         self.gateway
             .query_shard(shard, frame, Consistency::Linearisable)
             .await
+    }
+
+    /// Returns the length of a page that has no snapshot before it. If history was pruned, the page ends at the oldest
+    /// snapshot, because only the next page can be replayed from there.
+    async fn steps_until_frame(
+        &self,
+        shard: ShardId,
+        address: &Address,
+        range: &StepRange,
+    ) -> Result<usize, GatewayError> {
+        let oldest = self.history(shard, address, 0, 1).await?.pop();
+        let Some((oldest, _)) = oldest.filter(|(_, step)| program_of(step).is_none()) else {
+            return Ok(range.limit);
+        };
+        let first = range.from.max(oldest);
+        let last = range.to.min(first.saturating_add(range.limit as u64));
+        let frame = self
+            .first_frame(shard, address, first.saturating_add(1), last)
+            .await?;
+        let length = frame.and_then(|(step, _)| step.checked_sub(first));
+        Ok(length.map_or(range.limit, |length| range.limit.min(length as usize + 1)))
     }
 
     /// Returns the oldest retained snapshot, from which to replay an instance whose first steps have been pruned.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, Instant};
 use transport::{Address, Namespace};
 
-use super::checkpoint::{Checkpoints, Progress, encode};
+use super::checkpoint::{Checkpoints, Progress, encode, is_running, unless_cancelled};
 use super::{Jobs, is_transient, view};
 use crate::gateway::{Delivery, GatewayError, KillCall};
 
@@ -120,11 +120,12 @@ impl Jobs {
         let selection = match stored {
             Some(selection) => selection.clone(),
             None => {
-                self.select(
-                    &job.definition.namespace,
-                    &request.filter.clone().unwrap_or_default(),
-                )
-                .await?
+                let filter = request.filter.clone().unwrap_or_default();
+                let selecting = self.select(&job.definition.namespace, &filter);
+                match unless_cancelled(&self.gateway, job, selecting).await {
+                    Some(selection) => selection?,
+                    None => return Ok(()),
+                }
             }
         };
         let instances: Vec<String> = serde_json::from_slice(&selection).map_err(|error| {
@@ -141,6 +142,8 @@ impl Jobs {
         let remaining = instances
             .into_iter()
             .skip(checkpoints.progress.done as usize);
+        // After a cancellation, the actions in flight finish, so that the counts are exact.
+        let remaining = remaining.take_while(|_| is_running(&self.gateway.system(), job));
         let actions = stream::iter(remaining).map(|instance| async move {
             let result = self.act(job, request.action, &instance).await;
             (instance, result)

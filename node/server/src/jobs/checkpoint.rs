@@ -2,7 +2,7 @@
 
 use api::{BatchFailure, MigratedView};
 use bytes::Bytes;
-use cluster::system::{Job, JobStatus, JobUpdate, SystemCommand, SystemOutcome};
+use cluster::system::{Job, JobStatus, JobUpdate, SystemCommand, SystemOutcome, SystemState};
 use serde::{Deserialize, Serialize};
 use transport::MessageId;
 
@@ -48,8 +48,8 @@ impl<'a> Checkpoints<'a> {
         }
     }
 
-    /// Stores the progress. Fails with a transient error if the job was cancelled or another node has updated it, so
-    /// that this node stops and looks at the stored job again.
+    /// Stores the progress. Fails with a transient error if another node has updated the job, so that this node stops
+    /// and looks at the stored job again.
     pub(super) async fn save(
         &mut self,
         status: JobStatus,
@@ -83,4 +83,23 @@ pub(super) fn encode<T: Serialize>(value: &T) -> Bytes {
     serde_json::to_vec(value)
         .expect("the records of jobs serialize to JSON")
         .into()
+}
+
+/// Returns whether the job should go on, which it should not once it was cancelled.
+pub(super) fn is_running(state: &SystemState, job: &Job) -> bool {
+    let stored = state.jobs.get(&job.definition.id);
+    stored.is_some_and(|job| job.status == JobStatus::Running)
+}
+
+/// Runs `work` until it ends or the job is cancelled.
+pub(super) async fn unless_cancelled<T>(
+    gateway: &Gateway,
+    job: &Job,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let mut states = gateway.groups().system();
+    tokio::select! {
+        output = work => Some(output),
+        _ = states.wait_for(|state| !is_running(state, job)) => None,
+    }
 }

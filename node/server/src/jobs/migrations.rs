@@ -8,7 +8,7 @@ use cluster::system::{Job, JobStatus};
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
 
-use super::checkpoint::{Checkpoints, Progress};
+use super::checkpoint::{Checkpoints, Progress, unless_cancelled};
 use super::{Jobs, view};
 use crate::deployment::{MigrationOptions, with_children};
 use crate::gateway::GatewayError;
@@ -111,13 +111,13 @@ impl Jobs {
         options.accepted.back = request.is_rollback;
         let (dry_run, moved_before) = (request.options.dry_run, checkpoints.progress.succeeded);
         checkpoints.progress.total = (names.len() * self.gateway.shards().len()) as u64;
-        let mut migrating = Box::pin(
-            self.deployment
-                .migrate_workers(&names, &program, &options, dry_run),
-        );
+        let migrating = self
+            .deployment
+            .migrate_workers(&names, &program, &options, dry_run);
+        let mut migrating = Box::pin(unless_cancelled(&self.gateway, job, Box::pin(migrating)));
         let migrated = loop {
             if let Ok(result) = tokio::time::timeout(REPORT_EVERY, &mut migrating).await {
-                break result?;
+                break result.transpose()?;
             }
             checkpoints.progress.done = options.progress.shards.load(Ordering::Relaxed);
             checkpoints.progress.succeeded =
@@ -126,6 +126,9 @@ impl Jobs {
         };
         let progress = &mut checkpoints.progress;
         progress.succeeded = moved_before + options.progress.moved.load(Ordering::Relaxed);
+        let Some(migrated) = migrated else {
+            return Ok(());
+        };
         progress.migrated = migrated.into_iter().map(Into::into).collect();
         progress.done = progress.total;
         // A shard stops migrating once a later deploy has replaced the target.

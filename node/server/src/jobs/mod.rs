@@ -210,9 +210,8 @@ pub fn run_jobs(jobs: &Arc<Jobs>) -> JoinHandle<()> {
             let leads = jobs.gateway.groups().leads_system();
             let is_due =
                 |job: &&Job| leads && job.status == JobStatus::Running && !is_queued(job, &state);
-            let is_over = |id: &MessageId, task: &mut AbortHandle| {
-                task.is_finished() || state.jobs.get(id).filter(is_due).is_none()
-            };
+            // A cancelled job stops by itself, after it has stored its final progress.
+            let is_over = |_: &MessageId, task: &mut AbortHandle| task.is_finished() || !leads;
             running
                 .extract_if(.., is_over)
                 .for_each(|(_, task)| task.abort());

@@ -207,3 +207,23 @@ fn a_batch_survives_the_loss_of_each_node_and_restarts_no_instance_twice() {
         [runs[0]["last_step"].as_u64().unwrap(); INSTANCES]
     );
 }
+
+#[test]
+fn a_cancelled_batch_counts_exactly_the_instances_that_it_changed() {
+    let _guard = share_machine();
+    let cluster = Cluster::single(&few_shards());
+    let node = cluster.any().http();
+    cluster.deploy(&[("waiter.js", WAITER)]);
+    start_waiters(&node, 200);
+    let id = node
+        .post("/v1/batches", &json!({ "action": "pause", "filter": {} }))
+        .expect(202)
+        .text_of("id");
+    let paused =
+        || node.get("/v1/instances/counts").body["workers"][0]["statuses"]["paused"].as_u64();
+    until("the first pause", TIMEOUT, paused);
+    node.delete(&format!("/v1/batches/{id}")).expect(200);
+    tests::wait::assert_eventually("the final count", TIMEOUT, || {
+        (finished(&node, "batches", &id)["succeeded"].as_u64() == paused()).then_some(())
+    });
+}

@@ -1,14 +1,17 @@
 // The Instances screen: a filtered list, or a query over the states of one worker's instances.
 import { SegmentedControl } from "@mantine/core";
-import type { ReactElement } from "react";
+import { type ReactElement, Suspense } from "react";
 import { usePermissions } from "../../api/permissions";
-import { Forbidden } from "../../components/QueryState";
+import { lazyPart } from "../../components/lazyPart";
+import { Forbidden, Loading } from "../../components/QueryState";
 import { Page } from "../../components/Page";
 import { useUrlState } from "../../lib/navigation";
 import { FILTER_PARAMS } from "./filters/filter";
 import { FilterBar } from "./filters/FilterBar";
 import { InstanceList } from "./InstanceList";
-import { StateQuery } from "./search/StateQuery";
+
+// The time bar would take the list over the size limit of the first load.
+const StateQuery = lazyPart(() => import("./search/StateQuery").then((module) => ({ default: module.StateQuery })));
 
 const VIEWS = [
   { value: "list", label: "List" },
@@ -40,7 +43,7 @@ export default function InstancesScreen(): ReactElement {
       }
     >
       {(can("read") || defaultWorker) && <FilterBar defaultWorker={defaultWorker} forStateQuery={isQuery} />}
-      {content}
+      <Suspense fallback={<Loading />}>{content}</Suspense>
     </Page>
   );
 }
