@@ -115,8 +115,8 @@ mod tests {
     use transport::{ClusterId, Namespace};
 
     use super::*;
-    use crate::store::GroupId;
     use crate::store::memory::{FlushMode, MemoryStores};
+    use crate::store::{GroupId, StoreProvider};
 
     fn setup() -> (SystemState, Box<dyn StateStore>) {
         let state = SystemState {

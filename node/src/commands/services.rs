@@ -22,7 +22,7 @@ pub(super) fn run(arguments: &ServicesArguments) -> anyhow::Result<()> {
     match arguments.client.output {
         Output::Json => return output::json(&page),
         Output::Table if page.services.is_empty() => {
-            eprintln!("no deployed script uses a bus service")
+            eprintln!("no deployed script uses a bus service");
         }
         Output::Table => show(&page.services),
     }

@@ -234,7 +234,7 @@ fn count(progress: &mut Progress, instance: String, result: Result<(), GatewayEr
                 instance,
                 code: problem.code,
                 message: problem.detail,
-            })
+            });
         }
         Err(_) => {}
     }

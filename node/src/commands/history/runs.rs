@@ -72,7 +72,7 @@ fn read<Page: DeserializeOwned, Item>(
         all.extend(items);
         match next {
             Some(next) if all.len() < arguments.limit => {
-                cursor = format!("&cursor={}", segment(&next))
+                cursor = format!("&cursor={}", segment(&next));
             }
             next => return Ok((all, next)),
         }

@@ -66,8 +66,7 @@ function progressText({ status, selected, succeeded, failed }: Batch): string {
   const text = `${formatCount(succeeded)} succeeded, ${formatCount(failed)} failed`;
   if (rest === 0) return text;
   if (status === "running") return `${text}, ${formatCount(rest)} remaining`;
-  // A batch records its progress periodically, and actions in flight when it stops still take effect.
-  return `At least ${text}. Some of the other ${formatCount(rest)} may have changed just before the batch stopped.`;
+  return `${text}, ${formatCount(rest)} not processed`;
 }
 
 function Details({ batch }: { batch: Batch }): ReactElement {

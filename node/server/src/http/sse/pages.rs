@@ -105,7 +105,7 @@ async fn read_last<S: Items>(
         match items.last() {
             // The size limit ended the read early. Skip ahead, since only the end of the range is wanted.
             Some((last, _)) if last + 1 < range.end => {
-                range.start = (range.end - items.len() as u64).max(range.start + 1)
+                range.start = (range.end - items.len() as u64).max(range.start + 1);
             }
             _ => {
                 items.reverse();
