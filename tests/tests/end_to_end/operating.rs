@@ -360,14 +360,14 @@ fn a_gateway_with_one_slot_rejects_concurrent_requests() {
     let (taken, rejected) = (taken.into_inner(), rejected.into_inner());
     println!("{taken} accepted, {rejected} rejected");
     assert!(taken > 0 && rejected > 0);
-    let counted = (0..8).map(|key| {
+    let sum_of = |key: u32| {
         let path = format!("/v1/workers/Counter/instances/k{key}");
         let read = cluster.any().http().get(&path);
         read.body["state"][0]["sum"].as_u64().unwrap_or(0) as usize
+    };
+    // An accepted message may still be on its way from the name's shard to the instance's.
+    let counted = tests::wait::assert_eventually("all accepted adds", TIMEOUT, || {
+        Some((0..8).map(sum_of).sum::<usize>()).filter(|counted| *counted >= taken)
     });
-    assert_eq!(
-        counted.sum::<usize>(),
-        taken,
-        "rejected requests have no effect"
-    );
+    assert_eq!(counted, taken, "rejected requests have no effect");
 }

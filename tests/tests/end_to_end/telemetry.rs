@@ -234,7 +234,17 @@ fn histograms_count_requests_commits_flushes_turns_and_service_calls() {
     for _ in 0..3 {
         fetch(&node, &format!("http://{}/", server.host()), None);
     }
-    let metrics = node.http().get("/metrics").text;
+    // The counter of turns is updated after their results are sent.
+    let turns = r#"troupe_worker_turns_total{namespace="default",worker="Fetcher"}"#;
+    let metrics = tests::wait::assert_eventually(
+        "the same number of turns in both metrics",
+        tests::wait::TIMEOUT,
+        || {
+            let metrics = node.http().get("/metrics").text;
+            let timed = sample(&metrics, "troupe_turn_duration_seconds_count")?;
+            (sample(&metrics, turns) == Some(timed)).then_some(metrics)
+        },
+    );
     let value = |name: &str, part: &str, labels: &str| {
         let series = format!("troupe_{name}_duration_seconds_{part}{labels}");
         sample(&metrics, &series).unwrap_or_else(|| panic!("no {series} in {metrics}"))
@@ -243,8 +253,6 @@ fn histograms_count_requests_commits_flushes_turns_and_service_calls() {
     let service = r#"{namespace="default",service="Http"}"#;
     assert_eq!(value("http_request", "count", route), 3.0);
     assert_eq!(value("service_call", "count", service), 3.0);
-    let turns = r#"troupe_worker_turns_total{namespace="default",worker="Fetcher"}"#;
-    assert_eq!(Some(value("turn", "count", "")), sample(&metrics, turns));
     for name in ["commit", "log_flush"] {
         assert!(value(name, "count", "") >= 6.0, "{name}");
     }

@@ -84,7 +84,7 @@ fn every_route_rejects_unauthorized_clients() {
             let foreign = call(&node, method, &path, Some(&other));
             let expected = match path.as_str() {
                 path if PUBLIC.contains(&path) => (200, 200),
-                "/v1/whoami" => (401, 200),
+                "/v1/whoami" | "/v1/info" | "/v1/namespaces" => (401, 200),
                 // This route is authorized by the token in its path rather than by a header, and this token is invalid.
                 "/v1/answers/{answer}" => (404, 404),
                 _ => (401, 403),
