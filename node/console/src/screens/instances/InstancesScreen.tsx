@@ -11,7 +11,7 @@ import { FilterBar } from "./filters/FilterBar";
 import { InstanceList } from "./InstanceList";
 
 // The time bar would take the list over the size limit of the first load.
-const StateQuery = lazyPart(() => import("./search/StateQuery").then((module) => ({ default: module.StateQuery })));
+const StateQuery = lazyPart(async () => ({ default: (await import("./search/StateQuery")).StateQuery }));
 
 const VIEWS = [
   { value: "list", label: "List" },
