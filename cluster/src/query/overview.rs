@@ -22,7 +22,7 @@ pub const EXAMPLES_MAX: usize = 3;
 /// The instances that have the same error at the same line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// What they have in common.
+    /// The properties that they share.
     pub key: ProblemKey,
     /// Their number.
     pub instances: u64,

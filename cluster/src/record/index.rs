@@ -5,7 +5,7 @@ use transport::Address;
 
 use super::DisplayStatus;
 
-/// What the failed or backing-off instances of one group have in common.
+/// The properties that the failed or backing-off instances of one group share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProblemKey {
     /// The worker, as an address without a key.

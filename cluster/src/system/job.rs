@@ -26,7 +26,7 @@ pub struct NewJob {
     pub namespace: Namespace,
     /// The name of the client that started the job.
     pub started_by: Option<String>,
-    /// What the job does.
+    /// The encoded request.
     pub request: Bytes,
     /// The instances on which the job acts, if they are already selected.
     pub selection: Option<Bytes>,

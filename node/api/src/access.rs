@@ -1,4 +1,4 @@
-//! What a client can learn about itself and the node: `GET /v1/whoami`, `/v1/namespaces` and `/v1/info`.
+//! The responses of `GET /v1/whoami`, `/v1/namespaces` and `/v1/info`.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

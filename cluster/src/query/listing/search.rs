@@ -75,7 +75,7 @@ struct Candidate {
     matches: Option<bool>,
 }
 
-/// What the entries of a set of ranges are.
+/// The kind of entry in a set of ranges.
 #[derive(Clone, Copy)]
 enum Kind<'a> {
     /// Instance records.

@@ -10,7 +10,7 @@ export interface MoreRows {
   fetchNextPage: () => unknown;
 }
 
-/** After this many pages without a new row, the user decides whether the search goes on. */
+/** After this many pages without a new row, the user decides whether the search continues. */
 const MAX_EMPTY_PAGES = 20;
 
 /** Loads the next page while the end of the list is in view. Filtered pages may be empty. */

@@ -12,7 +12,7 @@ use super::Inspection;
 use crate::gateway::queries::Links;
 use crate::gateway::{Consistency, GatewayError};
 
-/// What an instance is connected to, and what it waits for.
+/// The parent, children, open waits and requests of an instance.
 #[derive(Debug, Default)]
 pub struct Relations {
     /// The instance that spawned it.

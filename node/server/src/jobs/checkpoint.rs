@@ -85,7 +85,7 @@ pub(super) fn encode<T: Serialize>(value: &T) -> Bytes {
         .into()
 }
 
-/// Returns whether the job should go on, which it should not once it was cancelled.
+/// Returns whether the stored job is still running, and so has not been cancelled.
 pub(super) fn is_running(state: &SystemState, job: &Job) -> bool {
     let stored = state.jobs.get(&job.definition.id);
     stored.is_some_and(|job| job.status == JobStatus::Running)
