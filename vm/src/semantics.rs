@@ -117,5 +117,11 @@ predicates! {
         indexes_instances,
         /// Nodes answer queries about the backlog and open requests of a service, and count dead letters.
         exposes_backlogs,
+        /// An operator can erase an instance with its history, replies and dead letters.
+        erases_instances,
+        /// The system group stores the zone of each member, and placement spreads replicas over zones.
+        spreads_over_zones,
+        /// A server can post interim callbacks to a call's webhook address before the final one.
+        accepts_interim_callbacks,
     }
 }
