@@ -86,9 +86,9 @@ npm_install() { # prefix, NAME@VERSION...
 }
 
 # Installs a conda-forge package into $cache_dir/NAME-VERSION, unless it is already there.
-conda_install() { # name, version
+conda_install() { # name, version, binary (default: the name)
   local prefix=$cache_dir/$1-$2
-  [ ! -x "$prefix/bin/$1" ] || return 0
+  [ ! -x "$prefix/bin/${3:-$1}" ] || return 0
   have micromamba || return 1
   rm -rf "$prefix"
   run_logged "installing $1 $2 from conda-forge" \

@@ -1,24 +1,31 @@
 #!/usr/bin/env bash
-# Installs a pinned linter or documentation tool into the cache.
+# Installs a pinned linter, tool or server into the cache.
 #
 #   tests/services/tool.sh ruff|mypy            from PyPI
 #   tests/services/tool.sh oxlint               from npm
 #   tests/services/tool.sh shellcheck|mdbook    from conda-forge if micromamba is installed, otherwise from the PATH
 #   tests/services/tool.sh mdbook --compile     as a last resort, with `cargo install`, which takes minutes
+#   tests/services/tool.sh helm|kube-apiserver|etcd|weed|age    from conda-forge or the PATH, like shellcheck
 
 . "$(dirname "$0")/lib.sh"
 
 tool=${1:-}
+package=$tool
 case $tool in
   ruff) version=0.17.8 ;;
   mypy) version=2.5.0 ;;
   oxlint) version=1.99.0 ;;
   shellcheck) version=0.11.0 ;;
   mdbook) version=0.5.2 ;;
+  helm) package=kubernetes-helm version=4.2.0 ;;
+  kube-apiserver) package=kubernetes-server version=1.34.3 ;;
+  etcd) version=3.4.16 ;;
+  weed) package=seaweedfs version=4.18 ;;
+  age) version=1.3.1 ;;
   *) read_options "${tool:---help}" && exit 2 ;;
 esac
 service=$tool
-prefix=$cache_dir/$tool-$version
+prefix=$cache_dir/$package-$version
 binary=$prefix/bin/$tool
 
 # Installs into a temporary directory first, so that an interrupted run leaves no partial installation.
@@ -35,8 +42,8 @@ case $tool in
     npm_install "$prefix" "$tool@$version" || unavailable "npm could not install $tool $version"
     binary=$prefix/node_modules/.bin/$tool
     ;;
-  shellcheck | mdbook)
-    if conda_install "$tool" "$version"; then usable "$binary"; fi
+  *)
+    if conda_install "$package" "$version" "$tool"; then usable "$binary"; fi
     if have "$tool"; then usable "$(command -v "$tool")"; fi
     [ "$tool ${2:-}" = "mdbook --compile" ] || unavailable "install $tool, or micromamba to get it from conda-forge"
     run_logged "compiling $tool $version" env -u CARGO_TARGET_DIR cargo install --locked --root "$prefix" "$tool@$version" ||
