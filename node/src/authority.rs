@@ -1,4 +1,4 @@
-//! Loads the CA certificates that the command line trusts, from a file or from the system.
+//! Loads the CA certificates that the command line trusts in addition to the system's.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ impl Authority {
     /// Reads a PEM file.
     ///
     /// # Errors
-    /// Fails if the file cannot be read or contains no certificate.
+    /// Fails if the file cannot be read or has content but no certificate.
     pub fn read(path: &str) -> Result<Authority, String> {
         if path.is_empty() {
             return Err(format!(
@@ -34,7 +34,7 @@ impl Authority {
             _ => None,
         });
         let certificates: Vec<_> = certificates.collect();
-        match certificates.is_empty() {
+        match certificates.is_empty() && !pem.trim_ascii().is_empty() {
             true => Err("the file contains no certificate".to_owned()),
             false => Ok(Authority(Arc::new(certificates))),
         }
@@ -50,21 +50,25 @@ impl Authority {
         let read = read.transpose();
         read.map_err(|error| anyhow::anyhow!("{VARIABLE}: {error}"))
     }
-
-    fn from_system() -> Authority {
-        let found = rustls_native_certs::load_native_certs().certs.into_iter();
-        let certificates = found.map(|certificate| Certificate::from_der(&certificate).to_owned());
-        Authority(Arc::new(certificates.collect()))
-    }
 }
 
 /// Returns the TLS configuration for connections to `url`.
-pub(crate) fn tls_config(url: &str, authority: Option<&Authority>) -> TlsConfig {
+pub(crate) fn tls_config(
+    url: &str,
+    proxy: Option<&ureq::Proxy>,
+    authority: Option<&Authority>,
+) -> TlsConfig {
     let builder = TlsConfig::builder();
-    if !url.starts_with("https://") {
+    // Loading the system's certificates takes longer than a local request.
+    if !url.starts_with("https://") && proxy.is_none() {
         return builder.build();
     }
-    let Authority(certificates) = authority.cloned().unwrap_or_else(Authority::from_system);
+    let found = rustls_native_certs::load_native_certs().certs.into_iter();
+    let system = found.map(|certificate| Certificate::from_der(&certificate).to_owned());
+    let own = authority
+        .iter()
+        .flat_map(|Authority(own)| own.iter().cloned());
+    let certificates = Arc::new(own.chain(system).collect());
     builder
         .root_certs(RootCerts::Specific(certificates))
         .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))

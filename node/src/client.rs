@@ -88,12 +88,18 @@ impl Client {
     /// Creates a client with the given response timeout.
     #[must_use]
     pub fn with_timeout(arguments: &ClientArguments, timeout: Duration) -> Client {
+        let proxy = server::proxy::for_url(&arguments.url);
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .timeout_connect(Some(Duration::from_secs(3)))
             .timeout_recv_response(Some(timeout))
             .user_agent(concat!("troupe/", env!("CARGO_PKG_VERSION")))
-            .tls_config(tls_config(&arguments.url, arguments.authority.as_ref()))
+            .tls_config(tls_config(
+                &arguments.url,
+                proxy.as_ref(),
+                arguments.authority.as_ref(),
+            ))
+            .proxy(proxy)
             .middleware(with_token)
             .build();
         Client {
@@ -258,6 +264,15 @@ impl Client {
                  --authority; the node's certificate must cover this address and must not be the CA certificate \
                  itself (docs/security.md)",
                 self.url
+            );
+        }
+        if let Some(proxy) = self.agent.config().proxy() {
+            return anyhow!(
+                "no response from {} through the proxy {}:{}: {error}\nhint: to connect directly, add the node's \
+                 host to NO_PROXY",
+                self.url,
+                proxy.host(),
+                proxy.port()
             );
         }
         anyhow!(

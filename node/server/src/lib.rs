@@ -17,6 +17,7 @@ pub mod inspection;
 pub mod jobs;
 pub mod outgoing;
 mod program_cache;
+pub mod proxy;
 pub mod restore;
 pub mod schedules;
 pub mod secrets;

@@ -20,12 +20,20 @@ pub fn find(directory: &Path, name: &str) -> Option<PathBuf> {
     path.exists().then_some(path)
 }
 
+/// Returns the path of `ca.crt`, unless it is missing or empty. cert-manager writes an empty one for some issuers.
+#[must_use]
+pub fn authority(directory: &Path) -> Option<PathBuf> {
+    // A file that cannot be read is returned, so that its user reports the error.
+    let is_empty = |path: &Path| std::fs::read(path).is_ok_and(|pem| pem.trim_ascii().is_empty());
+    find(directory, AUTHORITY).filter(|path| !is_empty(path))
+}
+
 /// Returns the files for mutual TLS with other nodes and the bus, if all exist.
 #[must_use]
 pub fn certificates(directory: &Path) -> Option<TlsFiles> {
     Some(TlsFiles {
         certificate: find(directory, CERTIFICATE)?,
         key: find(directory, CERTIFICATE_KEY)?,
-        authority: find(directory, AUTHORITY)?,
+        authority: authority(directory)?,
     })
 }

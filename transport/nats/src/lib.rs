@@ -21,6 +21,7 @@ mod rejections;
 mod resubscribe;
 mod state;
 mod subscriber;
+mod tls;
 
 pub use auth::NatsAuth;
 pub use bus::NatsBus;

@@ -16,6 +16,7 @@ use crate::limits::{
 };
 use crate::probe;
 use crate::state::Shared;
+use crate::tls;
 
 /// Settings of a connection.
 #[derive(Clone)]
@@ -29,7 +30,7 @@ pub struct NatsOptions {
     pub auth: NatsAuth,
     /// Whether to reject a server without TLS.
     pub tls_required: bool,
-    /// PEM file with the authority that signed the server's certificate. Defaults to the system's roots.
+    /// PEM file with authorities that are trusted in addition to the system's.
     pub tls_authority_file: Option<PathBuf>,
     /// PEM files with this node's certificate and key, if the server requires them.
     pub tls_client_files: Option<(PathBuf, PathBuf)>,
@@ -115,9 +116,11 @@ impl NatsOptions {
                 std::future::ready(())
             });
         if let Some(file) = &self.tls_authority_file {
-            options = options.add_root_certificates(file.clone());
-        }
-        if let Some((certificate, key)) = &self.tls_client_files {
+            let config = tls::config(file, self.tls_client_files.as_ref());
+            options = options.tls_client_config(config.map_err(|error| BusError::Refused {
+                reason: error.to_string(),
+            })?);
+        } else if let Some((certificate, key)) = &self.tls_client_files {
             options = options.add_client_certificate(certificate.clone(), key.clone());
         }
         Ok(options)

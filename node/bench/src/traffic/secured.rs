@@ -47,7 +47,7 @@ pub(crate) fn secure(directory: &Path) -> anyhow::Result<()> {
 /// Creates a connector that trusts `ca.crt`, or `tls.crt` if there is no CA certificate.
 fn connector(directory: &Path) -> anyhow::Result<TlsConnector> {
     let authority = directory.join("ca.crt");
-    let trusted = match authority.exists() {
+    let trusted = match std::fs::read(&authority).is_ok_and(|pem| !pem.trim_ascii().is_empty()) {
         true => authority,
         false => directory.join("tls.crt"),
     };

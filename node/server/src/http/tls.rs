@@ -231,7 +231,7 @@ fn read(directory: &Path) -> anyhow::Result<Files> {
         let path = directory.join(name);
         text_file::read_pem(&path).with_context(|| format!("cannot read `{}`", path.display()))
     };
-    let authority = secrets::find(directory, AUTHORITY).map(|_| read(AUTHORITY));
+    let authority = secrets::authority(directory).map(|_| read(AUTHORITY));
     Ok(Files {
         certificate: read(CERTIFICATE)?,
         key: read(KEY)?,

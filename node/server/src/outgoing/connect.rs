@@ -1,42 +1,58 @@
-//! Opens outgoing TCP and TLS connections.
+//! Opens outgoing TCP and TLS connections, directly or through a proxy, after checking the server's address.
 //!
 //! Server certificates are verified against the host name and the system's root certificates, which `SSL_CERT_FILE`
 //! overrides.
 
-use std::net::SocketAddr;
+use std::error::Error;
+use std::future::{Ready, ready};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
+use std::time::Duration;
 
 use cluster_raft::ports::http::HttpError;
+use futures::future::BoxFuture;
+use hyper::Uri;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tower_service::Service;
 use transport::TraceContext;
-use url::Url;
 
+use super::stream::{Connection, Stream};
 use crate::access::AddressScope;
+use crate::proxy::Proxies;
 use crate::telemetry::{child_of, operation, traced};
 
-pub(super) enum Connection {
-    Plain(TokioIo<TcpStream>),
-    Secure(TokioIo<Box<TlsStream<TcpStream>>>),
+/// The time limit for opening a connection. The pool finishes opening one even if its request no longer needs it.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long to wait for the addresses of a host behind a proxy. Such networks often have no public DNS.
+const PROXIED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+tokio::task_local! {
+    /// The trace context of the request being sent. The pool passes only the URI to its connector.
+    pub(super) static TRACE: Option<TraceContext>;
 }
 
 /// The TLS client configuration. Root certificates are loaded on first use.
-pub(super) struct Tls(OnceLock<Result<TlsConnector, String>>);
+#[derive(Clone)]
+pub(super) struct Tls(Arc<OnceLock<Result<TlsConnector, String>>>);
 
 impl Tls {
     pub(super) fn with_system_roots() -> Tls {
-        Tls(OnceLock::new())
+        Tls(Arc::default())
     }
 
     /// Trusts only `roots`.
     #[cfg(test)]
     pub(super) fn with_roots(roots: RootCertStore) -> Tls {
-        Tls(OnceLock::from(connector(roots)))
+        Tls(Arc::new(OnceLock::from(connector(roots))))
     }
 
     fn connector(&self) -> Result<&TlsConnector, HttpError> {
@@ -63,26 +79,141 @@ fn connector(roots: RootCertStore) -> Result<TlsConnector, String> {
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-pub(super) async fn open(
-    url: &Url,
+/// Opens the connections of one pool.
+#[derive(Clone)]
+pub(super) struct Connector {
+    pub(super) addresses: AddressScope,
+    pub(super) tls: Tls,
+    pub(super) proxies: Proxies,
+}
+
+impl Service<Uri> for Connector {
+    type Response = Connection;
+    type Error = HttpError;
+    type Future = BoxFuture<'static, Result<Connection, HttpError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), HttpError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, target: Uri) -> Self::Future {
+        let (connector, parent) = (self.clone(), TRACE.try_with(Clone::clone).ok().flatten());
+        Box::pin(async move {
+            let opened = timeout(CONNECT_TIMEOUT, connector.open(&target, parent.as_ref())).await;
+            opened.map_err(|error| failed(&target, &error))?
+        })
+    }
+}
+
+impl Connector {
+    async fn open(
+        &self,
+        target: &Uri,
+        parent: Option<&TraceContext>,
+    ) -> Result<Connection, HttpError> {
+        let Some(proxy) = self.proxies.select(target) else {
+            let stream = connect(target, self.addresses, parent).await?;
+            let stream = self.secure(target, stream, parent).await?;
+            return Ok(Connection::new(stream, false));
+        };
+        self.check_proxied(target).await?;
+        let through = self.open_proxied(target, &proxy, parent).await;
+        through.map_err(|error| {
+            let (host, port) = host_and_port(proxy.uri());
+            HttpError::Unreachable(format!("{error} (using the proxy {host}:{port})"))
+        })
+    }
+
+    /// Checks the addresses of a host that the proxy will resolve. The proxy may choose any of them, so all must be
+    /// allowed. A name that this node cannot resolve is left to the proxy.
+    async fn check_proxied(&self, target: &Uri) -> Result<(), HttpError> {
+        if self.addresses == AddressScope::Any {
+            return Ok(());
+        }
+        let (host, port) = host_and_port(target);
+        let found = timeout(PROXIED_LOOKUP_TIMEOUT, lookup_host((bare(host), port))).await;
+        let found = found.into_iter().flatten().flatten();
+        let found: Vec<IpAddr> = found.map(|address| address.ip()).collect();
+        match found.iter().all(|address| self.addresses.allows(*address)) {
+            true => Ok(()),
+            false => Err(HttpError::PrivateAddress {
+                host: host.to_owned(),
+            }),
+        }
+    }
+
+    async fn open_proxied(
+        &self,
+        target: &Uri,
+        proxy: &Intercept,
+        parent: Option<&TraceContext>,
+    ) -> Result<Connection, HttpError> {
+        // The operator chose the proxy, so it may have any address.
+        let stream = connect(proxy.uri(), AddressScope::Any, parent).await?;
+        let stream = self.secure(proxy.uri(), stream, parent).await?;
+        if !is_https(target) {
+            return Ok(Connection::new(stream, true));
+        }
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), Opened(Some(stream)));
+        if let Some(credentials) = proxy.basic_auth() {
+            tunnel = tunnel.with_auth(credentials.clone());
+        }
+        let tunnelled = tunnel.call(target.clone()).await;
+        let stream = tunnelled.map_err(|error| failed(target, &error))?;
+        let stream = self.secure(target, stream.into_inner(), parent).await?;
+        Ok(Connection::new(stream, false))
+    }
+
+    /// Performs the TLS handshake if `server` has the scheme `https`.
+    async fn secure(
+        &self,
+        server: &Uri,
+        stream: Stream,
+        parent: Option<&TraceContext>,
+    ) -> Result<Stream, HttpError> {
+        if !is_https(server) {
+            return Ok(stream);
+        }
+        let (host, _) = host_and_port(server);
+        let handshake = async {
+            let name = ServerName::try_from(bare(host).to_owned());
+            let name = name.map_err(|error| failed(server, &error))?;
+            let secured = Box::pin(self.tls.connector()?.connect(name, stream)).await;
+            secured.map_err(|error| failed(server, &error))
+        };
+        let span = operation!("tls", server.address = host);
+        Ok(Box::new(traced(child_of(parent, span), handshake).await?))
+    }
+}
+
+/// Passes an open connection to [`Tunnel`], which expects a connector.
+struct Opened(Option<Stream>);
+
+impl Service<Uri> for Opened {
+    type Response = TokioIo<Stream>;
+    type Error = &'static str;
+    type Future = Ready<Result<Self::Response, Self::Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Uri) -> Self::Future {
+        let stream = self.0.take().map(TokioIo::new);
+        ready(stream.ok_or("the connection is already in use"))
+    }
+}
+
+async fn connect(
+    server: &Uri,
     addresses: AddressScope,
-    tls: &Tls,
     parent: Option<&TraceContext>,
-) -> Result<Connection, HttpError> {
-    let host = url.host_str().unwrap_or("");
-    let port = url.port_or_known_default().unwrap_or(80);
-    let failed = |error: &dyn std::fmt::Display| {
-        HttpError::Unreachable(format!("cannot connect to {host}:{port}: {error}"))
-    };
-    // A URL encloses an IPv6 address in brackets; the resolver does not.
-    let name = host
-        .trim_start_matches('[')
-        .trim_end_matches(']')
-        .to_owned();
+) -> Result<Stream, HttpError> {
+    let (host, port) = host_and_port(server);
     let connect = async {
         // Resolve once and connect to the checked addresses, which prevents DNS rebinding.
-        let found = tokio::net::lookup_host((name.as_str(), port)).await;
-        let found: Vec<SocketAddr> = found.map_err(|error| failed(&error))?.collect();
+        let found = lookup_host((bare(host), port)).await;
+        let found: Vec<SocketAddr> = found.map_err(|error| failed(server, &error))?.collect();
         let allowed = found.iter().copied();
         let allowed: Vec<SocketAddr> = allowed.filter(|at| addresses.allows(at.ip())).collect();
         if allowed.is_empty() && !found.is_empty() {
@@ -90,27 +221,34 @@ pub(super) async fn open(
                 host: host.to_owned(),
             });
         }
-        let stream = TcpStream::connect(allowed.as_slice())
-            .await
-            .map_err(|error| failed(&error))?;
-        stream.set_nodelay(true).map_err(|error| failed(&error))?;
-        Ok(stream)
+        let stream = TcpStream::connect(allowed.as_slice()).await;
+        let stream = stream.and_then(|stream| stream.set_nodelay(true).map(|()| stream));
+        stream.map_err(|error| failed(server, &error))
     };
     let span = operation!(
         "connect",
         server.address = host,
         server.port = i64::from(port)
     );
-    let stream = traced(child_of(parent, span), connect).await?;
-    if url.scheme() == "http" {
-        return Ok(Connection::Plain(TokioIo::new(stream)));
-    }
-    let handshake = async {
-        let name = ServerName::try_from(name).map_err(|error| failed(&error))?;
-        let secured = tls.connector()?.connect(name, stream).await;
-        secured.map_err(|error| failed(&error))
-    };
-    let span = operation!("tls", server.address = host);
-    let secured = traced(child_of(parent, span), handshake).await?;
-    Ok(Connection::Secure(TokioIo::new(Box::new(secured))))
+    Ok(Box::new(traced(child_of(parent, span), connect).await?))
+}
+
+pub(super) fn is_https(server: &Uri) -> bool {
+    server.scheme_str() == Some("https")
+}
+
+fn host_and_port(server: &Uri) -> (&str, u16) {
+    let default_port = if is_https(server) { 443 } else { 80 };
+    let port = server.port_u16().unwrap_or(default_port);
+    (server.host().unwrap_or(""), port)
+}
+
+/// Removes the brackets in which a URL encloses an IPv6 address.
+fn bare(host: &str) -> &str {
+    host.trim_matches(['[', ']'])
+}
+
+fn failed(server: &Uri, error: &dyn Error) -> HttpError {
+    let (host, port) = host_and_port(server);
+    HttpError::Unreachable(format!("cannot connect to {host}:{port}: {error}"))
 }

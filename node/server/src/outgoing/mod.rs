@@ -4,9 +4,12 @@
 //! response size is bounded. Scripts can see its error messages.
 
 mod connect;
+mod encoding;
 mod policy;
+mod pool;
 mod redirect;
 mod secrets;
+mod stream;
 
 use std::sync::Arc;
 
@@ -15,22 +18,25 @@ use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse
 use futures::future::BoxFuture;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request, Response};
 use url::Url;
 
 use crate::access::AddressScope;
-use crate::access::hosts::host_and_port;
-use connect::{Connection, Tls};
+use crate::proxy::Proxies;
+use connect::{Connector, Tls};
 pub use policy::EgressPolicy;
+pub(crate) use pool::PooledClient;
 
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
-/// An HTTP client that opens a new connection for each request.
+/// The HTTP client of workers.
 pub struct OutgoingClient {
     egress: Arc<EgressPolicy>,
-    tls: Tls,
+    /// One pool for each [`AddressScope`], so that no request uses a connection that it could not have opened.
+    public: PooledClient<Full<Bytes>>,
+    private: PooledClient<Full<Bytes>>,
+    any: PooledClient<Full<Bytes>>,
     public_url: String,
 }
 
@@ -39,9 +45,28 @@ impl OutgoingClient {
     /// servers reach the cluster.
     #[must_use]
     pub fn new(egress: Arc<EgressPolicy>, public_url: String) -> OutgoingClient {
+        let (tls, proxies) = (Tls::with_system_roots(), Proxies::from_environment());
+        OutgoingClient::with(egress, public_url, &tls, &proxies)
+    }
+
+    fn with(
+        egress: Arc<EgressPolicy>,
+        public_url: String,
+        tls: &Tls,
+        proxies: &Proxies,
+    ) -> OutgoingClient {
+        let pool = |addresses| {
+            PooledClient::new(Connector {
+                addresses,
+                tls: tls.clone(),
+                proxies: proxies.clone(),
+            })
+        };
         OutgoingClient {
             egress,
-            tls: Tls::with_system_roots(),
+            public: pool(AddressScope::Public),
+            private: pool(AddressScope::Private),
+            any: pool(AddressScope::Any),
             public_url,
         }
     }
@@ -53,14 +78,19 @@ impl OutgoingClient {
         let secrets = self.secrets(request, &url, &mut hop)?;
         let mut redirects = 0;
         loop {
-            let addresses = self.egress.check(&request.namespace, &url)?;
-            let response = self.send_once(&url, addresses, &hop).await?;
+            let pool = match self.egress.check(&request.namespace, &url)? {
+                AddressScope::Public => &self.public,
+                AddressScope::Private => &self.private,
+                AddressScope::Any => &self.any,
+            };
+            let response = pool.send_repeatable(message(&url, &hop)?).await?;
             let next = match request.redirects_max {
                 Some(max) => redirect::next(&url, &response)?.map(|next| (next, max)),
                 None => None,
             };
             let Some((next, max)) = next else {
                 let response = read(&url, response, request.response_bytes_max).await?;
+                let response = encoding::decode(response, request.response_bytes_max)?;
                 return Ok(secrets::redact(response, &secrets));
             };
             redirects += 1;
@@ -90,32 +120,6 @@ impl OutgoingClient {
         }
         Ok(texts)
     }
-
-    /// Sends one request and waits for the response headers.
-    async fn send_once(
-        &self,
-        url: &Url,
-        addresses: AddressScope,
-        hop: &redirect::Hop,
-    ) -> Result<Response<Incoming>, HttpError> {
-        let parent = hop.headers.iter().find(|(name, _)| name == "traceparent");
-        let parent = parent.and_then(|(_, value)| value.to_str().ok()?.parse().ok());
-        let connection = connect::open(url, addresses, &self.tls, parent.as_ref()).await?;
-        let request = message(url, hop)?;
-        let broke = |error: hyper::Error| broken(url, &error);
-        match connection {
-            Connection::Plain(stream) => {
-                let (mut sender, connection) = http1::handshake(stream).await.map_err(broke)?;
-                tokio::spawn(connection);
-                sender.send_request(request).await.map_err(broke)
-            }
-            Connection::Secure(stream) => {
-                let (mut sender, connection) = http1::handshake(stream).await.map_err(broke)?;
-                tokio::spawn(connection);
-                sender.send_request(request).await.map_err(broke)
-            }
-        }
-    }
 }
 
 impl HttpClient for OutgoingClient {
@@ -131,32 +135,21 @@ impl HttpClient for OutgoingClient {
     }
 }
 
-fn broken(url: &Url, error: &dyn std::error::Error) -> HttpError {
-    let host = url.host_str().unwrap_or("");
-    let mut text = format!("the connection to {host} broke: {error}");
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text.push_str(&format!(": {cause}"));
-        source = cause.source();
-    }
-    HttpError::Connection(text)
-}
-
 /// Builds the HTTP request for the original URL or for one redirect.
 fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpError> {
     let unusable = |error: &dyn std::fmt::Display| HttpError::Request(error.to_string());
-    let mut target = url.path().to_owned();
-    if let Some(query) = url.query() {
-        target.push('?');
-        target.push_str(query);
-    }
-    let mut builder = Request::builder()
-        .method(&hop.method)
-        .uri(target)
-        .header("host", host_and_port(url))
-        .header("connection", "close");
-    if !hop.headers.iter().any(|(name, _)| name == "user-agent") {
+    let mut builder = Request::builder().method(&hop.method).uri(url.as_str());
+    let has = |wanted: &str| hop.headers.iter().any(|(name, _)| name == wanted);
+    if !has("user-agent") {
         builder = builder.header("user-agent", USER_AGENT);
+    }
+    if !has("accept-encoding") {
+        // Ranges, and the length in a response to HEAD, would refer to the compressed bytes.
+        let codings = match has("range") || hop.method == Method::HEAD {
+            true => "identity",
+            false => encoding::ACCEPTED,
+        };
+        builder = builder.header("accept-encoding", codings);
     }
     // Some servers return 411 if a method that expects a body has no length, and hyper omits a length of zero.
     if hop.body.is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(&hop.method) {
@@ -179,7 +172,7 @@ async fn read(
     let (head, mut body) = response.into_parts();
     let mut bytes = BytesMut::new();
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| broken(url, &error))?;
+        let frame = frame.map_err(|error| pool::broken(url.host_str().unwrap_or(""), &error))?;
         let Ok(data) = frame.into_data() else {
             continue;
         };

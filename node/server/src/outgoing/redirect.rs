@@ -11,8 +11,9 @@ use hyper::{Method, Response, StatusCode};
 use url::Url;
 
 /// The headers that may be sent to another origin.
-const PUBLIC: [&str; 8] = [
+const PUBLIC: [&str; 9] = [
     "accept",
+    "accept-encoding",
     "accept-language",
     "content-language",
     "content-type",

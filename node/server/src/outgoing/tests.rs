@@ -1,5 +1,7 @@
 //! Tests of the HTTP client against local servers.
 
+mod conventions;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -77,7 +79,12 @@ fn settings(patterns: &[&str]) -> Arc<EgressPolicy> {
 }
 
 fn client(patterns: &[&str]) -> OutgoingClient {
-    OutgoingClient::new(settings(patterns), String::new())
+    OutgoingClient::with(
+        settings(patterns),
+        String::new(),
+        &Tls::with_system_roots(),
+        &Proxies::default(),
+    )
 }
 
 fn text(response: &HttpResponse) -> &str {
@@ -273,11 +280,12 @@ async fn https_verifies_the_server_certificate() {
     let server = secure_server(&key).await;
     let mut roots = RootCertStore::empty();
     roots.add(key.cert.der().clone()).unwrap();
-    let trusting = OutgoingClient {
-        public_url: String::new(),
-        egress: settings(&["*"]),
-        tls: Tls::with_roots(roots),
-    };
+    let trusting = OutgoingClient::with(
+        settings(&["*"]),
+        String::new(),
+        &Tls::with_roots(roots),
+        &Proxies::default(),
+    );
     let port = server.port();
     let response = trusting
         .send(request(format!("https://localhost:{port}/")))
@@ -290,11 +298,12 @@ async fn https_verifies_the_server_certificate() {
     let other = generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(other.cert.der().clone()).unwrap();
-    let distrusting = OutgoingClient {
-        public_url: String::new(),
-        egress: settings(&["*"]),
-        tls: Tls::with_roots(roots),
-    };
+    let distrusting = OutgoingClient::with(
+        settings(&["*"]),
+        String::new(),
+        &Tls::with_roots(roots),
+        &Proxies::default(),
+    );
     let unknown = distrusting
         .send(request(format!("https://localhost:{port}/")))
         .await;

@@ -10,7 +10,7 @@ pub(super) struct BlockingClient(ureq::Agent);
 
 impl BlockingClient {
     pub(super) fn new(timeout: Duration) -> BlockingClient {
-        BlockingClient(crate::https_client::https_agent(timeout))
+        BlockingClient(crate::https_client::https_agent(timeout, &[]))
     }
 }
 
@@ -20,7 +20,8 @@ impl HttpClient for BlockingClient {
         let agent = self.0.clone();
         let send = move || {
             // Return error statuses as responses, because the exporter needs the status to decide whether to retry.
-            let request = agent.configure_request(request.map(Vec::from));
+            let proxy = crate::proxy::for_url(&request.uri().to_string());
+            let request = agent.configure_request(request.map(Vec::from)).proxy(proxy);
             let request = request.http_status_as_error(false).build();
             let (head, mut body) = agent.run(request)?.into_parts();
             Ok(Response::from_parts(head, body.read_to_vec()?.into()))

@@ -82,7 +82,7 @@ pub(in crate::commands) fn options(config: &Config) -> anyhow::Result<NatsOption
         {
             options.auth = NatsAuth::File(key);
         }
-        options.tls_authority_file = secrets::find(directory, secrets::AUTHORITY);
+        options.tls_authority_file = secrets::authority(directory);
         let files = secrets::certificates(directory);
         options.tls_client_files = files.map(|files| (files.certificate, files.key));
     }

@@ -62,7 +62,7 @@ async fn the_right_nkey_connects_and_another_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn tls_trusts_the_named_authority_alone() {
+async fn tls_trusts_the_named_authority_and_no_unknown_one() {
     let directory = tempfile::tempdir().unwrap();
     let (certificate_file, key_file) = certificate(&directory, "server");
     let config = format!("tls {{ cert_file: {certificate_file:?}, key_file: {key_file:?} }}");

@@ -14,6 +14,9 @@ use crate::leadership::DriverParts;
 
 const FIELDS: [&str; 3] = ["subject", "message", "headers"];
 
+/// The header by which JetStream recognises a message that is published again, as after a failover.
+const DEDUPLICATION_ID: &str = "Nats-Msg-Id";
+
 /// The first tokens of reserved subjects, in addition to those that start with `$`.
 const RESERVED: [&str; 2] = ["troupe", "_INBOX"];
 
@@ -42,7 +45,13 @@ pub(super) async fn perform(
             "only Http supports secrets in headers",
         ));
     }
+    let mut deduplication_id = request.stamp.id.to_string();
     for (name, value) in named {
+        // The server recognises only one spelling of the name.
+        if name.eq_ignore_ascii_case(DEDUPLICATION_ID) {
+            deduplication_id = value;
+            continue;
+        }
         let lowercase = name.to_ascii_lowercase();
         let is_own = |prefix: &str| lowercase.starts_with(prefix);
         if headers.get(&name).is_some() || is_own("troupe-") || is_own("nats-") {
@@ -53,6 +62,8 @@ pub(super) async fn perform(
         let set = headers.set(name, value);
         set.map_err(|error| ServiceFault::request(error.to_string()))?;
     }
+    let set = headers.set(DEDUPLICATION_ID, deduplication_id);
+    set.map_err(|error| ServiceFault::request(error.to_string()))?;
     let payload = fields
         .get("message")
         .map_or(Bytes::new(), |message| Bytes::from(message.to_json()));

@@ -4,6 +4,7 @@
 //! response into `{ type: "response", status, url, headers, body | base64, tag? }`. Every attempt sends the step's key
 //! as `Idempotency-Key` and the message's trace as `traceparent`.
 
+mod form;
 mod outcome;
 mod webhook;
 
@@ -201,7 +202,7 @@ fn request(
             "the header `{name}` is set by Http; remove it"
         )));
     }
-    let (payload, media_type) = payload(&fields)?;
+    let (payload, media_type) = payload(&fields, &mut headers)?;
     if !payload.is_empty() && matches!(method.as_str(), "GET" | "HEAD") {
         return Err(ServiceFault::request(format!(
             "a {method} request cannot have a body; specify a `method` such as \"POST\""
@@ -234,7 +235,10 @@ fn request(
 }
 
 /// Returns the request body and its default content type.
-fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), ServiceFault> {
+fn payload(
+    fields: &Fields<'_>,
+    headers: &mut [(String, String)],
+) -> Result<(Bytes, Option<&'static str>), ServiceFault> {
     match (fields.get("body"), fields.text("base64")?) {
         (Some(_), Some(_)) => Err(ServiceFault::request(
             "a request cannot have both `body` and `base64`",
@@ -250,7 +254,15 @@ fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), Service
             let text = text.to_string_lossy();
             Ok((Bytes::from(text), Some("text/plain; charset=utf-8")))
         }
-        (Some(value), None) => Ok((Bytes::from(value.to_json()), Some("application/json"))),
+        (Some(value), None) => {
+            let declared = headers.iter_mut().find(|(name, _)| name == "content-type");
+            let form = declared.map(|(_, content_type)| form::encode(content_type, value));
+            let text = form
+                .transpose()?
+                .flatten()
+                .unwrap_or_else(|| value.to_json());
+            Ok((Bytes::from(text), Some("application/json")))
+        }
     }
 }
 

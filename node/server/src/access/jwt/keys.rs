@@ -144,8 +144,11 @@ struct Discovered {
 
 /// Discovers and fetches the keys of an issuer. Also returns how long they may be cached.
 fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
-    let agent = https_agent(FETCH_TIMEOUT);
-    let get = |url: &str| agent.get(url).call().with_context(|| url.to_owned());
+    let agent = https_agent(FETCH_TIMEOUT, &[]);
+    let get = |url: &str| {
+        let request = agent.get(url).config().proxy(crate::proxy::for_url(url));
+        request.build().call().with_context(|| url.to_owned())
+    };
     let mut response = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
     let found = response.body_mut().read_to_vec()?;
     let found: Discovered =

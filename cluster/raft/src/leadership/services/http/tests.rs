@@ -269,3 +269,31 @@ fn an_attempt_has_its_share_of_the_time_of_its_call() {
         assert_eq!(time_of_attempt_ms(&call, 0), 0);
     }
 }
+
+#[test]
+fn an_object_is_encoded_as_the_form_that_the_content_type_names() {
+    let with = |content_type: &str, body: &str| {
+        request_from(&format!(
+            r#"{{ "method": "POST", "url": "http://a", "headers": {{ "Content-Type": "{content_type}" }}, "body": {body} }}"#
+        ))
+    };
+    let encoded = "application/x-www-form-urlencoded; charset=utf-8";
+    let nested = r#"{ "to": "a b&ü", "items": [{ "n": 1.5 }], "on": true, "unset": null }"#;
+    assert_eq!(
+        with(encoded, nested).unwrap().body,
+        "to=a+b%26%C3%BC&items%5B0%5D%5Bn%5D=1.5&on=true&unset="
+    );
+    assert_eq!(with(encoded, r#""a=1&a=2""#).unwrap().body, "a=1&a=2");
+    assert_eq!(with(encoded, "[1]").unwrap_err().code, BAD_REQUEST);
+    let multipart = with("multipart/form-data", r#"{ "a": 1 }"#).unwrap();
+    let (_, boundary) = header(&multipart, "content-type")
+        .unwrap()
+        .split_once('=')
+        .unwrap();
+    assert_eq!(
+        multipart.body,
+        format!(
+            "--{boundary}\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\n1\r\n--{boundary}--\r\n"
+        )
+    );
+}

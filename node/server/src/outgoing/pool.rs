@@ -1,0 +1,147 @@
+//! An HTTP/1.1 client that reuses its connections and honours the proxy variables.
+//!
+//! All connections of a pool have passed the same address check. Errors distinguish a request that was never sent
+//! from one whose outcome is unknown.
+
+use std::error::Error;
+use std::time::Duration;
+
+use cluster_raft::ports::http::HttpError;
+use hyper::body::{Body, Incoming};
+use hyper::header::PROXY_AUTHORIZATION;
+use hyper::{Method, Request, Response};
+use hyper_util::client::legacy::{self, Client};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+
+use super::connect::{Connector, TRACE, Tls, is_https};
+use super::stream::Usage;
+use crate::access::AddressScope;
+use crate::proxy::Proxies;
+
+/// How long an idle connection is reused. Many servers close theirs after five seconds, and a request that is sent at
+/// that moment has an unknown outcome.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+const IDLE_PER_HOST_MAX: usize = 64;
+
+/// A client for requests with bodies of type `B`.
+pub(crate) struct PooledClient<B> {
+    pooled: Client<Connector, B>,
+    /// Opens a connection for each request.
+    unpooled: Client<Connector, B>,
+    proxies: Proxies,
+}
+
+impl<B> PooledClient<B>
+where
+    B: Body + Send + Unpin + 'static,
+    B::Data: Send,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
+    /// Creates a client for the node's own requests. It connects to any address and trusts the system's roots.
+    #[allow(dead_code)]
+    pub(crate) fn unrestricted() -> Self {
+        Self::new(Connector {
+            addresses: AddressScope::Any,
+            tls: Tls::with_system_roots(),
+            proxies: Proxies::from_environment(),
+        })
+    }
+
+    pub(super) fn new(connector: Connector) -> Self {
+        let mut builder = Client::builder(TokioExecutor::new());
+        builder
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .pool_max_idle_per_host(IDLE_PER_HOST_MAX);
+        Self {
+            proxies: connector.proxies.clone(),
+            pooled: builder.build(connector.clone()),
+            unpooled: builder.pool_max_idle_per_host(0).build(connector),
+        }
+    }
+
+    /// Sends a request with an absolute URI, and waits for the response headers. The caller must limit the wait.
+    ///
+    /// # Errors
+    /// [`HttpError::Connection`] if the server may have received the request, and another error if it has not.
+    #[allow(dead_code)]
+    pub(crate) async fn send(&self, request: Request<B>) -> Result<Response<Incoming>, HttpError> {
+        let host = request.uri().host().unwrap_or("").to_owned();
+        let sent = self.send_with(&self.pooled, request).await;
+        sent.map_err(|error| classify(&host, &error))
+    }
+
+    /// Like [`PooledClient::send`], but if a reused connection breaks before the response, repeats a request with an
+    /// idempotent method once on a new connection (RFC 9112, section 9.3.1).
+    pub(super) async fn send_repeatable(
+        &self,
+        request: Request<B>,
+    ) -> Result<Response<Incoming>, HttpError>
+    where
+        B: Clone,
+    {
+        if !request.method().is_idempotent() {
+            return self.send(request).await;
+        }
+        let host = request.uri().host().unwrap_or("").to_owned();
+        match self.send_with(&self.pooled, request.clone()).await {
+            Err(error) if error.connect_info().is_some_and(Usage::is_reused) => {
+                let repeated = self.send_with(&self.unpooled, request).await;
+                // Whatever happens now, the server may have received the first request.
+                repeated.map_err(|error| broken(&host, error.source().unwrap_or(&error)))
+            }
+            sent => sent.map_err(|error| classify(&host, &error)),
+        }
+    }
+
+    async fn send_with(
+        &self,
+        client: &Client<Connector, B>,
+        mut request: Request<B>,
+    ) -> Result<Response<Incoming>, legacy::Error> {
+        // An HTTPS request goes through a tunnel, which has its own credentials. A proxy may echo a TRACE request.
+        if !is_https(request.uri())
+            && request.method() != Method::TRACE
+            && let Some(proxy) = self.proxies.select(request.uri())
+            && let Some(credentials) = proxy.basic_auth()
+        {
+            let headers = request.headers_mut();
+            headers.insert(PROXY_AUTHORIZATION, credentials.clone());
+        }
+        let parent = request.headers().get("traceparent");
+        let parent = parent.and_then(|value| value.to_str().ok()?.parse().ok());
+        let response = TRACE.scope(parent, client.request(request)).await?;
+        Usage::record(response.extensions());
+        Ok(response)
+    }
+}
+
+fn classify(host: &str, error: &legacy::Error) -> HttpError {
+    let cause = error.source().unwrap_or(error);
+    if let Some(error) = cause.downcast_ref::<HttpError>() {
+        return error.clone();
+    }
+    // hyper cancels only requests that it has not started to write.
+    let is_unsent = cause.downcast_ref().is_some_and(hyper::Error::is_canceled);
+    match is_unsent || error.is_connect() {
+        true => HttpError::Unreachable(format!("cannot connect to {host}: {}", describe(cause))),
+        false => broken(host, cause),
+    }
+}
+
+pub(super) fn broken(host: &str, error: &dyn Error) -> HttpError {
+    HttpError::Connection(format!(
+        "the connection to {host} broke: {}",
+        describe(error)
+    ))
+}
+
+fn describe(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        text.push_str(&format!(": {cause}"));
+        source = cause.source();
+    }
+    text
+}
