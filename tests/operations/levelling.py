@@ -1,0 +1,40 @@
+"""Judges whether a series of samples levels off.
+
+The first third of a series is warm-up, in which caches, logs and retention windows fill. The series levels off if the
+median of its last third exceeds the median of its middle third by no more than a tolerance. Medians ignore spikes, such
+as a backup, and the sawtooth of compaction, provided that its period is well below a third of the run.
+
+A steady leak fails if it exceeds the tolerance per third of the run. A smaller leak passes.
+"""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Sequence
+from typing import NamedTuple
+
+SAMPLES_MIN = 15
+
+
+class Verdict(NamedTuple):
+    middle: float
+    last: float
+    allowed: float
+
+    @property
+    def levels_off(self) -> bool:
+        return self.last - self.middle <= self.allowed
+
+
+def medians(values: Sequence[float]) -> tuple[float, float]:
+    """Returns the medians of the middle and the last third of equally spaced samples."""
+    if len(values) < SAMPLES_MIN:
+        raise ValueError(f"{len(values)} samples are too few to judge; at least {SAMPLES_MIN} are needed")
+    third = len(values) // 3
+    return statistics.median(values[-2 * third : -third]), statistics.median(values[-third:])
+
+
+def judge(values: Sequence[float], absolute: float, relative: float) -> Verdict:
+    """Allows growth by `absolute`, or by the share `relative` of the middle third's median if that is more."""
+    middle, last = medians(values)
+    return Verdict(middle, last, max(absolute, relative * middle))
