@@ -25,7 +25,7 @@ mod schedules;
 mod services;
 mod versions;
 
-pub use access::{IdentityView, InfoView, NamespacePage};
+pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
 pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
 pub use cluster::{
     ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,

@@ -12,7 +12,11 @@ pub(super) fn run(arguments: &ClientArguments) -> anyhow::Result<()> {
         return output::json(&view);
     }
     match &view.name {
-        Some(name) => output::line(&format!("{name} may: {}", view.may.join(", "))),
+        Some(name) => {
+            let subject = view.subject.map(|subject| format!(" (subject {subject})"));
+            let (subject, may) = (subject.unwrap_or_default(), view.may.join(", "));
+            output::line(&format!("{name}{subject} may: {may}"));
+        }
         None => output::line(
             "the cluster does not authenticate clients; every client has full permissions",
         ),

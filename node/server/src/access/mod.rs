@@ -10,6 +10,7 @@ mod in_flight;
 mod jwt;
 mod namespaces;
 mod one_or_more;
+mod refusals;
 mod rules;
 pub mod text_file;
 pub mod tokens;
@@ -42,6 +43,8 @@ pub struct Access {
     rules: watch::Sender<Arc<Rules>>,
     is_refused: AtomicBool,
     jwt: jwt::Checker,
+    providers: jwt::Providers,
+    refusals: refusals::RefusalLog,
     /// The in-flight requests of namespaces that have a limit.
     pub in_flight: InFlight,
 }
@@ -67,6 +70,8 @@ impl Access {
             rules: watch::Sender::new(Arc::new(rules)),
             is_refused: AtomicBool::new(false),
             jwt: jwt::Checker::default(),
+            providers: jwt::Providers::default(),
+            refusals: refusals::RefusalLog::default(),
             in_flight: InFlight::default(),
         });
         drop(tokio::spawn(watch_file(Arc::downgrade(&access), text)));
@@ -91,17 +96,32 @@ impl Access {
         self.is_refused.load(Ordering::Relaxed)
     }
 
-    /// Returns the client that a Troupe token or an external JWT identifies.
+    /// Returns the client that a Troupe token or an external JWT identifies. Otherwise logs the reason.
     pub async fn authenticate(&self, rules: &Rules, token: &str) -> Option<Client> {
         if let Some(client) = rules.by_token(token) {
-            return Some(client.clone());
+            return Some(client);
         }
-        if rules.issuers.is_empty() {
-            return None;
-        }
-        let directory = self.path.parent()?;
-        let claims = self.jwt.claims(directory, &rules.issuers, token).await?;
-        rules.by_claims(&claims).cloned()
+        let claims = self
+            .jwt
+            .claims(self.directory(), &rules.issuers, token)
+            .await;
+        let client = claims.and_then(|claims| rules.by_claims(&claims));
+        client
+            .inspect_err(|reason| self.refusals.record(reason))
+            .ok()
+    }
+
+    /// Returns the issuers at which the console can sign users in.
+    pub async fn sign_in_providers(&self) -> Vec<api::SignInProvider> {
+        let rules = self.rules();
+        let issuers = rules.issuers.iter();
+        let described = issuers.map(|issuer| self.providers.describe(self.directory(), issuer));
+        let described = futures::future::join_all(described).await;
+        described.into_iter().flatten().collect()
+    }
+
+    fn directory(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
     }
 
     /// Returns the value of a script secret, read from the file of that name in the secrets directory.

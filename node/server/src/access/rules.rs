@@ -9,7 +9,7 @@ use nkeys::KeyPair;
 use serde::Deserialize;
 
 use super::grants::{AccessRequest, Grant};
-use super::jwt::{self, Claims, Issuer};
+use super::jwt::{Claims, Issuer, Requirement, quoted};
 use super::namespaces::{NamespacePolicy, Table};
 use super::one_or_more::OneOrMore;
 use super::tokens::{self, Hash};
@@ -30,8 +30,10 @@ pub struct Rules {
 /// A client with its credentials and permissions.
 #[derive(Clone, Debug)]
 pub struct Client {
-    /// The client's name.
+    /// The client's name. If a credential matches several entries, their names are joined with `+`.
     pub name: String,
+    /// The `sub` claim of the JWT that identified the client.
+    pub subject: Option<String>,
     /// The permissions, as written in the file.
     pub may: Vec<String>,
     tokens: Vec<Hash>,
@@ -39,8 +41,8 @@ pub struct Client {
     pub(super) nkeys: Vec<String>,
     /// The certificate names that identify the client.
     certificates: Vec<String>,
-    /// The issuer URL and the claims that identify the client in a JWT.
-    jwt: Option<(String, Claims)>,
+    /// The issuer and the claims that identify the client in a JWT.
+    jwt: Option<Requirement>,
     pub(super) grants: Vec<Grant>,
 }
 
@@ -74,11 +76,12 @@ impl Rules {
     /// # Errors
     /// If it is invalid. The error names the location.
     pub fn read(text: &str) -> anyhow::Result<Rules> {
-        let file: File = toml::from_str(text)?;
-        let issuers = &file.issuer;
-        for (name, issuer) in issuers {
+        let mut file: File = toml::from_str(text)?;
+        for (name, issuer) in &mut file.issuer {
+            issuer.name.clone_from(name);
             issuer.check().with_context(|| format!("[issuer.{name}]"))?;
         }
+        let issuers = &file.issuer;
         let clients = file
             .who
             .into_iter()
@@ -97,23 +100,41 @@ impl Rules {
 
     /// Returns the client that a certificate with these names identifies.
     #[must_use]
-    pub fn by_certificate(&self, names: &[String]) -> Option<&Client> {
-        let is_theirs = |client: &&Client| {
-            let mut known = client.certificates.iter();
-            known.any(|name| names.contains(name))
-        };
-        self.clients.iter().find(is_theirs)
+    pub fn by_certificate(&self, names: &[String]) -> Option<Client> {
+        self.union(|client| client.certificates.iter().any(|name| names.contains(name)))
     }
 
-    /// Returns the client that a validated JWT identifies.
-    #[must_use]
-    pub fn by_claims(&self, claims: &Claims) -> Option<&Client> {
-        let issuer = claims.get("iss").and_then(|issuer| issuer.as_str());
-        self.clients.iter().find(|client| {
-            let wanted = client.jwt.as_ref();
-            wanted.is_some_and(|(url, wanted)| {
-                issuer == Some(url) && jwt::claims_match(wanted, claims)
-            })
+    /// Returns the client that a validated JWT identifies, or why it matches no entry.
+    pub(super) fn by_claims(&self, claims: &Claims) -> Result<Client, String> {
+        const ENTRIES_EXPLAINED: usize = 8;
+        let subject = claims.get("sub");
+        let matches =
+            |client: &Client| client.jwt.as_ref().is_some_and(|jwt| jwt.is_met_by(claims));
+        if let Some(client) = self.union(matches) {
+            let subject = subject
+                .and_then(|subject| subject.as_str())
+                .map(str::to_owned);
+            return Ok(Client { subject, ..client });
+        }
+        let unmet = self.clients.iter().filter_map(|client| {
+            let jwt = client
+                .jwt
+                .as_ref()
+                .filter(|jwt| jwt.has_issuer_of(claims))?;
+            Some(format!(
+                "[who.{}] requires {}",
+                client.name,
+                jwt.explain(claims)
+            ))
+        });
+        let unmet: Vec<String> = unmet.take(ENTRIES_EXPLAINED).collect();
+        Err(match unmet.is_empty() {
+            true => "no [who] entry refers to its issuer".to_owned(),
+            false => format!(
+                "no entry matches the subject {}: {}",
+                quoted(subject.unwrap_or_default()),
+                unmet.join("; ")
+            ),
         })
     }
 
@@ -130,10 +151,25 @@ impl Rules {
 
     /// Returns the client that a token identifies.
     #[must_use]
-    pub fn by_token(&self, token: &str) -> Option<&Client> {
+    pub fn by_token(&self, token: &str) -> Option<Client> {
         let hash = tokens::hash(token);
-        let mut clients = self.clients.iter();
-        clients.find(|client| client.tokens.contains(&hash))
+        self.union(|client| client.tokens.contains(&hash))
+    }
+
+    /// Returns a client with the permissions of all matching entries.
+    fn union(&self, matches: impl Fn(&Client) -> bool) -> Option<Client> {
+        let mut entries = self.clients.iter().filter(|client| matches(client));
+        let mut union = entries.next()?.clone();
+        for entry in entries {
+            union.name = format!("{}+{}", union.name, entry.name);
+            for (may, grant) in entry.may.iter().zip(&entry.grants) {
+                if !union.grants.contains(grant) {
+                    union.may.push(may.clone());
+                    union.grants.push(grant.clone());
+                }
+            }
+        }
+        Some(union)
     }
 }
 
@@ -153,7 +189,7 @@ fn client(
             section()
         );
     }
-    let jwt = entry.jwt.map(|claims| issued(claims, issuers));
+    let jwt = entry.jwt.map(|claims| Requirement::read(claims, issuers));
     let jwt = jwt.transpose().with_context(section)?;
     let tokens = tokens.iter().map(|token| tokens::read_hash(token));
     let tokens = tokens
@@ -170,24 +206,8 @@ fn client(
         jwt,
         certificates: entry.certificate.into(),
         name,
+        subject: None,
     })
-}
-
-/// Splits a `jwt` entry into its issuer's URL and the required claims.
-fn issued(
-    mut claims: Claims,
-    issuers: &BTreeMap<String, Issuer>,
-) -> anyhow::Result<(String, Claims)> {
-    let name = claims.remove("issuer");
-    let name = name.as_ref().and_then(|name| name.as_str());
-    let name = name.context("`jwt` needs `issuer`, the name of an `[issuer.…]`")?;
-    let issuer = issuers.get(name);
-    let issuer = issuer.with_context(|| format!("[issuer.{name}] is not defined"))?;
-    ensure!(
-        !claims.is_empty(),
-        "`jwt` needs a claim such as `sub`; otherwise every token from {name} would be accepted"
-    );
-    Ok((issuer.url.clone(), claims))
 }
 
 impl Client {
@@ -227,6 +247,16 @@ mod tests {
         };
         assert!(client.may(&send("Order")) && !client.may(&send("Stock")));
         assert!(rules.by_token("troupe_none").is_none());
+    }
+
+    #[test]
+    fn a_certificate_gets_the_permissions_of_all_its_names() {
+        let text = "[who.a]\ncertificate = \"a.internal\"\nmay = [\"status\"]\n\
+                    [who.b]\ncertificate = \"b.internal\"\nmay = [\"status\", \"read shop\"]";
+        let names = ["b.internal".to_owned(), "a.internal".to_owned()];
+        let client = Rules::read(text).unwrap().by_certificate(&names).unwrap();
+        assert_eq!(client.name, "a+b");
+        assert_eq!(client.may, ["status", "read shop"]);
     }
 
     #[test]

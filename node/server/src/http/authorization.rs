@@ -52,7 +52,8 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
     let client = credential.client(&access, &rules).await;
     if let Some(problem) = refusal(client.as_ref(), &wanted) {
         let who = client.as_ref().map_or("?", |client| &client.name);
-        tracing::warn!(target: "audit", who, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
+        let subject = client.as_ref().and_then(|client| client.subject.as_deref());
+        tracing::warn!(target: "audit", who, subject, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
         return discard_body(body, refused(&problem)).await;
     }
     let max = wanted
@@ -67,7 +68,7 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
         return next.run(Request::from_parts(parts, body)).await;
     };
     if parts.method != Method::GET {
-        tracing::info!(target: "audit", who = client.name.as_str(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
+        tracing::info!(target: "audit", who = client.name.as_str(), subject = client.subject.as_deref(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
     }
     let known = Arc::new(Authenticated {
         client,
@@ -115,10 +116,12 @@ pub(super) async fn who(caller: Caller) -> Json<IdentityView> {
     Json(match caller.0 {
         Some(known) => IdentityView {
             name: Some(known.client.name.clone()),
+            subject: known.client.subject.clone(),
             may: known.client.may.clone(),
         },
         None => IdentityView {
             name: None,
+            subject: None,
             may: vec!["admin".to_owned()],
         },
     })

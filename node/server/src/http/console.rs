@@ -1,11 +1,11 @@
-//! Serves the web console at `/console`, and the two routes from which it learns about the node.
+//! Serves the web console at `/console`, and the routes from which it learns about the node.
 //!
 //! The files are public. The console reads all data through the API, with its user's token.
 
 use std::collections::BTreeSet;
 use std::io::Read;
 
-use api::{InfoView, NamespacePage, Problem};
+use api::{InfoView, NamespacePage, Problem, SignInProvider, SignInView};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -35,12 +35,12 @@ pub(super) fn router() -> Router<Context> {
 }
 
 /// Serves a file. Any other path outside `assets/` is a screen, which the page renders from its URL.
-async fn serve(uri: Uri, headers: HeaderMap) -> Response {
+async fn serve(State(context): State<Context>, uri: Uri, headers: HeaderMap) -> Response {
     let path = uri.path().strip_prefix("/console/").unwrap_or_default();
     let mut response = match console::file(path).filter(|_| path != console::PAGE) {
         Some(file) => static_file(file, &headers),
         None if path.starts_with("assets/") => problems::not_found(uri).await,
-        None => page(),
+        None => page(&providers(&context).await),
     };
     let headers = response.headers_mut();
     headers.insert(
@@ -77,7 +77,25 @@ fn static_file(file: &'static console::File, request: &HeaderMap) -> Response {
     }
 }
 
-fn page() -> Response {
+async fn providers(context: &Context) -> Vec<SignInProvider> {
+    match &context.access {
+        Some(access) => access.sign_in_providers().await,
+        None => Vec::new(),
+    }
+}
+
+/// Returns the origins of the providers' token endpoints, each after a space, for the content security policy.
+fn token_origins(providers: &[SignInProvider]) -> String {
+    let origins = providers.iter().filter_map(|provider| {
+        let url = url::Url::parse(provider.token_endpoint.as_ref()?).ok()?;
+        let origin = url.origin().ascii_serialization();
+        // A host name may contain characters that would change the policy's meaning.
+        (!origin.contains([';', ',', '*', '\''])).then(|| format!(" {origin}"))
+    });
+    origins.collect()
+}
+
+fn page(providers: &[SignInProvider]) -> Response {
     let html = match console::file(console::PAGE).map(decompress) {
         Some(Ok(html)) => String::from_utf8_lossy(&html).into_owned(),
         Some(Err(error)) => return failure(&error),
@@ -88,9 +106,10 @@ fn page() -> Response {
         return failure(&error);
     }
     let nonce = transport::hex(&nonce);
+    let origins = token_origins(providers);
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-{nonce}'; img-src 'self' data:; \
-         font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+         font-src 'self'; connect-src 'self'{origins}; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
     );
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
@@ -117,6 +136,12 @@ fn failure(error: &dyn std::fmt::Display) -> Response {
     }
     .problem();
     problems::response(&problem)
+}
+
+/// `GET /v1/sign-in`
+pub(super) async fn sign_in(State(context): State<Context>) -> Json<SignInView> {
+    let providers = providers(&context).await;
+    Json(SignInView { providers })
 }
 
 /// `GET /v1/info`

@@ -284,6 +284,8 @@ fn cluster_routes() -> Vec<Route> {
                 getOpenApi "Returns the OpenAPI document." [returns::<serde_json::Value>];
             get "/v1/whoami" Authenticated => authorization::who,
                 whoAmI "Returns the client's name and permissions.";
+            get "/v1/sign-in" Nothing => console::sign_in,
+                getSignIn "Lists the identity providers at which the console can sign users in.";
             get "/v1/info" Authenticated => console::info,
                 getInfo "Returns the node's name and version, and the URL of the trace viewer.";
             get "/v1/namespaces" Authenticated => console::namespaces,

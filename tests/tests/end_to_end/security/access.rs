@@ -12,7 +12,7 @@ use crate::scripts::COUNTER;
 use crate::share_machine;
 
 /// Routes that need no authentication.
-const PUBLIC: [&str; 3] = ["/healthz", "/readyz", "/openapi.json"];
+const PUBLIC: [&str; 4] = ["/healthz", "/readyz", "/openapi.json", "/v1/sign-in"];
 
 /// Creates a client and returns its token.
 pub(super) fn token(directory: &Path, name: &str, may: &[&str]) -> String {

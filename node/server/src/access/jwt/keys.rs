@@ -8,22 +8,19 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use jsonwebtoken::jwk::Jwk;
 use serde::Deserialize;
 
-use super::Issuer;
+use super::issuer::{Issuer, IssuerClient};
+use super::requirement::quoted;
 use crate::access::text_file;
-use crate::https_client::https_agent;
 
 /// The minimum time between fetches if a token names an unknown key, and the delay after a failed fetch.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// Bounds on how long keys are cached, whatever `Cache-Control` allows.
 const CACHE_MIN: Duration = Duration::from_secs(5);
 const CACHE_MAX: Duration = Duration::from_secs(60);
-/// The timeout for requests to an issuer.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
-const DISCOVERY: &str = "/.well-known/openid-configuration";
 
 /// The keys of all issuers, by URL.
 #[derive(Debug, Default)]
@@ -43,7 +40,8 @@ struct Cache {
     fetched_at: Option<Instant>,
     /// The time from `fetched_at` until the next fetch is due.
     lifetime: Duration,
-    has_failed: bool,
+    /// The error of the last fetch.
+    failure: Option<String>,
 }
 
 impl Cache {
@@ -64,16 +62,30 @@ impl Keys {
         issuer: &Issuer,
         id: &str,
         now: Instant,
-    ) -> Option<Jwk> {
+    ) -> Result<Jwk, String> {
+        let name = &issuer.name;
+        let unknown = || {
+            format!(
+                "[issuer.{name}] has no key with the id {}",
+                quoted(&id.into())
+            )
+        };
         if let Some(file) = &issuer.keys {
-            let keys = parse(&text_file::read(&directory.join(file)).ok()?).ok()?;
-            return find(&keys, id).cloned();
+            let text = text_file::read(&directory.join(file)).map_err(anyhow::Error::from);
+            let keys = text.and_then(|text| parse(&text));
+            let keys = keys.map_err(|error| {
+                format!("cannot read the keys of [issuer.{name}] from `{file}`: {error:#}")
+            })?;
+            return find(&keys, id).cloned().ok_or_else(unknown);
         }
         let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
         let (needs_fetch, can_use_stale) = {
             let cache = lock(&remote.cache);
             let is_known = find(&cache.keys, id).is_some();
-            (cache.needs_fetch(id, now), is_known && cache.has_failed)
+            (
+                cache.needs_fetch(id, now),
+                is_known && cache.failure.is_some(),
+            )
         };
         if needs_fetch {
             let fetching = Arc::clone(&remote.fetching);
@@ -84,26 +96,33 @@ impl Keys {
             };
             if guard.is_some() && lock(&remote.cache).needs_fetch(id, now) {
                 let (remote, url) = (Arc::clone(&remote), issuer.url.clone());
+                let directory = directory.to_owned();
                 // Fetch in a separate task, so that the keys are cached even if the client disconnects.
                 let fetched = tokio::task::spawn_blocking(move || {
-                    remote.refresh(&url, now);
+                    remote.refresh(&directory, &url, now);
                     drop(guard);
                 });
                 if !can_use_stale {
-                    fetched.await.ok()?;
+                    fetched.await.map_err(|error| error.to_string())?;
                 }
             }
         }
-        find(&lock(&remote.cache).keys, id).cloned()
+        let cache = lock(&remote.cache);
+        find(&cache.keys, id)
+            .cloned()
+            .ok_or_else(|| match &cache.failure {
+                Some(error) => format!("cannot fetch the keys of [issuer.{name}]: {error}"),
+                None => unknown(),
+            })
     }
 }
 
 impl Remote {
-    fn refresh(&self, url: &str, now: Instant) {
-        let fetched = fetch(url);
+    fn refresh(&self, directory: &Path, url: &str, now: Instant) {
+        let fetched = fetch(directory, url);
         let mut cache = lock(&self.cache);
         cache.fetched_at = Some(now);
-        cache.has_failed = fetched.is_err();
+        cache.failure = fetched.as_ref().err().map(|error| format!("{error:#}"));
         match fetched {
             Ok((keys, lifetime)) => (cache.keys, cache.lifetime) = (keys, lifetime),
             Err(error) => {
@@ -137,28 +156,11 @@ fn parse(text: &str) -> anyhow::Result<Vec<Jwk>> {
         .collect())
 }
 
-#[derive(Deserialize)]
-struct Discovered {
-    jwks_uri: String,
-}
-
 /// Discovers and fetches the keys of an issuer. Also returns how long they may be cached.
-fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
-    let agent = https_agent(FETCH_TIMEOUT, &[]);
-    let get = |url: &str| {
-        let request = agent.get(url).config().proxy(crate::proxy::for_url(url));
-        request.build().call().with_context(|| url.to_owned())
-    };
-    let mut response = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
-    let found = response.body_mut().read_to_vec()?;
-    let found: Discovered =
-        serde_json::from_slice(&found).context("the discovery document has no `jwks_uri`")?;
-    ensure!(
-        is_safe(&found.jwks_uri),
-        "`{}` does not use HTTPS",
-        found.jwks_uri
-    );
-    let mut response = get(&found.jwks_uri)?;
+fn fetch(directory: &Path, url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
+    let client = IssuerClient::new(directory);
+    let url = client.discover(url)?.jwks_uri;
+    let mut response = client.get(&url.context("the discovery document has no `jwks_uri`")?)?;
     let keys = parse(&response.body_mut().read_to_string()?)?;
     let cache_control = response.headers().get_all("cache-control").iter();
     let lifetime = lifetime(cache_control.filter_map(|value| value.to_str().ok()));
@@ -182,14 +184,4 @@ pub(super) fn lifetime<'a>(headers: impl Iterator<Item = &'a str>) -> Duration {
             );
     let allowed = seconds.min().map_or(CACHE_MAX, Duration::from_secs);
     allowed.clamp(CACHE_MIN, CACHE_MAX)
-}
-
-/// Returns whether a URL is safe from tampering in transit: HTTPS or a loopback address.
-pub(super) fn is_safe(url: &str) -> bool {
-    let local = |url: &url::Url| match url.host() {
-        Some(url::Host::Ipv4(address)) => address.is_loopback(),
-        Some(url::Host::Ipv6(address)) => address.is_loopback(),
-        _ => false,
-    };
-    url::Url::parse(url).is_ok_and(|url| url.scheme() == "https" || local(&url))
 }

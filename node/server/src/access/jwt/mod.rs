@@ -1,86 +1,78 @@
 //! Validates JSON Web Tokens from external issuers, such as OIDC providers and Kubernetes.
 //!
-//! A token must have the audience `troupe`, an expiry time, and a signature from an issuer listed in `access.toml`.
+//! A token must have an expiry time and a signature from an issuer listed in `access.toml`. Its audience and other
+//! claims are checked by each entry's [`Requirement`].
 
+mod discovery;
+mod issuer;
 mod keys;
+mod requirement;
 mod signatures;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
-use anyhow::ensure;
+use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{DecodingKey, Validation, dangerous, decode, decode_header};
-use serde::Deserialize;
-use serde_json::Value;
 
-const AUDIENCE: &str = "troupe";
-
-pub(super) type Claims = BTreeMap<String, Value>;
-
-/// A trusted token issuer.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Issuer {
-    /// The issuer's URL, which must equal the `iss` claim.
-    pub(super) url: String,
-    /// A key set file in the secrets directory, used instead of fetching the keys.
-    pub(super) keys: Option<String>,
-}
-
-impl Issuer {
-    /// Rejects an issuer whose keys would be fetched over an insecure connection.
-    pub(super) fn check(&self) -> anyhow::Result<()> {
-        ensure!(
-            self.keys.is_some() || keys::is_safe(&self.url),
-            "`{}`: keys can only be fetched over https; alternatively set `keys` to a file that contains them",
-            self.url
-        );
-        Ok(())
-    }
-}
+pub(super) use discovery::Providers;
+pub(super) use issuer::Issuer;
+pub(super) use requirement::{Claims, Requirement, quoted};
 
 #[derive(Debug, Default)]
 pub(super) struct Checker(keys::Keys);
 
 impl Checker {
-    /// Returns the claims of a token; `None` if it is malformed or not currently valid.
+    /// Returns the claims of a token.
+    ///
+    /// # Errors
+    /// If it is malformed or not currently valid. The message is for the log, and never contains the token.
     pub(super) async fn claims(
         &self,
         directory: &Path,
         issuers: &[Issuer],
         token: &str,
-    ) -> Option<Claims> {
+    ) -> Result<Claims, String> {
         signatures::install();
-        let header = decode_header(token).ok()?;
-        let claims: Claims = dangerous::insecure_decode_claims(token).ok()?;
-        let issuer = claims.get("iss")?.as_str()?;
-        let issuer = issuers.iter().find(|known| known.url == issuer)?;
-        let key = self
-            .0
-            .find(directory, issuer, &header.kid?, Instant::now())
-            .await?;
+        let claims: Claims = dangerous::insecure_decode_claims(token)
+            .map_err(|_| "it is neither a token in access.toml nor a signed JWT")?;
+        let url = claims.get("iss").ok_or("it has no `iss` claim")?;
+        let issuer = issuers.iter().find(|known| *url == known.url);
+        let issuer = issuer.ok_or_else(|| format!("no [issuer] has the url {}", quoted(url)))?;
+        let header = decode_header(token).map_err(|_| "its header is not valid")?;
         if !signatures::ALGORITHMS.contains(&header.alg) {
-            return None;
+            let algorithm = header.alg;
+            return Err(format!(
+                "its algorithm is {algorithm:?}, but must be RS256, ES256 or EdDSA"
+            ));
         }
+        let id = header.kid.ok_or("its header has no key id (`kid`)")?;
+        let key = self.0.find(directory, issuer, &id, Instant::now()).await?;
         let mut validation = Validation::new(header.alg);
-        validation.set_audience(&[AUDIENCE]);
         validation.set_issuer(&[&issuer.url]);
-        validation.set_required_spec_claims(&["exp", "aud", "iss"]);
+        validation.set_required_spec_claims(&["exp", "iss"]);
+        validation.validate_aud = false;
         validation.validate_nbf = true;
-        let checked = decode::<Claims>(token, &DecodingKey::from_jwk(&key).ok()?, &validation);
-        checked.ok().map(|token| token.claims)
+        let checked = DecodingKey::from_jwk(&key).and_then(|key| decode(token, &key, &validation));
+        let time = |name: &str| {
+            let seconds = claims.get(name).and_then(|value| value.as_i64());
+            let time = seconds.and_then(|seconds| chrono::DateTime::from_timestamp(seconds, 0));
+            time.map_or_else(|| "an invalid time".to_owned(), |time| time.to_string())
+        };
+        checked
+            .map(|token| token.claims)
+            .map_err(|error| match error.kind() {
+                ErrorKind::ExpiredSignature => format!("it expired at {}", time("exp")),
+                ErrorKind::ImmatureSignature => format!("it is not valid before {}", time("nbf")),
+                ErrorKind::MissingRequiredClaim(name) => format!("it has no `{name}` claim"),
+                ErrorKind::InvalidClaimFormat(name) => format!("its `{name}` claim is not valid"),
+                _ => format!(
+                    "its signature does not match the key {} of [issuer.{}]",
+                    quoted(&id.into()),
+                    issuer.name
+                ),
+            })
     }
-}
-
-/// Returns whether a token has all required claims. An array claim matches if it contains the required value.
-pub(super) fn claims_match(required: &Claims, claims: &Claims) -> bool {
-    required
-        .iter()
-        .all(|(name, required)| match claims.get(name) {
-            Some(Value::Array(values)) => values.contains(required),
-            claims => claims == Some(required),
-        })
 }
 
 #[cfg(test)]

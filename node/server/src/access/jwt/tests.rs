@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -73,7 +73,7 @@ fn claims(sub: &str, audience: &str, left: i64) -> Value {
 }
 
 #[tokio::test]
-async fn a_token_needs_a_valid_signature_audience_and_expiry() {
+async fn a_token_needs_a_valid_signature_and_expiry() {
     let directory = tempfile::tempdir().unwrap();
     let (one, two, stranger) = (Signer::edwards(), Signer::curve(), Signer::edwards());
     let keys = json!({ "keys": [one.published("1"), two.published("2")] });
@@ -81,21 +81,13 @@ async fn a_token_needs_a_valid_signature_audience_and_expiry() {
     let issuers = [Issuer {
         url: URL.to_owned(),
         keys: Some("jwks.json".to_owned()),
+        ..Issuer::default()
     }];
     let checker = Checker::default();
     let check = async |token: String| checker.claims(directory.path(), &issuers, &token).await;
     let good = claims("ci", "troupe", 600);
     for token in [one.token("1", &good), two.token("2", &good)] {
-        let verified = check(token).await.unwrap();
-        let wanted = |name: &str, value: &str| Claims::from([(name.to_owned(), json!(value))]);
-        assert!(
-            claims_match(&wanted("sub", "ci"), &verified)
-                && claims_match(&wanted("groups", "b"), &verified)
-        );
-        assert!(
-            !claims_match(&wanted("sub", "other"), &verified)
-                && !claims_match(&wanted("team", "x"), &verified)
-        );
+        assert_eq!(check(token).await.unwrap()["sub"], "ci");
     }
     let mut endless = good.clone();
     endless.as_object_mut().unwrap().remove("exp");
@@ -103,15 +95,11 @@ async fn a_token_needs_a_valid_signature_audience_and_expiry() {
         (stranger.token("1", &good), "another key"),
         (one.token("2", &good), "a key of another kind"),
         (one.token("3", &good), "an unknown key"),
-        (
-            one.token("1", &claims("ci", "others", 600)),
-            "a different audience",
-        ),
         (one.token("1", &claims("ci", "troupe", -600)), "ended"),
         (one.token("1", &endless), "no expiry"),
         ("a.b.c".to_owned(), "not a token"),
     ] {
-        assert!(check(wrong).await.is_none(), "{why}");
+        assert!(check(wrong).await.is_err(), "{why}");
     }
     let unsigned = json!({ "alg": "none", "kid": "1" }).to_string();
     let unsigned = format!(
@@ -119,7 +107,7 @@ async fn a_token_needs_a_valid_signature_audience_and_expiry() {
         BASE64.encode(unsigned),
         BASE64.encode(good.to_string())
     );
-    assert!(check(unsigned).await.is_none(), "not signed");
+    assert!(check(unsigned).await.is_err(), "not signed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -145,22 +133,22 @@ async fn unknown_key_ids_cause_no_extra_fetches() {
     tokio::spawn(async move { axum::serve(listener, router).await });
     let issuers = [Issuer {
         url: url.clone(),
-        keys: None,
+        ..Issuer::default()
     }];
     issuers[0].check().unwrap();
     let mut claims = claims("ci", "troupe", 600);
     claims["iss"] = json!(url);
     let checker = Checker::default();
     let check = async |token: String| checker.claims(Path::new("/"), &issuers, &token).await;
-    assert!(check(signer.token("1", &claims)).await.is_some());
+    assert!(check(signer.token("1", &claims)).await.is_ok());
     for unknown in ["2", "3", "4"] {
-        assert!(check(signer.token(unknown, &claims)).await.is_none());
+        assert!(check(signer.token(unknown, &claims)).await.is_err());
     }
-    assert!(check(signer.token("1", &claims)).await.is_some());
+    assert!(check(signer.token("1", &claims)).await.is_ok());
     assert_eq!(fetches.load(Ordering::Relaxed), 1);
     let elsewhere = Issuer {
         url: "http://issuer.example".to_owned(),
-        keys: None,
+        ..Issuer::default()
     };
     assert!(
         elsewhere.check().is_err(),
@@ -190,11 +178,17 @@ async fn a_withdrawn_key_expires_from_the_cache_and_an_outage_keeps_the_last_key
         )
         .route("/keys", get(keys));
     tokio::spawn(async move { axum::serve(listener, router).await });
-    let (issuer, keys) = (Issuer { url, keys: None }, keys::Keys::default());
+    let (issuer, keys) = (
+        Issuer {
+            url,
+            ..Issuer::default()
+        },
+        keys::Keys::default(),
+    );
     let start = Instant::now();
     let has = async |id: &str, after_seconds: u64| {
         let now = start + Duration::from_secs(after_seconds);
-        keys.find(Path::new("/"), &issuer, id, now).await.is_some()
+        keys.find(Path::new("/"), &issuer, id, now).await.is_ok()
     };
     assert!(has("1", 0).await);
     *published.lock().unwrap() = json!({ "keys": [{ "kid": "3", "kty": 7 }, second] });

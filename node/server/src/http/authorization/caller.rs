@@ -42,7 +42,7 @@ impl Credential {
     pub(super) async fn client(&self, access: &Access, rules: &Rules) -> Option<Client> {
         match self {
             Credential::Token(token) => access.authenticate(rules, token).await,
-            Credential::Certificate(certified) => rules.by_certificate(certified.names()).cloned(),
+            Credential::Certificate(certified) => rules.by_certificate(certified.names()),
             Credential::None => None,
         }
     }
@@ -102,8 +102,8 @@ impl Caller {
             known.owner.get_or_init(|| receiver.name().to_owned());
             return Ok(());
         }
-        let who = known.client.name.as_str();
-        tracing::warn!(target: "audit", who, %receiver, code = "E-not-allowed", "audit: refused");
+        let (who, subject) = (known.client.name.as_str(), known.client.subject.as_deref());
+        tracing::warn!(target: "audit", who, subject, %receiver, code = "E-not-allowed", "audit: refused");
         let detail = format!("{who} needs \"send\" or \"read\" for the receiver of this message");
         Err(Box::new(not_allowed(detail)))
     }

@@ -52,7 +52,8 @@ impl Session {
             };
             if let Some(problem) = refusal(client.as_ref(), &wanted) {
                 let who = self.known.client.name.as_str();
-                tracing::warn!(target: "audit", who, right = %wanted, code = problem.code, "audit: revoked while open");
+                let subject = self.known.client.subject.as_deref();
+                tracing::warn!(target: "audit", who, subject, right = %wanted, code = problem.code, "audit: revoked while open");
                 return problem;
             }
         }
