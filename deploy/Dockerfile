@@ -26,23 +26,29 @@ COPY LICENSE-MIT target/packages/troup[e] /
 FROM ${BINARY} AS binary
 
 FROM debian:bookworm-slim
+# The health check uses curl. The Helm chart's scripts use curl and jq.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends ca-certificates curl \
+ && apt-get install -y --no-install-recommends ca-certificates curl jq \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* \
- && useradd --system --uid 10001 --no-create-home --shell /usr/sbin/nologin troupe \
+ && groupadd --system --gid 10001 troupe \
+ && useradd --system --uid 10001 --gid 10001 --no-create-home --shell /usr/sbin/nologin troupe \
  && install -d -o troupe -g troupe -m 700 /data /secrets
 COPY --from=binary /troupe /usr/local/bin/troupe
 # Fail the build, rather than the container, if the binary needs a newer C library.
 RUN troupe --version
-USER troupe
+# Kubernetes can verify `runAsNonRoot` only for a numeric user.
+USER 10001:10001
 # The log and the state. Without a persistent volume, removing the container loses the node's data.
 VOLUME /data
 ENV TROUPE_DATA=/data \
     TROUPE_HTTP=0.0.0.0:7070
 EXPOSE 7070
 # A node is ready when it serves requests. While it replays its log after a crash, it is live but not ready.
+# With a certificate it accepts only HTTPS. The certificate need not name 127.0.0.1, so it is not verified.
 HEALTHCHECK --interval=2s --timeout=2s --start-period=30s --retries=5 \
-  CMD ["curl", "--fail", "--silent", "--show-error", "http://127.0.0.1:7070/readyz"]
+  CMD check="curl --fail-with-body --silent --show-error --insecure --noproxy 127.0.0.1"; \
+      url="127.0.0.1:${TROUPE_HTTP##*:}/readyz"; \
+      $check "http://$url" || $check "https://$url" || exit 1
 # As on Ctrl-C, the node transfers its leaderships before it exits.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["troupe"]
