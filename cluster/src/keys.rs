@@ -93,6 +93,7 @@ pub(crate) const SYSTEM_NAME: u8 = b'D';
 pub(crate) const SYSTEM_REPLICAS: u8 = b'E';
 pub(crate) const SYSTEM_JOB: u8 = b'1';
 pub(crate) const SYSTEM_DEPLOYER: u8 = b'2';
+pub(crate) const SYSTEM_ZONE: u8 = b'4';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {
@@ -540,6 +541,10 @@ pub(crate) fn watched(source: &Address, part: &Part, number: u64) -> Vec<u8> {
 
 pub(crate) fn system_member(node: NodeId) -> Vec<u8> {
     Key::new(SYSTEM_MEMBER).number(node.0).0
+}
+
+pub(crate) fn system_zone(node: NodeId) -> Vec<u8> {
+    Key::new(SYSTEM_ZONE).number(node.0).0
 }
 
 pub(crate) fn system_shard(shard: ShardId) -> Vec<u8> {

@@ -3,6 +3,7 @@
 //! No move reduces the number of live replicas below the achievable target. A balanced cluster produces no moves, so
 //! planning converges. The controller in `cluster-raft` executes the moves.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -12,9 +13,11 @@ mod rebalance;
 mod requests;
 #[cfg(test)]
 mod tests;
+mod zones;
 
 pub use rebalance::balance_by_load;
 pub use requests::{MoveReason, Placement, PlacementReason};
+pub use zones::Zones;
 
 /// One change to the placement of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -160,6 +163,8 @@ pub struct View {
     pub replicas: usize,
     /// Nodes that should lead nothing, because their clock is wrong.
     pub wrong_clocks: Vec<NodeId>,
+    /// The zones of the nodes.
+    pub zones: Zones,
 }
 
 /// Returns the initial placement, which distributes leaders and replicas round-robin over `nodes`. The first node of
@@ -190,9 +195,14 @@ pub fn initial(nodes: &[NodeId], shard_count: u32, replicas: usize) -> Vec<(Shar
         .collect()
 }
 
-/// Chooses 1, 3 or 5 voters for the system group. Existing voters with the lowest ids come first, to minimize changes.
+/// Chooses 1, 3 or 5 voters for the system group. They are spread over zones; within that, existing voters with the
+/// lowest ids come first, to minimize changes.
 #[must_use]
-pub fn system_voters(nodes: &BTreeMap<NodeId, Health>, voters: &[NodeId]) -> Vec<NodeId> {
+pub fn system_voters(
+    nodes: &BTreeMap<NodeId, Health>,
+    zones: &Zones,
+    voters: &[NodeId],
+) -> Vec<NodeId> {
     let usable = |node: &NodeId| nodes.get(node).is_some_and(|health| health.stays());
     let mut chosen: Vec<NodeId> = voters.iter().copied().filter(usable).collect();
     chosen.sort_unstable();
@@ -208,7 +218,7 @@ pub fn system_voters(nodes: &BTreeMap<NodeId, Health>, voters: &[NodeId]) -> Vec
         3..=4 => 3,
         _ => 5,
     };
-    chosen.truncate(size);
+    let mut chosen = zones.spread(chosen, size);
     chosen.sort_unstable();
     chosen
 }
@@ -216,8 +226,8 @@ pub fn system_voters(nodes: &BTreeMap<NodeId, Health>, voters: &[NodeId]) -> Vec
 /// Returns up to `limit` moves with their reasons, at most one per shard.
 ///
 /// In order of priority, they remove diverged replicas (which a later round adds back), add missing replicas, remove
-/// replicas from leaving nodes, remove surplus replicas, add requested replicas, balance replicas, move leadership off
-/// unfit nodes, apply requested leaders, and balance leaders.
+/// replicas from leaving nodes, remove surplus replicas, add requested replicas, spread replicas over zones and balance
+/// them, move leadership off unfit nodes, apply requested leaders, and balance leaders.
 #[must_use]
 pub fn next_moves(view: &View, limit: usize) -> Vec<(Move, MoveReason)> {
     let mut planner = Planner::new(view);
@@ -297,15 +307,35 @@ impl<'v> Planner<'v> {
         shard.replicas.iter().filter(stays).count()
     }
 
-    /// Chooses a node for a new replica: a requested one, otherwise the one with the fewest replicas.
-    fn spare(&self, shard: &ShardView) -> Option<NodeId> {
-        let candidates = self
+    /// Counts the shard's replicas that are not leaving and share a zone with `node`.
+    fn neighbours(&self, shard: &ShardView, node: NodeId) -> usize {
+        let staying = shard
             .replicas
             .iter()
-            .filter(|(node, _)| !shard.replicas.contains(node) && !shard.fenced.contains(node));
-        candidates
-            .min_by_key(|(node, count)| (!shard.is_requested(**node), **count, **node))
-            .map(|(node, _)| *node)
+            .filter(|one| self.health(**one).stays());
+        self.view.zones.neighbours(node, staying.copied())
+    }
+
+    /// Returns the nodes that could receive a replica of the shard, with their replica counts.
+    fn candidates(&self, shard: &ShardView) -> impl Iterator<Item = (NodeId, usize)> {
+        let all = self.replicas.iter().map(|(node, count)| (*node, *count));
+        all.filter(|(node, _)| !shard.replicas.contains(node) && !shard.fenced.contains(node))
+    }
+
+    /// Chooses a node for a new replica, preferring requested nodes, then the zone with the fewest of the shard's
+    /// replicas, then the node with the fewest replicas.
+    fn spare(&self, shard: &ShardView) -> Option<NodeId> {
+        let rank = |(node, count): &(NodeId, usize)| {
+            (
+                !shard.is_requested(*node),
+                self.neighbours(shard, *node),
+                *count,
+                *node,
+            )
+        };
+        self.candidates(shard)
+            .min_by_key(rank)
+            .map(|(node, _)| node)
     }
 
     /// Returns the requested replicas, if all of them are eligible.
@@ -385,7 +415,8 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Chooses the replica to remove, preferring unrequested replicas, then loaded nodes, then followers.
+    /// Chooses the replica to remove, preferring unrequested replicas, then those that share a zone, then loaded nodes,
+    /// then followers.
     fn fullest(&self, shard: &ShardView) -> Option<NodeId> {
         let count = |node: &NodeId| self.replicas.get(node).copied().unwrap_or(usize::MAX);
         let alive = shard
@@ -395,7 +426,14 @@ impl<'v> Planner<'v> {
         alive
             .max_by_key(|node| {
                 let is_free = !shard.is_requested(**node);
-                (is_free, count(node), shard.leader != Some(**node), **node)
+                let neighbours = self.neighbours(shard, **node);
+                (
+                    is_free,
+                    neighbours,
+                    count(node),
+                    shard.leader != Some(**node),
+                    **node,
+                )
             })
             .copied()
     }
@@ -446,8 +484,7 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Adds a replica on the least loaded node if the most loaded one has at least two more. A later round trims the
-    /// surplus.
+    /// Adds a replica that is better placed than an existing one. A later round trims the surplus.
     fn balance_replicas(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             // Do not move replicas of a shard that is already degraded by an unreachable node.
@@ -455,19 +492,38 @@ impl<'v> Planner<'v> {
             if self.requested_replicas(shard).is_some() || shard.replicas.iter().any(unreachable) {
                 continue;
             }
-            let Some(node) = self.spare(shard) else {
+            if shard.replicas.len() > self.wanted() {
                 continue;
-            };
-            let Some(full) = self.fullest(shard) else {
-                continue;
-            };
-            let count = |node: NodeId| self.replicas.get(&node).copied().unwrap_or(0);
-            if shard.replicas.len() <= self.wanted() && count(full) >= count(node) + 2 {
-                if let Some(surplus) = self.replicas.get_mut(&full) {
+            }
+            let gains = self.candidates(shard).filter_map(|(node, count)| {
+                let (replaced, reason) = self.replaced_by(shard, node)?;
+                Some(((reason != MoveReason::Zones, count, node), replaced, reason))
+            });
+            if let Some(((.., node), replaced, reason)) = gains.min_by_key(|(rank, ..)| *rank) {
+                if let Some(surplus) = self.replicas.get_mut(&replaced) {
                     *surplus -= 1;
                 }
-                self.add(shard, node, MoveReason::Unbalanced);
+                self.add(shard, node, reason);
             }
+        }
+    }
+
+    /// Returns the replica that would be trimmed after adding one on `node`, if that exchange spreads the shard over
+    /// more zones, or over as many and relieves a node that has at least two more replicas.
+    fn replaced_by(&self, shard: &ShardView, node: NodeId) -> Option<(NodeId, MoveReason)> {
+        let mut grown = shard.clone();
+        grown.replicas.push(node);
+        let replaced = self.fullest(&grown)?;
+        let count = |node: NodeId| self.replicas.get(&node).copied().unwrap_or(0);
+        match self
+            .neighbours(&grown, node)
+            .cmp(&self.neighbours(&grown, replaced))
+        {
+            Ordering::Less => Some((replaced, MoveReason::Zones)),
+            Ordering::Equal if count(replaced) >= count(node) + 2 => {
+                Some((replaced, MoveReason::Unbalanced))
+            }
+            _ => None,
         }
     }
 

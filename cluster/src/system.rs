@@ -76,6 +76,9 @@ impl System {
             SystemCommand::SetMemberState { node, state } => {
                 members::set_state(&mut self.state, store, *node, *state)
             }
+            SystemCommand::SetZone { node, zone } => {
+                members::set_zone(&mut self.state, store, *node, zone.as_ref())
+            }
             SystemCommand::Remove { node } => members::remove(&mut self.state, store, *node),
             SystemCommand::Configure(settings) => members::configure(&mut self.state, settings),
             SystemCommand::Assign { shard, replicas } => {

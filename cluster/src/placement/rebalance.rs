@@ -90,7 +90,17 @@ fn exchange_replicas(goal: &mut View, loads: &Loads) {
         .flat_map(|(at, one)| one.replicas.iter().map(move |node| (at, *node)))
         .collect();
     for _ in 0..EXCHANGES_MAX {
-        let is_allowed = |at: usize, to: NodeId| !held.contains(&(at, to));
+        let is_allowed = |at: usize, from: NodeId, to: NodeId| {
+            let staying = || {
+                goal.shards[at]
+                    .replicas
+                    .iter()
+                    .copied()
+                    .filter(|node| *node != from)
+            };
+            !held.contains(&(at, to))
+                && goal.zones.neighbours(to, staying()) <= goal.zones.neighbours(from, staying())
+        };
         let Some(exchange) = best(goal, &nodes, &held, loads, REPLICAS_GAIN, is_allowed) else {
             return;
         };
@@ -116,7 +126,7 @@ fn exchange_leaders(goal: &mut View, loads: &Loads) {
             .filter_map(|(at, one)| Some((at, one.leader?)))
             .filter(|(_, node)| nodes.contains(node))
             .collect();
-        let is_allowed = |at: usize, to: NodeId| {
+        let is_allowed = |at: usize, _: NodeId, to: NodeId| {
             let shard = &goal.shards[at];
             shard.replicas.contains(&to) && !shard.fenced.contains(&to)
         };
@@ -140,7 +150,7 @@ fn best(
     held: &[(usize, NodeId)],
     loads: &Loads,
     gain: u64,
-    is_allowed: impl Fn(usize, NodeId) -> bool,
+    is_allowed: impl Fn(usize, NodeId, NodeId) -> bool,
 ) -> Option<Exchange> {
     let load = |at: usize| loads.get(&view.shards[at].shard).copied().unwrap_or(0);
     let of = |node: NodeId| held.iter().filter(move |(_, holder)| *holder == node);
@@ -153,9 +163,9 @@ fn best(
     by_load.into_iter().find_map(|(least, cold)| {
         let fewer = of(cold).count() < of(hot).count();
         let nothing = fewer.then_some(None).into_iter();
-        let back = of(cold).filter(|(at, _)| is_allowed(*at, hot));
+        let back = of(cold).filter(|(at, _)| is_allowed(*at, cold, hot));
         let back: Vec<Option<usize>> = back.map(|(at, _)| Some(*at)).chain(nothing).collect();
-        let outgoing = of(hot).filter(|(at, _)| is_allowed(*at, cold));
+        let outgoing = of(hot).filter(|(at, _)| is_allowed(*at, hot, cold));
         let pairs = outgoing.flat_map(|(at, _)| back.iter().map(|other| (*at, *other)));
         let after = |(at, other): &(usize, Option<usize>)| {
             let (out, back) = (load(*at), other.map_or(0, load));

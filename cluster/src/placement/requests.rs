@@ -59,6 +59,8 @@ pub enum MoveReason {
     Transfer,
     /// A rebalance requested the move.
     Rebalance,
+    /// Several of the shard's replicas are in one zone. Requires semantics version 4.
+    Zones,
 }
 
 impl From<PlacementReason> for MoveReason {
@@ -82,6 +84,7 @@ impl std::fmt::Display for MoveReason {
             MoveReason::WrongClock => "the leader's clock is wrong",
             MoveReason::Transfer => "transfer",
             MoveReason::Rebalance => "rebalance",
+            MoveReason::Zones => "replicas share a zone",
         })
     }
 }

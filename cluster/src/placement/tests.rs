@@ -1,5 +1,7 @@
 //! Tests that planning converges to a balanced placement from any starting point.
 
+mod zones;
+
 use super::*;
 
 fn next_moves(view: &View, limit: usize) -> Vec<Move> {
@@ -31,6 +33,7 @@ fn view(ids: &[u64], shards: u32, replicas: usize) -> View {
         shards: shards.collect(),
         replicas,
         wrong_clocks: Vec::new(),
+        zones: Zones::default(),
     }
 }
 
@@ -206,14 +209,14 @@ fn any_number_of_nodes_that_come_and_go_ends_evenly() {
 fn votes_of_the_system_group_are_1_3_or_5_and_stay_where_they_are() {
     let count = |ids: &[u64], voters: &[u64]| {
         let voters: Vec<NodeId> = voters.iter().map(|id| node(*id)).collect();
-        system_voters(&nodes(ids), &voters)
+        system_voters(&nodes(ids), &Zones::default(), &voters)
     };
     assert_eq!(count(&[1, 2], &[2]), [node(2)]);
     assert_eq!(count(&[1, 2, 3, 4], &[4]), [node(1), node(2), node(4)]);
     assert_eq!(count(&[1, 2, 3, 4, 5, 6], &[6]).len(), 5);
     let mut with_gone = nodes(&[1, 2, 3, 4]);
     with_gone.insert(node(1), Health::Gone);
-    let voters = system_voters(&with_gone, &[node(1), node(2), node(3)]);
+    let voters = system_voters(&with_gone, &Zones::default(), &[node(1), node(2), node(3)]);
     assert_eq!(voters, [node(2), node(3), node(4)]);
 }
 
@@ -241,7 +244,7 @@ fn a_full_node_keeps_its_replicas_and_transfers_leadership() {
     }
     assert_eq!(next_moves(&view, 8), []);
     assert_eq!(
-        system_voters(&view.nodes, &[node(1), node(2), node(3)]).len(),
+        system_voters(&view.nodes, &Zones::default(), &[node(1), node(2), node(3)]).len(),
         3
     );
 }

@@ -168,6 +168,13 @@ pub enum SystemCommand {
     UpdateJob(JobUpdate),
     /// Cancel a job, unless it has ended.
     CancelJob(MessageId),
+    /// Set or clear the zone of a member. Requires semantics version 4.
+    SetZone {
+        /// The node.
+        node: NodeId,
+        /// Its zone.
+        zone: Option<String>,
+    },
 }
 
 /// The result of one command.

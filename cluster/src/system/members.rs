@@ -144,9 +144,40 @@ pub(super) fn remove(
     }
     shards::clear_placements(state, store, node);
     replicas::remove_node(state, store, node);
+    delete_member(state, store, node);
+    Ok(())
+}
+
+pub(super) fn set_zone(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    node: NodeId,
+    zone: Option<&String>,
+) -> Result<(), Rejection> {
+    known(state, node)?;
+    put_zone(state, store, node, zone);
+    Ok(())
+}
+
+fn put_zone(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    node: NodeId,
+    zone: Option<&String>,
+) {
+    let key = keys::system_zone(node);
+    if let Some(zone) = zone {
+        store.put(&key, keys::encode_record(&(node, zone)));
+        state.zones.0.insert(node, zone.clone());
+    } else if state.zones.0.remove(&node).is_some() {
+        store.delete(&key);
+    }
+}
+
+pub(super) fn delete_member(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
+    put_zone(state, store, node, None);
     state.members.remove(&node);
     store.delete(&keys::system_member(node));
-    Ok(())
 }
 
 pub(super) fn configure(

@@ -5,11 +5,10 @@
 
 use transport::{ClusterId, Incarnation, NodeId};
 
-use super::members::put_member;
+use super::members::{delete_member, put_member};
 use super::shards::put_shard;
 use super::state::{Member, ShardAssignment, SystemState};
 use super::{jobs, replicas};
-use crate::keys;
 use crate::store::StateStore;
 
 /// The identity of a restored cluster.
@@ -30,8 +29,7 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     state.version += 1;
     let old: Vec<NodeId> = state.members.keys().copied().collect();
     for member in old {
-        state.members.remove(&member);
-        store.delete(&keys::system_member(member));
+        delete_member(state, store, member);
     }
     replicas::remove_all(state, store);
     // The operator who started a job meant it for the cluster as it was then.

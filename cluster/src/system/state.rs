@@ -11,7 +11,7 @@ use super::job::Job;
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
-use crate::placement::{Move, MoveReason, Placement};
+use crate::placement::{Move, MoveReason, Placement, Zones};
 use crate::store::{StateRead, StateStore, StoreError};
 
 /// An error that stops the system group on this node.
@@ -187,6 +187,8 @@ pub struct SystemState {
     pub jobs: BTreeMap<MessageId, Job>,
     /// The client that last deployed each program, by namespace, worker name and program.
     pub deployers: BTreeMap<(Namespace, String, ProgramId), String>,
+    /// The zones of the members.
+    pub zones: Zones,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -238,6 +240,9 @@ impl SystemState {
         if !self.jobs.is_empty() || !self.deployers.is_empty() {
             hasher.update(&keys::encode_record(&(&self.jobs, &self.deployers)));
         }
+        if !self.zones.0.is_empty() {
+            hasher.update(&keys::encode_record(&self.zones.0));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -280,6 +285,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         replicas: load_family(store, keys::SYSTEM_REPLICAS)?,
         jobs: load_family(store, keys::SYSTEM_JOB)?,
         deployers: load_family(store, keys::SYSTEM_DEPLOYER)?,
+        zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }
 

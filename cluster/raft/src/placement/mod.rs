@@ -176,7 +176,7 @@ async fn maintain_members(
         }
     }
     let current: Vec<NodeId> = voters.iter().map(|id| NodeId(*id)).collect();
-    let wanted: BTreeSet<u64> = placement::system_voters(health, &current)
+    let wanted: BTreeSet<u64> = placement::system_voters(health, &state.zones, &current)
         .into_iter()
         .map(|node| node.0)
         .collect();
@@ -272,6 +272,7 @@ fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health
         shards: shards.collect(),
         replicas: state.settings.replicas as usize,
         wrong_clocks: wrong_clocks(overview),
+        zones: state.zones.clone(),
     }
 }
 
