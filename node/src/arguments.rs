@@ -6,6 +6,7 @@ mod cancel;
 mod cluster;
 mod dead_letters;
 mod deploy;
+mod erase;
 mod getting_started;
 mod jobs;
 mod lists;
@@ -29,6 +30,7 @@ pub use dead_letters::{
     DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments, DeadLettersCommand,
 };
 pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
+pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
 pub use lists::{ActivityArguments, ListArguments, ProblemsArguments, ServicesArguments};
@@ -130,6 +132,8 @@ pub enum Command {
     /// Restart an instance on the currently deployed script, keeping its state
     #[command(after_help = RESTART_HELP)]
     Restart(InstanceArguments),
+    /// Permanently remove an instance with its history, output, replies and dead letters
+    Erase(EraseArguments),
     /// Retry, answer or fail an instance's pending call to a service; `troupe get` lists the calls
     #[command(subcommand)]
     Calls(CallsCommand),

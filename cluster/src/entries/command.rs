@@ -14,7 +14,7 @@ use crate::entries::dispatch::{CallAction, ServiceReport};
 use crate::limits::ShardLimits;
 use crate::message::{Body, ProgramId};
 
-pub use super::outcome::{ChannelPosition, HandshakeAck, PruneFrom};
+pub use super::outcome::{ChannelPosition, EraseStep, HandshakeAck, PruneFrom};
 pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
 
 /// A command for a shard.
@@ -96,6 +96,21 @@ pub enum Command {
     Ask(SendRequest),
     /// Like [`Command::Ask`], for an existing run; never start one.
     AskExisting(SendRequest),
+    /// Erase a bounded part of an instance's data. Requires semantics version 4.
+    Erase(Erase),
+}
+
+/// One step of erasing an instance. Each step may be repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Erase {
+    /// The instance.
+    pub target: Address,
+    /// The stamp of the operator's request.
+    pub stamp: Stamp,
+    /// Whether to kill the instance if it is running, instead of rejecting the command.
+    pub force: bool,
+    /// The step.
+    pub step: EraseStep,
 }
 
 /// Background work with an instruction budget, which the leader derives from the time that entries take to apply.

@@ -38,6 +38,37 @@ pub enum Outcome {
     Migrated(Migrated),
     /// The result of `Control` or a sweep.
     Controlled(Controlled),
+    /// The result of a step of erasing an instance.
+    Erased(Erased),
+}
+
+/// A step of erasing an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EraseStep {
+    /// Look up the instance's slot, without changing anything.
+    Find,
+    /// Remove data of the instance with this slot. Slots are never reused, so a late duplicate cannot erase an instance
+    /// that was created since under the same address.
+    Instance(u64),
+    /// Remove the dead letters to or from the instance, starting at this number. Every shard may have some.
+    DeadLetters(u64),
+}
+
+/// What one step of erasing an instance removed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Erased {
+    /// Whether the instance exists or existed.
+    pub found: bool,
+    /// Whether a run was killed.
+    pub killed: bool,
+    /// The number of history steps.
+    pub steps: u64,
+    /// The number of output values.
+    pub outputs: u64,
+    /// The number of dead letters, which includes the messages that were in the mailbox.
+    pub dead_letters: u64,
+    /// The next step in this shard, unless it is done.
+    pub next: Option<EraseStep>,
 }
 
 /// The result of one step of an operation on all instances of a worker.

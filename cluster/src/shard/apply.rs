@@ -107,6 +107,7 @@ impl Shard {
             }
             Command::Schedule(request) => commands::schedule::apply(self, request),
             Command::Restart(request) => commands::restart::apply(self, request),
+            Command::Erase(erase) => commands::erase::apply(&mut self.workers, erase),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),
             Command::Share(share) => commands::slice::share(&mut self.workers, *share),
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),

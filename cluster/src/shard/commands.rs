@@ -15,6 +15,7 @@ pub(crate) mod cut;
 pub(crate) mod dead_letter;
 pub(crate) mod deliver;
 pub(crate) mod effect;
+pub(crate) mod erase;
 pub(crate) mod handshake;
 pub(crate) mod install;
 pub(crate) mod kill;

@@ -32,6 +32,37 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
     /// All shards.
     pub shards: Vec<ShardView>,
+    /// The scheduled backups, if the responding node is configured for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
+}
+
+/// The status of scheduled backups, as known to one node.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct BackupStatus {
+    /// The destination, as `s3://BUCKET/PREFIX`.
+    pub to: String,
+    /// The interval or cron expression.
+    pub schedule: String,
+    /// The newest scheduled backup of this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latest: Option<StoredBackup>,
+    /// The number of scheduled times since then, at most 100. It is 1 while a backup is in progress.
+    pub missed: u64,
+    /// Why this node's last attempt to list, take or expire backups failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// A complete backup in object storage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StoredBackup {
+    /// The object's name, without the prefix.
+    pub name: String,
+    /// When the backup started, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The object's size.
+    pub bytes: u64,
 }
 
 /// A member of the cluster.
@@ -43,6 +74,9 @@ pub struct NodeView {
     pub name: String,
     /// The address of the node's HTTP API.
     pub http: String,
+    /// Its zone, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// The node's state: `live`, `silent` (no recent heartbeat) or `draining` (handing its replicas to other nodes).
     pub state: String,
     /// The oldest and the newest semantics version that the node supports.

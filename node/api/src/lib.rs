@@ -28,9 +28,9 @@ mod versions;
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
 pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
 pub use cluster::{
-    ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
-    RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest,
-    ShardView, TransferRequest,
+    BackupStatus, ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
+    RebalanceRequest, RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView,
+    SemanticsRequest, ShardView, StoredBackup, TransferRequest,
 };
 pub use dead_letters::{
     DeadLetterCounts, DeadLetterFilter, DeadLetterGroup, DeadLetterPage, DeadLetterRef,
@@ -63,7 +63,7 @@ pub use replay::{
     MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
     RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
-pub use runs::{MailboxMessage, MailboxPage, RunPage, RunView};
+pub use runs::{Erasure, MailboxMessage, MailboxPage, RunPage, RunView};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView};
 pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};

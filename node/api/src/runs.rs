@@ -64,3 +64,20 @@ pub struct RunView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorView>,
 }
+
+/// What erasing an instance removed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Erasure {
+    /// The instance, as `NAME/KEY`.
+    pub instance: String,
+    /// Whether the instance existed. Dead letters may outlive it.
+    pub found: bool,
+    /// Whether it was running and was killed.
+    pub killed: bool,
+    /// The number of history steps.
+    pub steps: u64,
+    /// The number of output values.
+    pub outputs: u64,
+    /// The number of dead letters and queued messages.
+    pub dead_letters: u64,
+}

@@ -27,7 +27,8 @@ use transport::{Bus, ClusterName, NoSpans, NodeId, SpanSink};
 use transport_memory::MemoryNetwork;
 
 use crate::access::{Access, AllowList};
-use crate::administration::balance_quotas;
+use crate::administration::{balance_quotas, maintain_member};
+use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
@@ -53,8 +54,8 @@ pub struct Node {
     pub http: SocketAddr,
     groups: Groups,
     server: Server,
-    /// The background tasks: the bus gateway, subscriptions, quota balancing and jobs.
-    tasks: [JoinHandle<()>; 4],
+    /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the member record and backups.
+    tasks: [JoinHandle<()>; 6],
     sink: Option<Arc<OtlpSink>>,
     leaving: watch::Sender<bool>,
     // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
@@ -88,6 +89,7 @@ impl Node {
         let egress = Arc::new(EgressPolicy::new(allowed, context.access.clone()));
         let problems = context.problem_source(&config.data.join("state"));
         let statuses = Arc::clone(&context.subscriptions);
+        let backups = context.backups.clone();
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
@@ -122,6 +124,8 @@ impl Node {
                 subscriptions,
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
+                maintain_member(&components.administration, config),
+                run_backups(backups, &gateway),
             ],
             components,
             http,
@@ -213,6 +217,13 @@ fn http_context(
         request_latencies: RequestLatencies::default(),
         console: config.console,
         trace_url: config.trace_url.clone(),
+        was_redundant: Arc::default(),
+        responses: Arc::default(),
+        data: config.data.as_path().into(),
+        backups: config
+            .backup_policy()?
+            .map(ScheduledBackups::new)
+            .transpose()?,
         large_bodies: Context::large_bodies(),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         access: access(config, http)?,

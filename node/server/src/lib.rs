@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod administration;
+pub mod backups;
 pub mod certificates;
 pub mod composition;
 pub mod config;
@@ -15,6 +16,7 @@ pub mod http;
 mod https_client;
 pub mod inspection;
 pub mod jobs;
+pub mod object_storage;
 pub mod outgoing;
 mod program_cache;
 pub mod proxy;

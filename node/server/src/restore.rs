@@ -4,14 +4,13 @@
 //! and the next restore starts over.
 
 use std::fs::File;
-use std::io::{BufReader, ErrorKind};
+use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use cluster::engine::script::ScriptEngine;
-use cluster_raft::backup::format::Reader;
-use cluster_raft::backup::{NewCluster, RestorePorts, Restored, Summary, restore as take_apart};
+use cluster_raft::backup::{NewCluster, RestorePorts, Restored, restore as take_apart};
 use cluster_raft::limits::LogLimits;
 use cluster_raft::ports::disk::FileDisk;
 use cluster_raft::ports::{SystemClock, SystemEntropy};
@@ -23,21 +22,15 @@ use crate::data_directory::{LOCK, SUBDIRECTORIES, lock, subdirectory};
 
 /// The marker file of an unfinished restore.
 const MARK: &str = "restoring";
-const BUFFER_BYTES: usize = 1 << 20;
+/// The directory that a new ext4 volume contains.
+const LOST_AND_FOUND: &str = "lost+found";
 
-/// Opens a backup file.
-pub fn open(file: &Path) -> anyhow::Result<File> {
-    let opened = File::open(file);
-    opened.with_context(|| format!("cannot read the backup `{}`", file.display()))
-}
-
-/// Verifies that a backup is complete and undamaged.
-///
-/// # Errors
-/// If it is not. The error gives the position.
-pub fn check(file: &Path, progress: impl FnMut(u64)) -> anyhow::Result<Summary> {
-    let reader = Reader::new(BufReader::with_capacity(BUFFER_BYTES, open(file)?))?;
-    Ok(reader.finish(progress)?)
+/// Returns whether a directory contains the data of a node, as opposed to nothing or an unfinished restore.
+#[must_use]
+pub fn holds_node(data: &Path) -> bool {
+    let has_identity =
+        std::fs::read_dir(data.join("identity")).is_ok_and(|mut files| files.next().is_some());
+    has_identity && !data.join(MARK).exists()
 }
 
 /// Rejects a data directory with an unfinished restore.
@@ -54,13 +47,13 @@ pub fn check_finished(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Restores a verified backup as the data directory of a new cluster's first node.
+/// Restores a backup as the data directory of a new cluster's first node.
 ///
 /// # Errors
 /// If the directory is not empty (`E-restore-folder`), in use or not writable, the cluster name is invalid, or the
 /// backup is inconsistent.
 pub async fn restore(
-    file: &Path,
+    from: impl Read,
     data: &Path,
     cluster: Option<String>,
     progress: impl FnMut(u64),
@@ -96,14 +89,16 @@ pub async fn restore(
         },
         log_limits: LogLimits::default(),
     };
-    let from = BufReader::with_capacity(BUFFER_BYTES, open(file)?);
     let restored = take_apart(from, new, ports, progress).await?;
     unmark(data)?;
     Ok(restored)
 }
 
 /// Rejects a directory that contains anything other than an unfinished restore.
-fn check_empty(data: &Path) -> anyhow::Result<()> {
+///
+/// # Errors
+/// `E-restore-folder`.
+pub fn check_empty(data: &Path) -> anyhow::Result<()> {
     let entries = match std::fs::read_dir(data) {
         Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
@@ -115,7 +110,10 @@ fn check_empty(data: &Path) -> anyhow::Result<()> {
         .map(|entry| Ok(entry?.file_name()))
         .collect::<std::io::Result<_>>()?;
     let is_ours = names.iter().any(|name| name == MARK);
-    match names.iter().find(|name| *name != LOCK) {
+    match names
+        .iter()
+        .find(|name| *name != LOCK && *name != LOST_AND_FOUND)
+    {
         Some(_) if is_ours => Ok(()),
         Some(name) => bail!(
             "E-restore-folder: `{}` is not empty (it contains `{}`); restore into an empty directory",
@@ -161,6 +159,7 @@ mod tests {
         let data = directory.path().join("data");
         check_empty(&data).unwrap();
         drop(lock(&data).unwrap());
+        std::fs::create_dir(data.join(LOST_AND_FOUND)).unwrap();
         check_empty(&data).unwrap();
         std::fs::create_dir(data.join("log")).unwrap();
         let refused = check_empty(&data).unwrap_err().to_string();

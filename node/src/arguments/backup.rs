@@ -16,11 +16,17 @@ Examples:
   troupe backup
   troupe backup --to /backups/
   troupe backup --to bank.backup --url http://node-2:7070
+  troupe backup --to s3://backups/bank --recipient age1…
+  troupe backup --to - | zstd > bank.backup.zst
   troupe restore --check bank.backup")]
 pub struct BackupArguments {
-    /// File to create, or an existing directory, in which the file is named after the cluster and the current time
-    #[arg(long, value_name = "FILE|DIR", default_value = ".", value_hint = ValueHint::AnyPath)]
+    /// File to create, `-` for standard output, or s3://BUCKET/NAME.backup. In an existing directory or under
+    /// s3://BUCKET/PREFIX, the backup is named after the cluster and the current time
+    #[arg(long, value_name = "FILE|DIR|URL", default_value = ".", value_hint = ValueHint::AnyPath)]
     pub to: PathBuf,
+    /// Encrypt the backup for this age public key; may be repeated
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    pub recipient: Vec<String>,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
@@ -36,14 +42,24 @@ cannot share a name: stop the old cluster, or pass --cluster.
 Examples:
   troupe restore --check bank.backup
   troupe restore bank.backup --data ./node-1
+  troupe restore s3://backups/bank --identity key.txt --data ./node-1
   troupe node --data ./node-1 --cluster bank --bus nats://127.0.0.1:4222")]
 pub struct RestoreArguments {
-    /// Backup file
-    #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
+    /// Backup file, `-` for standard input, the s3:// URL of a backup, or s3://BUCKET/PREFIX for the newest one there
+    #[arg(value_name = "FILE|URL", value_hint = ValueHint::FilePath)]
     pub file: PathBuf,
     /// Verify the backup and print a summary, without restoring it
     #[arg(long)]
     pub check: bool,
+    /// List the backups under an s3:// prefix, without restoring one
+    #[arg(long, conflicts_with = "check")]
+    pub list: bool,
+    /// File with the age private key for an encrypted backup
+    #[arg(long, short, env = "TROUPE_BACKUP_IDENTITY", value_name = "FILE", value_hint = ValueHint::FilePath, value_parser = super::path())]
+    pub identity: Option<PathBuf>,
+    /// Succeed without restoring if the data directory already contains a node
+    #[arg(long, conflicts_with_all = ["check", "list"])]
+    pub if_empty: bool,
     /// Data directory of the new node; must be empty or not exist
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", default_value = "troupe-data", value_hint = ValueHint::DirPath, value_parser = super::path())]
     pub data: PathBuf,

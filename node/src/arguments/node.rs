@@ -64,6 +64,12 @@ pub struct NodeArguments {
     /// Display name of this node [default: the host name]
     #[arg(long, env = "TROUPE_NAME", value_name = "NAME")]
     pub name: Option<String>,
+    /// Failure domain of this node, such as an availability zone; each shard's replicas are spread over zones
+    #[arg(long, env = "TROUPE_ZONE", value_name = "NAME")]
+    pub zone: Option<String>,
+    /// Take the place of a silent member with the same name: move its replicas at once, then remove it
+    #[arg(long, env = "TROUPE_REPLACE_MEMBER")]
+    pub replace_member: bool,
     /// NATS server that connects nodes and services, as nats://HOST:PORT, or `embedded` for a single node without NATS
     #[arg(long, env = "TROUPE_BUS", value_name = "URL")]
     pub bus: Option<String>,
@@ -134,6 +140,23 @@ pub struct NodeArguments {
     /// Whether to serve the web console at /console [default: true]
     #[arg(long, env = "TROUPE_CONSOLE", value_name = "BOOL")]
     pub console: Option<bool>,
+    /// Take scheduled backups to s3://BUCKET/PREFIX, with the credentials and endpoint in the AWS_* variables
+    #[arg(long, env = "TROUPE_BACKUP_TO", value_name = "URL")]
+    pub backup_to: Option<String>,
+    /// When to take backups: an interval such as 15m, or a cron expression [default: 1h]
+    #[arg(long, env = "TROUPE_BACKUP_SCHEDULE", value_name = "WHEN")]
+    pub backup_schedule: Option<String>,
+    /// Number of scheduled backups to retain [default: 24]
+    #[arg(long, env = "TROUPE_BACKUP_KEEP", value_name = "N")]
+    pub backup_keep: Option<u32>,
+    /// Encrypt scheduled backups for these age public keys
+    #[arg(
+        long,
+        env = "TROUPE_BACKUP_RECIPIENTS",
+        value_name = "KEY,…",
+        value_delimiter = ','
+    )]
+    pub backup_recipients: Option<Vec<String>>,
     /// Log format
     #[arg(long, env = "TROUPE_LOG_FORMAT", value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,

@@ -21,6 +21,7 @@ mod demo;
 mod deploy;
 mod dev;
 mod doctor;
+mod erase;
 mod get;
 mod history;
 mod isolation;
@@ -38,7 +39,6 @@ mod past;
 mod pause;
 mod remedies;
 mod restart;
-mod restore;
 mod result;
 mod rollback;
 mod run;
@@ -101,6 +101,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Resume(target) => pause::resume(&target.instance)?,
         Command::Quota(command) => quota::run(command)?,
         Command::Restart(arguments) => restart::run(arguments)?,
+        Command::Erase(arguments) => erase::run(arguments)?,
         Command::Calls(command) => calls::run(command)?,
         Command::Doctor(arguments) => return doctor::run(arguments),
         Command::List(arguments) => list::run(arguments)?,
@@ -124,7 +125,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Whoami(arguments) => whoami::run(arguments)?,
         Command::DeadLetters(command) => dead_letters::run(command)?,
         Command::Backup(arguments) => backup::run(arguments)?,
-        Command::Restore(arguments) => restore::run(arguments)?,
+        Command::Restore(arguments) => backup::restore::run(arguments)?,
         Command::Bench(arguments) => bench::run(arguments)?,
         Command::Types { testing } => types::run(*testing),
         Command::Completions { shell } => completions::run(*shell),

@@ -105,6 +105,17 @@ impl CommandOutput {
         }
     }
 
+    /// Asserts that standard error contains each of `words`.
+    pub fn reports(&self, words: &[&str]) {
+        for word in words {
+            assert!(
+                self.stderr.contains(word),
+                "no `{word}` in:\n{}",
+                self.stderr
+            );
+        }
+    }
+
     /// Parses standard output as one JSON value. Panics if it is invalid.
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.stdout).unwrap_or_else(|error| {

@@ -19,6 +19,12 @@ pub fn jaeger_server() -> Option<PathBuf> {
     find("TROUPE_TEST_JAEGER", "jaeger")
 }
 
+/// Returns the path of `weed`, the server of SeaweedFS.
+#[must_use]
+pub fn seaweedfs() -> Option<PathBuf> {
+    find("TROUPE_TEST_WEED", "weed")
+}
+
 /// Returns the path of the TypeScript compiler, which needs Node.js.
 #[must_use]
 pub fn typescript() -> Option<PathBuf> {

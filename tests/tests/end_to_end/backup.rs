@@ -1,6 +1,8 @@
 //! Tests backup and restore under load: transfers between shards are neither lost nor duplicated, acknowledged messages
 //! survive, and damaged backups are rejected.
 
+mod object_storage;
+
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::net::{Shutdown, TcpListener, TcpStream};

@@ -2,6 +2,7 @@
 
 mod console;
 mod details;
+mod erasure;
 mod jobs;
 mod overview;
 mod partial_results;
@@ -9,6 +10,7 @@ mod rebalance;
 mod restarts;
 mod schedules;
 mod status_notes;
+mod zones;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

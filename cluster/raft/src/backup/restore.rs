@@ -16,7 +16,7 @@ use openraft_rt_tokio::TokioRuntime;
 use tokio::sync::oneshot;
 use transport::{ClusterId, Incarnation, NodeId as MemberId, ShardId};
 
-use super::format::{FormatError, Header, Reader, Record};
+use super::format::{FormatError, Header, Reader, Record, Summary};
 use crate::errors::MachineError;
 use crate::limits::LogLimits;
 use crate::log::{self, GroupLog, Log, LogConfig, LogError, encode_log_id};
@@ -100,8 +100,8 @@ pub struct Restored {
     pub cluster: ClusterId,
     /// The name of the new cluster.
     pub name: String,
-    /// The header of the backup.
-    pub from: Header,
+    /// The header and totals of the backup.
+    pub from: Summary,
 }
 
 /// Restores a cluster into empty directories. `progress` receives the number of bytes read so far.
@@ -155,7 +155,7 @@ pub async fn restore<R: Read>(
     Ok(Restored {
         cluster,
         name,
-        from: head,
+        from: source.reader.finish(|_| {})?,
     })
 }
 

@@ -44,7 +44,7 @@ use crate::rpc::CallHandler;
 use crate::state_machine::activity::WorkerActivity;
 use crate::state_machine::events::{ShardEvent, Topic, TopicSubscription};
 use crate::state_machine::memory::MemoryStatistics;
-use crate::status::{ProblemSource, ReplicaStatus, Status};
+use crate::status::{ProblemSource, Redundancy, ReplicaStatus, Status};
 use crate::types::{NodeId, Problem};
 pub use config::Config;
 pub use error::StartError;
@@ -392,6 +392,18 @@ impl Groups {
     #[must_use]
     pub fn replicas(&self, shard: ShardId) -> Vec<ReplicaStatus> {
         self.inner.parts.overview.replicas(shard)
+    }
+
+    /// Counts the unavailable nodes and replicas.
+    #[must_use]
+    pub fn redundancy(&self) -> Redundancy {
+        self.inner.parts.overview.redundancy()
+    }
+
+    /// Returns why the cluster does not have the redundancy that this node adds yet, or `None` once it has.
+    #[must_use]
+    pub fn missing_redundancy(&self) -> Option<String> {
+        self.inner.parts.overview.missing_redundancy()
     }
 
     /// Computes placements that balance replicas and leaders by count and by load.

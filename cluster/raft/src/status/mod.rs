@@ -4,6 +4,7 @@
 
 mod health;
 mod overview;
+mod redundancy;
 
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use transport::{ClusterId, Incarnation, ShardId};
 use crate::types::{NodeId, Problem};
 pub(crate) use overview::Overview;
 pub use overview::ProblemSource;
+pub use redundancy::Redundancy;
 
 /// The status of a shard.
 #[derive(Debug, Clone, PartialEq, Eq)]

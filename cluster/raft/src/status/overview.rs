@@ -20,7 +20,7 @@ use crate::types::{NodeId, Problem, group_of};
 
 /// The lag in entries above which a replica is shown as catching up. It is large because the reports of two nodes can
 /// be half a second apart, which under load looks like lag.
-const BEHIND_UNITS: u64 = 2_000;
+pub(super) const BEHIND_UNITS: u64 = 2_000;
 
 /// A callback that lists health problems found outside this crate, such as by the server.
 pub type ProblemSource = Box<dyn Fn() -> Vec<Problem> + Send + Sync>;
@@ -160,7 +160,7 @@ impl Overview {
     }
 
     /// Returns the number of entries of `shard` that `node` has applied, if known.
-    fn applied(&self, node: NodeId, shard: ShardId) -> Option<u64> {
+    pub(super) fn applied(&self, node: NodeId, shard: ShardId) -> Option<u64> {
         let router = &self.router;
         match node == router.endpoint.local {
             true => router.local(shard).map(|local| local.group.applied()),

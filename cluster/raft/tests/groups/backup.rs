@@ -111,7 +111,7 @@ async fn a_restore_contains_every_acknowledged_message_once() {
     let machine = Machine::new(&MemoryNetwork::default(), 9);
     let restored = restore_onto(&machine, &file).await;
     assert_ne!(Some(restored.cluster), nodes[0].cluster());
-    assert_eq!(restored.from.cluster, nodes[0].cluster().unwrap());
+    assert_eq!(restored.from.head.cluster, nodes[0].cluster().unwrap());
     let started = machine.start(config(9, Discovery::Alone, SHARDS)).await;
     let node = started.unwrap();
     assert!(node.wait_ready(TIMEOUT).await);

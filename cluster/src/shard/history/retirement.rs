@@ -1,4 +1,4 @@
-//! Removes the history, output, replies and record of an ended run when its retention expires.
+//! Removes the history, output, replies and record of an ended run when its retention expires or it is erased.
 //!
 //! One job removes a bounded part. If the instance is running again, only the steps of expired runs are removed. A
 //! failed daemon is retained with its state.
@@ -7,10 +7,11 @@ mod replies;
 
 use transport::Address;
 
+use crate::entries::outcome::Erased;
 use crate::keys::{self, step};
 use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, OutputRecord};
 use crate::shard::history::recording::remove_oldest_step;
-use crate::shard::state::cache::Instance;
+use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Records, ShardError, Workers};
@@ -83,16 +84,55 @@ impl Workers {
                 ended_ms,
             });
         } else if ended && !self.outbox.keeps_state(&instance)? {
-            let cause = instance.record.cause.clone();
-            let records = &mut self.outbox.records;
-            records.set_labels(&instance.record, &LabelsRecord::default())?;
-            self.cache
-                .remove(handle, &instance, records, &mut self.counts);
-            self.notify_removed(address, &cause)?;
+            self.remove_instance(handle, &instance)?;
         } else {
             self.cache.put(handle, instance);
         }
         Ok(())
+    }
+
+    /// Removes a bounded part of the data of an instance that is not running, and its record once nothing else is left.
+    /// Returns whether the instance is gone.
+    pub(in crate::shard) fn erase_some(
+        &mut self,
+        address: &Address,
+        erased: &mut Erased,
+    ) -> Result<bool, ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(true);
+        };
+        let (records, record) = (&mut self.outbox.records, &mut *instance.record);
+        let mut budget = RETIRED_PER_JOB;
+        while budget > 0 && record.history_first <= record.step {
+            records.remove_reply_of_oldest_step(record)?;
+            remove_oldest_step(&mut *records.store, &mut records.meta, record)?;
+            erased.steps += 1;
+            budget -= 1;
+        }
+        while budget > 0 && records.remove_oldest_output(record, true, records.now_ms)? {
+            erased.outputs += 1;
+            budget -= 1;
+        }
+        if budget > 0 {
+            budget -= records.remove_replies(record, records.now_ms, budget)?;
+        }
+        match budget {
+            0 => self.cache.put(handle, instance),
+            _ => self.remove_instance(handle, &instance)?,
+        }
+        Ok(budget > 0)
+    }
+
+    fn remove_instance(
+        &mut self,
+        handle: CacheHandle,
+        instance: &Instance,
+    ) -> Result<(), ShardError> {
+        let (records, record) = (&mut self.outbox.records, &instance.record);
+        records.set_labels(record, &LabelsRecord::default())?;
+        self.cache
+            .remove(handle, instance, records, &mut self.counts);
+        self.notify_removed(&record.address, &record.cause)
     }
 }
 

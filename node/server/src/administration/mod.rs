@@ -1,9 +1,11 @@
-//! Operator actions beyond a single instance: members, recovery, backups, quotas, schedules and dead letters.
+//! Operator actions: members, recovery, backups, quotas, schedules, dead letters and erasure.
 
 mod backup;
 mod dead_letters;
+mod erasure;
 mod isolation;
 mod members;
+mod own_member;
 mod recovery;
 mod schedules;
 
@@ -12,6 +14,7 @@ use std::sync::Arc;
 use crate::gateway::Gateway;
 pub use dead_letters::{DeadLetterAction, DeadLetterId};
 pub use isolation::{WorkerAction, balance_quotas};
+pub use own_member::maintain_member;
 pub use recovery::Recovery;
 pub use schedules::{ScheduleStatus, ScheduledRuns};
 

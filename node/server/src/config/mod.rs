@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use transport_direct::{DirectOptions, TlsFiles};
 
 use crate::access::AllowList;
+use crate::object_storage::{Policy, Recipients};
 use crate::secrets;
 use crate::telemetry::LogFormat;
 pub use normalize::expand_home;
@@ -31,6 +32,11 @@ pub struct Config {
     pub cluster: String,
     /// The node's display name. Default: the host name.
     pub name: String,
+    /// The node's failure domain, such as an availability zone. The replicas of each shard are spread over zones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
+    /// Whether the node takes the place of a silent member with the same name, which is then removed.
+    pub replace_member: bool,
     /// `nats://HOST:PORT`, or `embedded` for a single node.
     pub bus: String,
     /// The listen address for direct connections between nodes. If unset, all traffic uses the bus.
@@ -78,6 +84,15 @@ pub struct Config {
     pub trace_url: Option<String>,
     /// Whether the node serves the web console at `/console`.
     pub console: bool,
+    /// The destination of scheduled backups, as `s3://BUCKET/PREFIX`. If unset, none are taken.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_to: Option<String>,
+    /// When to take backups: an interval such as `1h`, or a cron expression.
+    pub backup_schedule: String,
+    /// The number of scheduled backups to retain.
+    pub backup_keep: u32,
+    /// The age public keys for which backups are encrypted. If empty, they are not encrypted.
+    pub backup_recipients: Vec<String>,
     /// The log format.
     pub log_format: LogFormat,
     /// The size of the state store's block cache, in MiB.
@@ -116,6 +131,8 @@ impl Default for Config {
         Config {
             cluster: "troupe".to_owned(),
             name: host_name(),
+            zone: None,
+            replace_member: false,
             bus: EMBEDDED.to_owned(),
             direct: None,
             direct_advertise: None,
@@ -134,6 +151,10 @@ impl Default for Config {
             otlp: None,
             trace_url: None,
             console: true,
+            backup_to: None,
+            backup_schedule: "1h".to_owned(),
+            backup_keep: 24,
+            backup_recipients: Vec::new(),
             log_format: LogFormat::Text,
             store_cache_mib: 8,
             worker_memory_mib: 256,
@@ -220,7 +241,38 @@ impl Config {
         }
         AllowList::new(&self.http_allow).context("http_allow")?;
         self.check_trace_url()?;
+        self.check_zone()?;
+        self.backup_policy()?;
         self.check_direct()
+    }
+
+    fn check_zone(&self) -> anyhow::Result<()> {
+        let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        match &self.zone {
+            Some(zone) if zone.len() > 64 || !zone.bytes().all(plain) => {
+                bail!("zone = `{zone}`: expected up to 64 characters from A-Z a-z 0-9 - _ .")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the policy for scheduled backups, if `backup_to` is set.
+    ///
+    /// # Errors
+    /// If a backup setting is invalid.
+    pub fn backup_policy(&self) -> anyhow::Result<Option<Policy>> {
+        let Some(to) = &self.backup_to else {
+            return Ok(None);
+        };
+        if self.backup_keep == 0 {
+            bail!("backup_keep = 0: expected at least 1");
+        }
+        Ok(Some(Policy {
+            to: to.parse().context("backup_to")?,
+            schedule: self.backup_schedule.parse().context("backup_schedule")?,
+            keep: self.backup_keep as usize,
+            recipients: Recipients::parse(&self.backup_recipients).context("backup_recipients")?,
+        }))
     }
 
     /// Validates `trace_url`.

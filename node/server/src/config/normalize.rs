@@ -26,6 +26,13 @@ impl Config {
         for text in texts.into_iter().chain(optional.into_iter().flatten()) {
             *text = text.trim().to_owned();
         }
+        // Templates produce empty values for settings that are not used.
+        for optional in [&mut self.zone, &mut self.backup_to] {
+            *optional = optional
+                .take()
+                .map(|text| text.trim().to_owned())
+                .filter(|text| !text.is_empty());
+        }
         let files = [
             &mut self.direct_certificate,
             &mut self.direct_key,

@@ -279,6 +279,7 @@ impl Gateway {
             | Outcome::Wanted(_)
             | Outcome::Migrated(_)
             | Outcome::Controlled(_)
+            | Outcome::Erased(_)
             | Outcome::ChannelExpectsInCut { .. } => {
                 panic!("a gateway request must be accepted or rejected")
             }

@@ -133,7 +133,13 @@ pub(super) async fn show(
     State(context): State<Context>,
 ) -> Result<Json<ClusterView>, GatewayError> {
     let starting = match context.gateway() {
-        Ok(gateway) => return Ok(Json(view(gateway).await?)),
+        Ok(gateway) => {
+            let backup = context.backups.as_ref().map(|backups| backups.status());
+            return Ok(Json(ClusterView {
+                backup,
+                ..view(gateway).await?
+            }));
+        }
         Err(starting) => starting,
     };
     let Some((system, status)) = context.startup.status().await else {
@@ -159,6 +165,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         id: node.member.id.0,
         name: node.member.name.clone(),
         http: node.member.http.clone(),
+        zone: system.zones.0.get(&node.member.id).cloned(),
         state: state(node).to_owned(),
         semantics: [node.member.semantics.oldest, node.member.semantics.latest],
         clock_ahead_ms: node.clock_ahead_ms,
@@ -180,6 +187,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         semantics: system.semantics,
         replicas: system.settings.replicas,
         nodes: nodes.collect(),
+        backup: None,
         shards: status
             .shards
             .iter()

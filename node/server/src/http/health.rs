@@ -2,19 +2,25 @@
 //!
 //! A node is ready if it has joined a cluster, reaches a majority of the nodes, has free disk space, is not shutting
 //! down or removed, and every shard has a leader. Failing subscriptions are listed but do not affect readiness.
+//!
+//! With `?redundant=true`, the node must also have added its share of redundancy once since it started, so that a
+//! rolling restart or replacement does not stop the next node too early.
 
 mod problems;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use api::{FailingSubscription, Readiness};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use cluster_raft::routing::REMOVED;
+use serde::Deserialize;
 use transport::{NodeId, ShardId};
 
 use super::Context;
+use super::request::Parameters;
 use crate::gateway::{Gateway, GatewayError};
 
 /// `GET /healthz`
@@ -22,9 +28,32 @@ pub(super) async fn live() -> &'static str {
     "ok\n"
 }
 
+/// `?redundant=true`. Probes may add other parameters, which are ignored.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub(super) struct ReadyParameters {
+    /// Also wait until this node's replicas have caught up and those of the node that it replaces have moved.
+    #[serde(default)]
+    redundant: bool,
+}
+
 /// `GET /readyz`
-pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<Readiness>) {
-    let body = readiness(&context);
+pub(super) async fn ready(
+    State(context): State<Context>,
+    Parameters(parameters): Parameters<ReadyParameters>,
+) -> (StatusCode, Json<Readiness>) {
+    let mut body = readiness(&context);
+    // The result is latched: otherwise the loss of one node could make all the others unready.
+    if let Ok(gateway) = context.gateway()
+        && body.ready
+        && parameters.redundant
+        && !context.was_redundant.load(Ordering::Relaxed)
+    {
+        body.reason = gateway.groups().missing_redundancy();
+        body.ready = body.reason.is_none();
+        context
+            .was_redundant
+            .fetch_or(body.ready, Ordering::Relaxed);
+    }
     let status = match body.ready {
         true => StatusCode::OK,
         false => StatusCode::SERVICE_UNAVAILABLE,

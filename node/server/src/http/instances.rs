@@ -1,5 +1,6 @@
 //! `…/instances`: starts, reads, pauses, resumes, restarts and kills instances.
 
+pub(super) mod erasure;
 pub(super) mod runs;
 
 use api::{Accepted, InstanceView, JsonText, StartRequest, TerminationView};

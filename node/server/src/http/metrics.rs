@@ -3,6 +3,7 @@
 //! Most values are counted by the component that owns them, and are read when Prometheus scrapes.
 
 mod latencies;
+mod process;
 mod workers;
 
 use std::fmt;
@@ -16,6 +17,7 @@ use cluster_raft::log::LogStatistics;
 use cluster_raft::state_machine::memory::MemoryStatistics;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder as Encoder, EncodeMetric, prometheus_text};
+use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
@@ -57,6 +59,9 @@ impl Collector for Scrape {
         span_metrics(out, context)?;
         secret_metrics(out, context)?;
         context.request_latencies.encode(out)?;
+        response_metrics(out, context)?;
+        backup_metrics(out, context)?;
+        process::encode(out, &context.data)?;
         let Ok(gateway) = context.gateway() else {
             // A node that is still starting has no gateway, so report only its log and memory statistics.
             return context.startup.statistics().map_or(Ok(()), |counts| {
@@ -67,6 +72,7 @@ impl Collector for Scrape {
         let groups = gateway.groups();
         log_metrics(out, groups.log_statistics(), groups.shortage().is_some())?;
         shard_metrics(out, gateway)?;
+        redundancy_metrics(out, groups)?;
         repair_metrics(out, groups)?;
         memory_metrics(out, groups.memory_statistics())?;
         history_metrics(out, groups)?;
@@ -104,6 +110,47 @@ fn span_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
             "Spans exported";
         counter troupe_spans_dropped_total = counts.dropped.load(Ordering::Relaxed),
             "Spans dropped because the queue was full or the export failed";
+    }
+}
+
+fn response_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
+    let help = "HTTP responses by status, except to probes and scrapes";
+    let mut family =
+        out.encode_descriptor("troupe_http_responses", help, None, MetricType::Counter)?;
+    for (status, count) in context.responses.read() {
+        ConstCounter::new(count).encode(family.encode_family(&[("status", status)])?)?;
+    }
+    Ok(())
+}
+
+fn backup_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
+    let Some(backups) = &context.backups else {
+        return Ok(());
+    };
+    let status = backups.status();
+    metrics! { out;
+        gauge troupe_backup_age_seconds = backups.age().as_secs(),
+            "Age of the newest scheduled backup, or time since the node started if it knows none";
+        gauge troupe_backups_missed = status.missed,
+            "Scheduled times since the newest backup; 1 while a backup is in progress";
+        gauge troupe_backup_bytes = status.latest.map_or(0, |latest| latest.bytes),
+            "Size of the newest scheduled backup";
+        counter troupe_backup_failures_total = backups.failures(),
+            "Failed attempts of this node to list, take or expire backups";
+    }
+}
+
+fn redundancy_metrics(out: &mut Encoder<'_>, groups: &Groups) -> fmt::Result {
+    let redundancy = groups.redundancy();
+    metrics! { out;
+        gauge troupe_nodes = redundancy.nodes,
+            "Members of the cluster";
+        gauge troupe_nodes_silent = redundancy.nodes_silent,
+            "Members from which this node receives no heartbeats";
+        gauge troupe_shards_under_replicated = redundancy.shards_under_replicated,
+            "Shards with fewer working replicas than the cluster's size and settings allow";
+        gauge troupe_replica_lag_entries = redundancy.lag_entries,
+            "Largest number of log entries by which a replica of this node lags behind its leader";
     }
 }
 

@@ -39,6 +39,8 @@ mod tls;
 pub mod views;
 mod workers;
 
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use cluster_raft::node::startup::Startup;
@@ -47,6 +49,7 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::access::Access;
 use crate::administration::Administration;
+use crate::backups::ScheduledBackups;
 use crate::deployment::Deployment;
 use crate::gateway::{Gateway, GatewayError};
 use crate::inspection::Inspection;
@@ -56,7 +59,7 @@ use crate::telemetry::SinkCounts;
 pub use metrics::RequestLatencies;
 pub use origin::Hosts;
 pub use routes::specification;
-pub use server::Server;
+pub use server::{ResponseCounts, Server};
 pub use tls::Encryption;
 
 /// The components that carry out requests.
@@ -122,6 +125,14 @@ pub struct Context {
     pub console: bool,
     /// The URL of a trace in the trace viewer, with `{trace}` in place of its id.
     pub trace_url: Option<String>,
+    /// Whether `/readyz?redundant=true` has succeeded.
+    pub was_redundant: Arc<AtomicBool>,
+    /// The numbers of responses by status.
+    pub responses: Arc<ResponseCounts>,
+    /// The data directory, whose free space is a metric.
+    pub data: Arc<Path>,
+    /// The scheduled backups, if any.
+    pub backups: Option<Arc<ScheduledBackups>>,
 }
 
 impl Context {
@@ -165,7 +176,7 @@ impl Context {
 impl Server {
     /// Serves the API on a bound listener.
     pub fn start(listener: TcpListener, context: Context) -> std::io::Result<Server> {
-        let encryption = context.encryption.clone();
-        Server::serve(listener, routes::router(context), encryption)
+        let (encryption, responses) = (context.encryption.clone(), Arc::clone(&context.responses));
+        Server::serve(listener, routes::router(context), encryption, responses)
     }
 }

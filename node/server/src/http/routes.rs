@@ -102,6 +102,8 @@ fn instance_routes() -> Vec<Route> {
             post "/workers/{name}/instances/{key}/restart" Operate => instances::restart,
                 restartInstance "Starts a new run in the deployed script, with the last run's state and mailbox."
                 [idempotent];
+            post "/workers/{name}/instances/{key}/erase" Admin => instances::erasure::erase,
+                eraseInstance "Permanently removes an instance with its history, output, replies and dead letters.";
             post "/workers/{name}/instances/{key}/calls/{call}/retry" Operate => calls::retry,
                 retryCall "Retries an open service call now, with the same idempotency key." [traced];
             post "/workers/{name}/instances/{key}/calls/{call}/answer" Operate => calls::answer,

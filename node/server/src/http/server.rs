@@ -3,13 +3,17 @@
 //! A connection that sends no complete request header for a minute is closed. Connections use at most half of the
 //! process's file descriptors.
 
+mod responses;
+
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::{Extension, Router};
+use futures::TryFutureExt;
 use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustix::process::{Resource, getrlimit};
@@ -19,6 +23,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::tls::{self, Encryption};
+pub use responses::ResponseCounts;
 
 /// The timeout for receiving a complete request header.
 const IDLE: Duration = Duration::from_secs(60);
@@ -41,10 +46,11 @@ impl Server {
         listener: TcpListener,
         router: Router,
         encryption: Option<Arc<Encryption>>,
+        responses: Arc<ResponseCounts>,
     ) -> std::io::Result<Server> {
         let address = listener.local_addr()?;
         let (stop, stopped) = watch::channel(false);
-        let task = tokio::spawn(accept(listener, (router, encryption), stopped));
+        let task = tokio::spawn(accept(listener, (router, encryption, responses), stopped));
         Ok(Server {
             address,
             stop,
@@ -70,7 +76,7 @@ impl Server {
 }
 
 /// The router and TLS configuration for a connection.
-type Service = (Router, Option<Arc<Encryption>>);
+type Service = (Router, Option<Arc<Encryption>>, Arc<ResponseCounts>);
 
 async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Receiver<bool>) {
     let permits = Arc::new(Semaphore::new(connections_max()));
@@ -116,7 +122,11 @@ fn connections_max() -> usize {
         .clamp(1, Semaphore::MAX_PERMITS)
 }
 
-async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch::Receiver<bool>) {
+async fn serve(
+    stream: TcpStream,
+    (router, encryption, responses): Service,
+    stopped: watch::Receiver<bool>,
+) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
@@ -124,7 +134,7 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
         .as_ref()
         .and_then(|encryption| encryption.acceptor());
     let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
-        return serve_requests(stream, router, stopped).await;
+        return serve_requests(stream, router, &responses, stopped).await;
     };
     match tls::encrypt(&acceptor, stream).await {
         Ok(stream) => {
@@ -132,7 +142,7 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
                 Some(certified) => router.layer(Extension(certified)),
                 None => router,
             };
-            serve_requests(stream, router, stopped).await;
+            serve_requests(stream, router, &responses, stopped).await;
         }
         Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
@@ -141,12 +151,22 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     router: Router,
+    responses: &ResponseCounts,
     mut stopped: watch::Receiver<bool>,
 ) {
+    let router = TowerToHyperService::new(router);
+    let counted = service_fn(|request: hyper::Request<hyper::body::Incoming>| {
+        let responses = Some(responses).filter(|_| ResponseCounts::includes(request.uri().path()));
+        router.call(request).inspect_ok(move |response| {
+            if let Some(responses) = responses {
+                responses.add(response.status());
+            }
+        })
+    });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(router));
+        .serve_connection(TokioIo::new(stream), counted);
     let mut connection = pin!(connection);
     let served = tokio::select! {
         served = connection.as_mut() => served,

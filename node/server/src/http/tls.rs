@@ -326,7 +326,7 @@ mod tests {
         let encryption = Encryption::open(directory.path()).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let router = Router::new().route("/", get(|| async { "hello" }));
-        let server = Server::serve(listener, router, Some(encryption)).unwrap();
+        let server = Server::serve(listener, router, Some(encryption), Arc::default()).unwrap();
         let (plain, url) = (
             format!("http://{}/", server.address),
             format!("https://{}/", server.address),
@@ -384,6 +384,7 @@ mod tests {
             listener,
             Router::new().route("/", get(names)),
             Some(encryption),
+            Arc::default(),
         );
         let running = server_task.unwrap();
         let url = format!("https://{}/", running.address);

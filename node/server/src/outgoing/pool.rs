@@ -38,7 +38,6 @@ where
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     /// Creates a client for the node's own requests. It connects to any address and trusts the system's roots.
-    #[allow(dead_code)]
     pub(crate) fn unrestricted() -> Self {
         Self::new(Connector {
             addresses: AddressScope::Any,
@@ -64,7 +63,6 @@ where
     ///
     /// # Errors
     /// [`HttpError::Connection`] if the server may have received the request, and another error if it has not.
-    #[allow(dead_code)]
     pub(crate) async fn send(&self, request: Request<B>) -> Result<Response<Incoming>, HttpError> {
         let host = request.uri().host().unwrap_or("").to_owned();
         let sent = self.send_with(&self.pooled, request).await;

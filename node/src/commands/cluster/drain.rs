@@ -115,6 +115,7 @@ mod tests {
             id,
             name: format!("node-{id}"),
             http: String::new(),
+            zone: None,
             state: state.to_owned(),
             semantics: [1, 1],
             clock_ahead_ms: None,
@@ -137,6 +138,7 @@ mod tests {
             replicas: 3,
             nodes,
             shards: Vec::new(),
+            backup: None,
         }
     }
 

@@ -1,11 +1,11 @@
 //! `troupe cluster status`: prints the nodes, each shard's leader and replicas, and replicas that are being moved.
 
-use api::{ClusterView, LaggingReplicaView, NodeView, ShardView};
+use api::{BackupStatus, ClusterView, LaggingReplicaView, NodeView, ShardView};
 
 use super::names;
 use crate::arguments::{ClientArguments, Output};
 use crate::client::Client;
-use crate::output;
+use crate::{output, timestamps};
 
 pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     let view: ClusterView = Client::new(client).get("/cluster")?;
@@ -31,8 +31,9 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
             "{reason}\nthe tables below are based on its local data and may be out of date\n"
         ));
     }
+    let has_zones = view.nodes.iter().any(|node| node.zone.is_some());
     let nodes = view.nodes.iter().map(|node| {
-        vec![
+        let mut row = vec![
             node.name.clone(),
             node.id.to_string(),
             names::hex_id(node),
@@ -42,9 +43,11 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
             node.replicas.to_string(),
             node.load.to_string(),
             node.http.clone(),
-        ]
+        ];
+        row.extend(has_zones.then(|| node.zone.clone().unwrap_or_default()));
+        row
     });
-    let titles = [
+    let mut titles = vec![
         "node",
         "id",
         "id in logs",
@@ -55,9 +58,17 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         "load",
         "http",
     ];
+    titles.extend(has_zones.then_some("zone"));
     output::table(&titles, nodes);
     output::line("");
-    let name = |id: u64| names::of(&view, id);
+    shard_table(&view);
+    view.backup.iter().for_each(backups);
+    problems(&view);
+    Ok(())
+}
+
+fn shard_table(view: &ClusterView) {
+    let name = |id: u64| names::of(view, id);
     let shards = view.shards.iter().map(|shard| {
         vec![
             shard.id.to_string(),
@@ -67,15 +78,24 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
             shard.applied.to_string(),
             shard.state_hash.chars().take(12).collect(),
             agreed(shard),
-            moves(&view, shard),
+            moves(view, shard),
         ]
     });
     let titles = [
         "shard", "leader", "replicas", "load", "applied", "state", "agreed", "moves",
     ];
     output::table(&titles, shards);
-    problems(&view);
-    Ok(())
+}
+
+fn backups(status: &BackupStatus) {
+    let latest = match &status.latest {
+        Some(latest) => format!("the latest started at {}", timestamps::iso(latest.at_ms)),
+        None => "none yet".to_owned(),
+    };
+    output::line(&format!(
+        "\nbackups to {} ({}): {latest}",
+        status.to, status.schedule
+    ));
 }
 
 /// Prints the problems that the nodes report, if there are any.

@@ -153,6 +153,7 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "certificate",
             "put a renewed certificate in that node's secrets directory",
         ),
+        "backup" => ("backup", "fix the cause; the node retries automatically"),
         _ => ("node", "see that node's log"),
     };
     let found = format!("{}: {}", node.name, problem.message);

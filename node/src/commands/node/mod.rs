@@ -80,6 +80,9 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
         round_trip_ms,
         log_format,
         console,
+        backup_schedule,
+        backup_keep,
+        backup_recipients,
         http_allow,
         http_hosts
     );
@@ -89,6 +92,8 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
         )*};
     }
     take_optional!(
+        zone,
+        backup_to,
         otlp,
         trace_url,
         public_url,
@@ -99,6 +104,7 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
         direct_key,
         direct_authority
     );
+    config.replace_member |= arguments.replace_member;
     config.open |= arguments.open;
     config.recover_system = arguments.recover_system;
     config.normalized()

@@ -1,5 +1,5 @@
-//! Lists this node's problems with subscriptions, secrets, certificates and its state directory. Nodes exchange these
-//! lists, so that `troupe doctor` and `troupe cluster status` can get all of them from any node.
+//! Lists this node's problems with subscriptions, secrets, certificates, backups and its state directory. Nodes exchange
+//! these lists, so that `troupe doctor` and `troupe cluster status` can get all of them from any node.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,6 +28,7 @@ fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
     let components = Arc::downgrade(&context.components);
     let subscriptions = Arc::clone(&context.subscriptions);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
+    let backups = context.backups.clone();
     Box::new(move || {
         let components = components.upgrade();
         let components = components.as_ref().and_then(|components| components.get());
@@ -50,6 +51,8 @@ fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
         }
         let seconds_left = encryption.as_ref().and_then(|one| one.seconds_left());
         problems.extend(seconds_left.and_then(of_certificate));
+        let failure = backups.as_ref().and_then(|backups| backups.error());
+        problems.extend(failure.map(|text| Problem::warning("backup", text)));
         problems
     })
 }

@@ -1,8 +1,9 @@
-//! Tests of the data that `retention` removes, and of stored failure values.
+//! Tests of the data that `retention` and `Erase` remove, and of stored failure values.
 
 use super::super::next_runs::{emitted, replays};
 use super::super::scripts::{bench as old_bench, send_json};
 use super::*;
+use crate::entries::command::{Erase, EraseStep};
 
 const SCRIPT: &str = "
 const body = (self, { outbox, complete, fail }) => withState(() => null, last => whileLoop(() => waitFor(m => true, m => sequence([
@@ -106,5 +107,78 @@ fn the_value_of_a_failure_is_stored_from_version_4_on() {
         assert_eq!(error.value.as_deref(), value);
         assert!(error.stack.iter().all(|line| line.line > 0));
         replays(&bench, "Other/o");
+    }
+}
+
+fn erase_step(bench: &mut Bench, target: &str, force: bool, step: EraseStep) -> Outcome {
+    let (target, stamp) = (address(target), bench.gateway().stamp);
+    bench.one(Command::Erase(Erase {
+        target,
+        stamp,
+        force,
+        step,
+    }))
+}
+
+/// Erases an instance, reopening the shard after each command. Returns the commands' steps.
+fn erase(bench: &mut Bench, target: &str) -> Vec<EraseStep> {
+    let mut steps = Vec::new();
+    for first in [EraseStep::Find, EraseStep::DeadLetters(0)] {
+        let mut next = Some(first);
+        while let Some(step) = next {
+            let Outcome::Erased(erased) = erase_step(bench, target, true, step) else {
+                panic!("{step:?} was rejected");
+            };
+            bench.reopen(Arc::new(crate::engine::script::ScriptEngine));
+            steps.push(step);
+            next = erased.next;
+        }
+    }
+    steps
+}
+
+#[test]
+fn erasing_removes_all_data_of_one_instance() {
+    for target in ["Person/p", "Other/p"] {
+        let mut bench = bench(4);
+        send_json(
+            &mut bench,
+            "Other/o",
+            r#"{ "throws": 1, "mail": "beside@" }"#,
+        );
+        let beside = found(&bench, "beside@");
+        for _ in 0..300 {
+            send_json(&mut bench, target, r#"{ "throws": 1, "mail": "secret@" }"#);
+            bench.advance(1);
+        }
+        for _ in 0..300 {
+            send_json(&mut bench, target, r#"{ "mail": "secret@" }"#);
+        }
+        let gateway = bench.gateway();
+        bench.one(Command::Pause(crate::command::PauseRequest {
+            gateway,
+            target: address(target),
+            paused: true,
+        }));
+        send_json(&mut bench, target, r#"{ "mail": "secret@" }"#);
+        let before = found(&bench, "secret@");
+        assert!(
+            "ihuxRbF".chars().all(|family| before.contains(family)),
+            "{before}"
+        );
+        let refused = erase_step(&mut bench, target, false, EraseStep::Find);
+        assert_eq!(rejection(refused).code, "E-running");
+        let steps = erase(&mut bench, target);
+        assert!(steps.len() > 5, "{steps:?}");
+        assert_eq!(found(&bench, "secret@"), "");
+        assert_eq!(found(&bench, "beside@"), beside);
+        assert!(bench.view(target).is_none());
+
+        // Neither a late duplicate nor the old retention timers affect a new instance with the same key.
+        send_json(&mut bench, target, r#"{ "mail": "next@" }"#);
+        erase_step(&mut bench, target, true, steps[1]);
+        bench.advance(8 * 24 * 60 * 60 * 1000);
+        assert_eq!(bench.status(target), "running");
+        replays(&bench, target);
     }
 }

@@ -1,40 +1,38 @@
-//! `troupe backup`: downloads and verifies a backup.
+//! Downloads a backup to an unencrypted file, and verifies it.
 //!
 //! The data is written to `FILE.part`, which is renamed once it is complete and flushed. An interrupted download
 //! resumes after the last Raft group that was received completely, even in a later invocation of the command.
 
-use std::cell::Cell;
-use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom};
+use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
-use api::{ClusterView, Problem};
+use api::Problem;
 use cluster_raft::backup::format::Reader;
 use cluster_raft::backup::{FormatError, Record, Summary};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::restore::{BackupSummary, show};
+use super::partial_file::PartialFile;
+use super::tee::Tee;
 use crate::arguments::BackupArguments;
 use crate::client::Client;
 use crate::output;
-use crate::timestamps;
 
 /// The maximum number of times to resume a download. The delay before resuming starts at `PAUSE` and doubles.
 const RESUMPTIONS: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Creates a backup. Fails if the target file already exists.
-pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
-    let client = Client::new(&arguments.client);
-    let path = target(&client, &arguments.to)?;
-    let part = PartialFile::open(&path)?;
+pub(super) fn download(
+    client: &Client,
+    path: &Path,
+    arguments: &BackupArguments,
+) -> anyhow::Result<Summary> {
+    let part = PartialFile::open(path)?;
     let mut pause = PAUSE;
     let mut resumptions = 0;
     let summary = loop {
-        match receive(&client, &part) {
+        match receive(client, &part) {
             Ok(summary) => break summary,
             Err(DownloadError::Interrupted(why))
                 if resumptions < RESUMPTIONS && part.resume_point()?.is_some() =>
@@ -49,11 +47,8 @@ pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
             }
         }
     };
-    part.finish(&path)?;
-    // Tell the nodes that they can free the backup. If this request fails, they free it after a few minutes anyway.
-    let arrived = format!("/cluster/backup?cut={}", summary.head.cut);
-    let _ = client.delete::<serde_json::Value>(&arrived);
-    show(arguments.client.output, &BackupSummary::of(&path, &summary))
+    part.finish(path)?;
+    Ok(summary)
 }
 
 /// The reason why a download is incomplete.
@@ -62,28 +57,6 @@ enum DownloadError {
     Interrupted(anyhow::Error),
     /// Retrying cannot help.
     Fatal(anyhow::Error),
-}
-
-/// Returns the file to write. If `to` is a directory, the file is named after the cluster and time.
-fn target(client: &Client, to: &Path) -> anyhow::Result<PathBuf> {
-    if !to.is_dir() {
-        if to.exists() {
-            bail!(
-                "`{}` already exists; choose another path with --to",
-                to.display()
-            );
-        }
-        return Ok(to.to_path_buf());
-    }
-    let view: ClusterView = client.get("/cluster")?;
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
-    let time = timestamps::iso(u64::try_from(now.as_millis())?).replace(':', "-");
-    Ok(to.join(format!("{}-{time}.backup", view.name)))
-}
-
-struct PartialFile {
-    path: PathBuf,
-    file: File,
 }
 
 /// The point from which a download can resume.
@@ -95,20 +68,6 @@ struct ResumePoint {
 }
 
 impl PartialFile {
-    fn open(target: &Path) -> anyhow::Result<PartialFile> {
-        let mut name = target.as_os_str().to_owned();
-        name.push(".part");
-        let path = PathBuf::from(name);
-        let mut options = File::options();
-        options.read(true).write(true).create(true).truncate(false);
-        // Only the owner may read the file, because a backup contains all messages and states unencrypted.
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let file = options.open(&path);
-        let file = file.with_context(|| format!("cannot write `{}`", path.display()))?;
-        Ok(PartialFile { path, file })
-    }
-
     /// Returns the resume point, or `None` if the file is empty, damaged or not a backup.
     fn resume_point(&self) -> io::Result<Option<ResumePoint>> {
         let mut file = &self.file;
@@ -134,23 +93,6 @@ impl PartialFile {
                 Err(_) => return Ok(None),
             }
         }
-    }
-
-    /// Truncates the file to `bytes` and rewinds it.
-    fn truncate(&self, bytes: u64) -> io::Result<()> {
-        self.file.set_len(bytes)?;
-        (&self.file).seek(SeekFrom::Start(0)).map(drop)
-    }
-
-    /// Flushes the file and renames it to `target`.
-    fn finish(self, target: &Path) -> anyhow::Result<()> {
-        let kept = || -> io::Result<()> {
-            self.file.sync_all()?;
-            std::fs::rename(&self.path, target)?;
-            let directory = target.parent().filter(|path| !path.as_os_str().is_empty());
-            File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
-        };
-        kept().with_context(|| format!("cannot save `{}`", target.display()))
     }
 
     /// Adds advice to the error of a failed backup, and removes the partial file unless it can be resumed.
@@ -213,46 +155,21 @@ fn receive(client: &Client, part: &PartialFile) -> Result<Summary, DownloadError
     let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
     let style = ProgressStyle::with_template("{spinner} {msg}").expect("the template is valid");
     bar.set_style(style);
-    let failed_write = Cell::new(None);
-    let copying = TeeReader {
+    let mut tee = Tee {
         from: more,
         to: BufWriter::new(&part.file),
-        failed_write: &failed_write,
+        failed_write: None,
     };
-    let whole = BufReader::new(&part.file).take(kept_bytes).chain(copying);
+    let whole = BufReader::new(&part.file).take(kept_bytes).chain(&mut tee);
     let checked = Reader::new(whole)
         .and_then(|reader| reader.finish(|bytes| bar.set_message(HumanBytes(bytes).to_string())));
     bar.finish_and_clear();
-    match (failed_write.take(), checked) {
+    match (tee.failed_write, checked) {
         (Some(error), _) => Err(of_disk(error)),
         (None, Ok(summary)) => Ok(summary),
         (None, Err(error @ (FormatError::Io(_) | FormatError::Incomplete { .. }))) => {
             Err(DownloadError::Interrupted(error.into()))
         }
         (None, Err(error)) => Err(DownloadError::Fatal(error.into())),
-    }
-}
-
-/// A reader that copies everything it reads to a file.
-struct TeeReader<'a, R> {
-    from: R,
-    to: BufWriter<&'a File>,
-    /// The write error, kept separately to distinguish it from a lost connection.
-    failed_write: &'a Cell<Option<io::Error>>,
-}
-
-impl<R: Read> Read for TeeReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.from.read(buffer)?;
-        let written = match count {
-            0 => self.to.flush(),
-            count => self.to.write_all(&buffer[..count]),
-        };
-        written.map_err(|error| {
-            let copy = io::Error::other(error.to_string());
-            self.failed_write.set(Some(error));
-            copy
-        })?;
-        Ok(count)
     }
 }

@@ -1,0 +1,102 @@
+//! `Erase`: removes an instance with its history, output, replies and dead letters, in bounded steps.
+//!
+//! The instance's record goes last, so an interrupted erasure leaves an instance that can be erased again.
+
+use transport::Address;
+
+use crate::codes;
+use crate::entries::command::{Erase, EraseStep};
+use crate::entries::outcome::{Erased, Outcome, Rejection};
+use crate::keys;
+use crate::message::Kill;
+use crate::query;
+use crate::record::{Failure, InstanceStatus};
+use crate::shard::{Records, ShardError, Workers};
+
+/// The maximum number of dead letters that one command examines.
+const LETTERS_PER_COMMAND: usize = 256;
+
+pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
+    let target = &erase.target;
+    if let EraseStep::DeadLetters(from) = erase.step {
+        return erase_dead_letters(&mut workers.outbox.records, target, from).map(Outcome::Erased);
+    }
+    let Some((handle, instance)) = workers.take(target)? else {
+        return Ok(Outcome::Erased(Erased::default()));
+    };
+    let step = EraseStep::Instance(instance.record.slot);
+    let is_running = instance.record.status == InstanceStatus::Running;
+    workers.cache.put(handle, instance);
+    if erase.step != step && erase.step != EraseStep::Find {
+        return Ok(Outcome::Erased(Erased::default()));
+    }
+    if workers.is_reactive_at(target)? {
+        let message = format!("{target} is a reactive function; it ends when it has no readers");
+        return Ok(Outcome::Rejected(Rejection::new(codes::REACTIVE, message)));
+    }
+    if is_running && !erase.force {
+        let message =
+            format!("{target} is running; cancel it first, or force the erasure, which kills it");
+        return Ok(Outcome::Rejected(Rejection::new(codes::RUNNING, message)));
+    }
+    let mut erased = Erased {
+        found: true,
+        next: Some(step),
+        ..Erased::default()
+    };
+    if erase.step == step {
+        if is_running {
+            let stamp = workers.outbox.records.own_stamp(Some(&erase.stamp));
+            workers.kill(Kill {
+                stamp,
+                from: None,
+                target: target.clone(),
+            })?;
+            erased.killed = true;
+        }
+        reject_mailbox(workers, target)?;
+        if workers.erase_some(target, &mut erased)? {
+            erased.next = None;
+        }
+        workers.run_queue()?;
+    }
+    Ok(Outcome::Erased(erased))
+}
+
+/// Turns the queued messages into dead letters, which fails their callers. A later step removes these letters.
+fn reject_mailbox(workers: &mut Workers, target: &Address) -> Result<(), ShardError> {
+    let Some((handle, mut instance)) = workers.take(target)? else {
+        return Ok(());
+    };
+    let records = &mut workers.outbox.records;
+    instance.record.mailbox.offered = instance.record.mailbox.first;
+    while let Some((_, message)) = records.mailbox_take(&mut instance)? {
+        let cause = Failure::new(
+            codes::KILLED,
+            format!("{target} was erased before it processed the message"),
+        );
+        records.dead_letter(message, cause, None)?;
+    }
+    workers.cache.put(handle, instance);
+    Ok(())
+}
+
+fn erase_dead_letters(
+    records: &mut Records,
+    target: &Address,
+    from: u64,
+) -> Result<Erased, ShardError> {
+    let mut erased = Erased::default();
+    for (number, letter) in query::dead_letters(&*records.store, from, LETTERS_PER_COMMAND)? {
+        let message = &letter.message;
+        if message.to == *target || message.from.as_ref() == Some(target) {
+            records.meta.link(keys::DEAD_LETTER, &number.to_be_bytes());
+            records.store.delete(&keys::dead_letter(number));
+            erased.dead_letters += 1;
+        }
+        erased.next = Some(number + 1)
+            .filter(|next| *next < records.meta.dead_letters.next)
+            .map(EraseStep::DeadLetters);
+    }
+    Ok(erased)
+}

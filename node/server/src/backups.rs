@@ -1,0 +1,231 @@
+//! Takes scheduled backups while this node leads the system group, and expires old ones.
+//!
+//! The bucket is the only record of which backups exist, so a new leader continues the schedule from its listing. Every
+//! node lists it, so that each can report the age of the newest backup.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use api::{BackupStatus, StoredBackup};
+use cluster_raft::backup::Backup;
+use cluster_raft::ports::{Clock, SystemClock};
+use tokio::task::JoinHandle;
+use transport::ClusterId;
+
+use crate::gateway::Gateway;
+use crate::object_storage::{BackupName, Bucket, Policy};
+
+const POLL_EVERY: Duration = Duration::from_millis(250);
+/// How often the bucket is listed while no backup is due, to notice that backups were deleted or access was lost.
+const LIST_EVERY: Duration = Duration::from_secs(5 * 60);
+/// The bounds of the delay between attempts while a backup is due, in milliseconds.
+const RETRY_MS: (u64, u64) = (1_000, 60_000);
+/// A backup that is dated further ahead was taken under a wrong clock, and must not postpone the next one.
+const FUTURE_MS: u64 = 60_000;
+const MISSED_MAX: usize = 100;
+
+/// The scheduled backups of a node.
+pub struct ScheduledBackups {
+    policy: Policy,
+    bucket: Bucket,
+    started_ms: u64,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    latest: Option<StoredBackup>,
+    /// Since when the cluster has been known to have programs. Before that, a backup would be empty.
+    has_data_since_ms: Option<u64>,
+    error: Option<String>,
+    failures: u64,
+}
+
+impl ScheduledBackups {
+    /// Prepares the backups. An unreachable bucket does not keep a node from starting; it is reported as a problem.
+    ///
+    /// # Errors
+    /// If an `AWS_*` variable is invalid.
+    pub fn new(policy: Policy) -> anyhow::Result<Arc<ScheduledBackups>> {
+        Ok(Arc::new(ScheduledBackups {
+            bucket: Bucket::open(policy.to.clone())?,
+            policy,
+            started_ms: SystemClock.unix_ms(),
+            state: Mutex::default(),
+        }))
+    }
+
+    /// Returns the status as of the last listing.
+    #[must_use]
+    pub fn status(&self) -> BackupStatus {
+        let (missed, state) = (self.missed(MISSED_MAX), self.state());
+        BackupStatus {
+            to: self.policy.to.to_string(),
+            schedule: self.policy.schedule.text.clone(),
+            latest: state.latest.clone(),
+            missed: missed as u64,
+            error: state.error.clone(),
+        }
+    }
+
+    /// Returns the age of the newest backup, or the time since this node started if it knows none.
+    #[must_use]
+    pub fn age(&self) -> Duration {
+        let at_ms = self
+            .state()
+            .latest
+            .as_ref()
+            .map_or(self.started_ms, |latest| latest.at_ms);
+        Duration::from_millis(SystemClock.unix_ms().saturating_sub(at_ms))
+    }
+
+    /// Returns why the last attempt failed, if it did.
+    #[must_use]
+    pub fn error(&self) -> Option<String> {
+        self.state().error.clone()
+    }
+
+    /// Returns the number of failed attempts.
+    #[must_use]
+    pub fn failures(&self) -> u64 {
+        self.state().failures
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts the scheduled times without a backup, up to `most`. The first backup is due at once.
+    fn missed(&self, most: usize) -> usize {
+        let (state, now_ms) = (self.state(), SystemClock.unix_ms());
+        let (first, since_ms) = match (&state.latest, state.has_data_since_ms) {
+            (Some(latest), _) => (0, latest.at_ms),
+            (None, Some(since_ms)) => (1, since_ms),
+            (None, None) => return 0,
+        };
+        let times = self.policy.schedule.after(since_ms).take(most - first);
+        first + times.take_while(|at_ms| *at_ms <= now_ms).count()
+    }
+
+    /// Returns a tenth of the time between two backups, within [`RETRY_MS`].
+    fn retry_delay(&self) -> Duration {
+        let mut times = self.policy.schedule.after(SystemClock.unix_ms());
+        let period_ms = times
+            .next()
+            .zip(times.next())
+            .map_or(u64::MAX, |(one, next)| next - one);
+        Duration::from_millis((period_ms / 10).clamp(RETRY_MS.0, RETRY_MS.1))
+    }
+
+    async fn run(&self, gateway: &Gateway) {
+        let mut attempted_at: Option<Instant> = None;
+        loop {
+            if !gateway.system().programs.is_empty() {
+                self.state()
+                    .has_data_since_ms
+                    .get_or_insert_with(|| SystemClock.unix_ms());
+            }
+            let is_pending = self.missed(1) > 0 || self.error().is_some();
+            let delay = if is_pending {
+                self.retry_delay()
+            } else {
+                LIST_EVERY
+            };
+            if attempted_at.is_none_or(|at| at.elapsed() >= delay) {
+                let error = self
+                    .attempt(gateway)
+                    .await
+                    .err()
+                    .map(|error| format!("{error:#}"));
+                attempted_at = Some(Instant::now());
+                let mut state = self.state();
+                if let Some(error) = &error {
+                    tracing::error!(%error, "a scheduled backup failed; retrying");
+                    state.failures += 1;
+                }
+                state.error = error;
+            }
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// Lists the bucket and, on the system leader, takes a backup if one is due and deletes the expired ones.
+    async fn attempt(&self, gateway: &Gateway) -> anyhow::Result<()> {
+        let Some(owner) = gateway.groups().cluster().map(owner) else {
+            return Ok(());
+        };
+        let mut backups = self.list(&owner).await?;
+        if !gateway.groups().leads_system() {
+            return Ok(());
+        }
+        if self.missed(1) > 0 {
+            self.take(gateway).await?;
+            backups = self.list(&owner).await?;
+        }
+        for expired in backups.iter().rev().skip(self.policy.keep) {
+            self.bucket.delete(&expired.name).await?;
+            tracing::info!(
+                url = self.bucket.url(&expired.name),
+                "expired backup deleted"
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns this cluster's scheduled backups, oldest first, and records the newest.
+    async fn list(&self, owner: &str) -> anyhow::Result<Vec<StoredBackup>> {
+        let mut backups = self.bucket.list().await?;
+        let until_ms = SystemClock.unix_ms() + FUTURE_MS;
+        backups.retain(|(name, _)| name.owner.as_deref() == Some(owner) && name.at_ms <= until_ms);
+        let backups: Vec<StoredBackup> = backups.into_iter().map(|(_, stored)| stored).collect();
+        self.state().latest = backups.last().cloned();
+        Ok(backups)
+    }
+
+    async fn take(&self, gateway: &Gateway) -> anyhow::Result<()> {
+        let (groups, recipients) = (gateway.groups(), self.policy.recipients.clone());
+        let backup = groups.begin_backup(env!("CARGO_PKG_VERSION")).await;
+        let backup = backup
+            .map_err(|error| anyhow::anyhow!("{}: {error}", cluster::codes::BACKUP_FAILED))?;
+        let head = backup.head().clone();
+        let name = BackupName {
+            cluster: head.name,
+            at_ms: head.unix_ms,
+            owner: Some(owner(head.cluster)),
+            is_encrypted: recipients.encrypts(),
+        };
+        let chunks = futures::stream::try_unfold(backup, |mut backup: Backup| async move {
+            let bytes = backup.read().await.map_err(std::io::Error::other)?;
+            Ok(bytes.map(|bytes| (bytes, backup)))
+        });
+        let name = name.to_string();
+        let uploaded = Box::pin(self.bucket.upload(&name, chunks, recipients)).await;
+        // False means that it has expired already.
+        let _ = groups.release_backup(head.cut);
+        let bytes = uploaded?.bytes;
+        tracing::info!(
+            url = self.bucket.url(&name),
+            bytes,
+            "scheduled backup complete"
+        );
+        Ok(())
+    }
+}
+
+/// Returns the part of a cluster's id that marks its backups.
+fn owner(cluster: ClusterId) -> String {
+    transport::hex(&cluster.0[..4])
+}
+
+/// Starts the task that takes the scheduled backups, if there are any.
+pub fn run_backups(
+    backups: Option<Arc<ScheduledBackups>>,
+    gateway: &Arc<Gateway>,
+) -> JoinHandle<()> {
+    let gateway = Arc::clone(gateway);
+    tokio::spawn(async move {
+        if let Some(backups) = backups {
+            backups.run(&gateway).await;
+        }
+    })
+}

@@ -1,0 +1,13 @@
+//! Backups in S3-compatible object storage: their names, encryption, upload and download.
+
+mod bucket;
+mod client;
+mod encryption;
+mod location;
+mod policy;
+mod transfer;
+
+pub use bucket::Bucket;
+pub use encryption::{Encrypter, Recipients, decrypted};
+pub use location::{BackupName, Location};
+pub use policy::{Policy, Schedule};

@@ -1,0 +1,201 @@
+//! `troupe restore`: verifies a backup and creates the data directory of a new single-node cluster from it, offline.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::PathBuf;
+
+use anyhow::{Context, bail};
+use cluster_raft::backup::{Restored, format};
+use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use serde::Serialize;
+use server::object_storage::{Bucket, decrypted};
+use server::restore;
+
+use super::Target;
+use super::summary::BackupSummary;
+use crate::arguments::{Output, RestoreArguments};
+use crate::commands::runtime;
+use crate::{output, timestamps};
+
+/// The JSON output of a restore.
+#[derive(Debug, Serialize)]
+struct RestoreSummary {
+    cluster: String,
+    cluster_id: String,
+    data: String,
+    from: BackupSummary,
+}
+
+/// The backup to read.
+enum Source {
+    Stdin,
+    File(PathBuf),
+    Object {
+        bucket: Bucket,
+        name: String,
+        bytes: u64,
+    },
+}
+
+pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<()> {
+    if arguments.if_empty && restore::holds_node(&arguments.data) {
+        eprintln!(
+            "note: `{}` already contains a node; nothing was restored",
+            arguments.data.display()
+        );
+        return Ok(());
+    }
+    let (target, runtime) = (Target::parse(&arguments.file)?, runtime()?);
+    let source = match (target, arguments.list) {
+        (Target::Bucket(bucket, None), true) => {
+            return runtime.block_on(list(&bucket, arguments.output));
+        }
+        (_, true) => bail!("--list needs a prefix in a bucket, such as s3://BUCKET/PREFIX"),
+        (Target::Pipe, _) => Source::Stdin,
+        (Target::File(path), _) => Source::File(path),
+        (Target::Bucket(bucket, name), _) => runtime.block_on(find(bucket, name))?,
+    };
+    if !arguments.check {
+        restore::check_empty(&arguments.data)?;
+    }
+    // A pipe can be read only once. The restore verifies it too, but leaves an unfinished directory if it is damaged.
+    if arguments.check || source.can_reopen() {
+        let (from, bar) = source.open(arguments, "checked")?;
+        let summary = format::Reader::new(from)?.finish(|bytes| bar.set_position(bytes))?;
+        bar.finish_and_clear();
+        if arguments.check {
+            return BackupSummary::of(source.name(), &summary).show(arguments.output);
+        }
+    }
+    let (from, bar) = source.open(arguments, "restored")?;
+    let progress = |bytes| bar.set_position(bytes);
+    let restored = runtime.block_on(restore::restore(
+        from,
+        &arguments.data,
+        arguments.cluster.clone(),
+        progress,
+    ))?;
+    bar.finish_and_clear();
+    print_restored(
+        arguments,
+        &restored,
+        BackupSummary::of(source.name(), &restored.from),
+    )
+}
+
+async fn list(bucket: &Bucket, how: Output) -> anyhow::Result<()> {
+    let backups = Vec::from_iter(bucket.list().await?.into_iter().map(|(_, stored)| stored));
+    if how == Output::Json {
+        return output::json(&backups);
+    }
+    let rows = backups.iter().map(|one| {
+        vec![
+            timestamps::iso(one.at_ms),
+            HumanBytes(one.bytes).to_string(),
+            bucket.url(&one.name),
+        ]
+    });
+    output::table(&["started", "size", "url"], rows);
+    Ok(())
+}
+
+/// Finds the named object, or else the newest backup under the prefix.
+async fn find(bucket: Bucket, name: Option<String>) -> anyhow::Result<Source> {
+    if let Some(name) = name {
+        let missing = || format!("E-backup-storage: {} does not exist", bucket.url(&name));
+        let bytes = bucket.size(&name).await?.with_context(missing)?;
+        return Ok(Source::Object {
+            bucket,
+            name,
+            bytes,
+        });
+    }
+    let (mut backups, prefix) = (bucket.list().await?, bucket.url(""));
+    let clusters: BTreeSet<&str> = backups
+        .iter()
+        .map(|(name, _)| name.cluster.as_str())
+        .collect();
+    if clusters.len() > 1 {
+        let clusters = Vec::from_iter(clusters).join(", ");
+        bail!(
+            "E-backup-storage: {prefix} has backups of several clusters ({clusters}); pass the URL of one from `troupe restore --list {prefix}`"
+        );
+    }
+    let (_, newest) = backups
+        .pop()
+        .with_context(|| format!("E-backup-storage: there is no backup in {prefix}"))?;
+    Ok(Source::Object {
+        bucket,
+        name: newest.name,
+        bytes: newest.bytes,
+    })
+}
+
+impl Source {
+    fn name(&self) -> String {
+        match self {
+            Source::Stdin => "-".to_owned(),
+            Source::File(path) => path.display().to_string(),
+            Source::Object { bucket, name, .. } => bucket.url(name),
+        }
+    }
+
+    fn can_reopen(&self) -> bool {
+        match self {
+            Source::Stdin => false,
+            Source::File(path) => path.is_file(),
+            Source::Object { .. } => true,
+        }
+    }
+
+    /// Returns the decrypted bytes and a progress bar for them.
+    fn open(
+        &self,
+        arguments: &RestoreArguments,
+        label: &'static str,
+    ) -> anyhow::Result<(Box<dyn Read>, ProgressBar)> {
+        let (from, bytes): (Box<dyn Read>, _) = match self {
+            Source::Stdin => (Box::new(io::stdin()), None),
+            Source::File(path) => {
+                let file = File::open(path)
+                    .with_context(|| format!("cannot read the backup `{}`", path.display()))?;
+                let bytes = file.metadata()?.len();
+                (Box::new(file), Some(bytes))
+            }
+            Source::Object {
+                bucket,
+                name,
+                bytes,
+            } => (Box::new(bucket.download(name)?), Some(*bytes)),
+        };
+        let style = ProgressStyle::with_template("{bar:30} {bytes} of {total_bytes} {msg}")
+            .expect("the template is valid");
+        let bar = ProgressBar::with_draw_target(bytes, ProgressDrawTarget::stderr());
+        Ok((
+            decrypted(from, arguments.identity.as_deref())?,
+            bar.with_style(style).with_message(label),
+        ))
+    }
+}
+
+fn print_restored(
+    arguments: &RestoreArguments,
+    restored: &Restored,
+    from: BackupSummary,
+) -> anyhow::Result<()> {
+    let data = arguments.data.display().to_string();
+    if arguments.output == Output::Json {
+        return output::json(&RestoreSummary {
+            cluster: restored.name.clone(),
+            cluster_id: restored.cluster.to_string(),
+            data,
+            from,
+        });
+    }
+    output::line(&format!(
+        "restored {} ({}) from cut {} of {}\nstart it with: troupe node --data {data} --cluster {}",
+        restored.name, restored.cluster, from.cut, from.made_at, restored.name
+    ));
+    Ok(())
+}

@@ -1,0 +1,333 @@
+//! Tests scheduled, encrypted and piped backups, with a real S3-compatible server.
+
+use serde_json::Value;
+use tests::cluster::run;
+use tests::services::{NatsServer, S3Server};
+
+use super::*;
+
+const PREFIX: &str = "s3://backups/bank";
+/// Key pairs that `age-keygen` generated for these tests.
+const PUBLIC_KEY: &str = "age1swk7nppe0acvvc9rg67hqkwnnvfv0pk25payxflgpsw2k77gya0sqnn5zr";
+const PRIVATE_KEY: &str =
+    "AGE-SECRET-KEY-1UP040FU94QKA08DDE95XHPY6JDT429SGWSSUMSUKRXVGGACYM9NQ34NHLH";
+const OTHER_PRIVATE_KEY: &str =
+    "AGE-SECRET-KEY-1JN98WGN6F5RT3XKTA3LDMYH0ZHSESW02GLQPSTMREWQU7QXWNDFS587K5M";
+
+/// An S3 server, and a directory with the key files in which commands run.
+struct Storage {
+    server: S3Server,
+    directory: tempfile::TempDir,
+}
+
+impl Storage {
+    fn start() -> Option<Storage> {
+        let directory = tempfile::tempdir().unwrap();
+        // As an editor on Windows would save it.
+        let saved = format!("\u{feff}# public key: {PUBLIC_KEY}\r\n{PRIVATE_KEY} \r\n");
+        std::fs::write(directory.path().join("key.txt"), saved).unwrap();
+        std::fs::write(directory.path().join("other.txt"), OTHER_PRIVATE_KEY).unwrap();
+        Some(Storage {
+            server: S3Server::start()?,
+            directory,
+        })
+    }
+
+    /// Returns a shell command in which `troupe` is the binary.
+    fn command(&self, line: &str, variables: &[(&str, &str)]) -> Command {
+        let mut command = Command::new("sh");
+        command
+            .args(["-c", &line.replace("troupe ", "\"$0\" ")])
+            .arg(troupe_binary());
+        command
+            .envs(self.server.variables())
+            .envs(variables.iter().copied());
+        command.current_dir(self.directory.path());
+        command
+    }
+
+    fn run(&self, line: &str) -> CommandOutput {
+        run(&mut self.command(line, &[]))
+    }
+
+    fn names(&self) -> Vec<String> {
+        let listed = self
+            .run(&format!("troupe restore --list {PREFIX} -o json"))
+            .expect_code(0)
+            .json();
+        let names = listed.as_array().unwrap().iter();
+        names
+            .map(|one| one["name"].as_str().unwrap().to_owned())
+            .collect()
+    }
+
+    /// Creates a node that takes an encrypted backup every second, and keeps two.
+    fn node(&self, name: &str, more: &str) -> Node {
+        let arguments = format!(
+            "--cluster bank --shards {SHARDS} --backup-to {PREFIX} --backup-schedule 1s --backup-keep 2 \
+             --backup-recipients {PUBLIC_KEY} {more}"
+        );
+        let arguments: Vec<String> = arguments.split_whitespace().map(str::to_owned).collect();
+        let mut node = Node::new(name, &self.directory.path().join(name), &arguments);
+        node.variables = self.server.variables();
+        node
+    }
+}
+
+fn start_all(nodes: &mut [Node]) {
+    nodes.iter_mut().for_each(Node::start);
+    nodes.iter_mut().for_each(Node::await_ready);
+}
+
+fn deploy(storage: &Storage, node: &Node, script: &str) {
+    std::fs::write(storage.directory.path().join("script.js"), script).unwrap();
+    storage
+        .run(&format!("troupe deploy script.js --url {}", node.url()))
+        .expect_code(0);
+}
+
+fn status(node: &Node) -> Value {
+    node.http().get("/v1/cluster").body["backup"].clone()
+}
+
+/// Waits for a scheduled backup that started after this call.
+fn await_backup(node: &Node) {
+    let now_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+    until("a new scheduled backup", MOVE_TIMEOUT, || {
+        status(node)["latest"]["at_ms"]
+            .as_u64()
+            .filter(|at_ms| *at_ms > now_ms)
+    });
+}
+
+#[test]
+fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
+    let _guard = share_machine();
+    let (Some(storage), Some(nats)) = (Storage::start(), NatsServer::start()) else {
+        return;
+    };
+    let three = |prefix: &str| {
+        [1, 2, 3].map(|at| {
+            storage.node(
+                &format!("{prefix}-{at}"),
+                &format!("--bus {} --expect 3", nats.url()),
+            )
+        })
+    };
+    let mut old = three("old");
+    start_all(&mut old);
+    deploy(&storage, &old[0], BANK);
+    let (transfers, stop, url) = (Transfers::new(), AtomicBool::new(false), old[0].url());
+    thread::scope(|scope| {
+        let _stopping = StopOnDrop(&stop);
+        scope.spawn(|| transfers.give(0, &url, &stop));
+        (0..3).for_each(|_| await_backup(&old[0]));
+    });
+    // Another node takes over the schedule.
+    let coordinator = old
+        .iter()
+        .position(|node| node.output().contains("scheduled backup complete"))
+        .unwrap();
+    old[coordinator].kill();
+    let survivor = &old[(coordinator + 1) % 3];
+    await_backup(survivor);
+    let sums = await_settled(survivor);
+    let balances = |node: &Node| {
+        let state = |at| {
+            node.http()
+                .get(&format!("/v1/workers/Account/instances/a{at}"))
+                .body["state"]
+                .clone()
+        };
+        Vec::from_iter((0..ACCOUNTS).map(state))
+    };
+    let before = balances(survivor);
+    assert!(sums.got > 0);
+    await_backup(survivor);
+    until("old backups to expire", TIMEOUT, || {
+        (storage.names().len() == 2).then_some(())
+    });
+    old.iter_mut()
+        .filter(|node| node.is_started())
+        .for_each(Node::kill);
+    old.iter().for_each(Node::lose_data);
+    let kept = storage.names();
+
+    let mut new = three("new");
+    std::fs::create_dir_all(new[0].data().join("lost+found")).unwrap();
+    let restore = format!(
+        "troupe restore {PREFIX} --identity key.txt --if-empty --data {}",
+        new[0].data().display()
+    );
+    storage
+        .run(&restore)
+        .expect_code(0)
+        .prints(&["restored bank"]);
+    storage
+        .run(&restore)
+        .expect_code(0)
+        .reports(&["already contains a node"]);
+    start_all(&mut new[..1]);
+    start_all(&mut new[1..]);
+    assert_eq!(balances(&new[2]), before);
+    // The new cluster expires only its own backups.
+    (0..3).for_each(|_| await_backup(&new[0]));
+    assert_eq!(storage.names()[..kept.len()], kept);
+}
+
+#[test]
+fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
+    let _guard = share_machine();
+    let Some(mut storage) = Storage::start() else {
+        return;
+    };
+    let mut nodes = [storage.node("node", "")];
+    start_all(&mut nodes);
+    let [node] = &nodes;
+    let fails = |line: &str, variables: &[(&str, &str)], cause: &str| {
+        run(&mut storage.command(line, variables))
+            .expect_code(1)
+            .reports(&[cause]);
+    };
+    let (backup, check) = (
+        format!("troupe backup --url {}", node.url()),
+        format!("troupe restore --check {PREFIX}"),
+    );
+    // An empty cluster takes no backup, which a restore would prefer to an older one with data.
+    fails(&check, &[], "there is no backup");
+    deploy(&storage, node, BANK);
+    await_backup(node);
+    let named = "s3://backups/manual/one.backup.age";
+    let upload = format!("{backup} --recipient {PUBLIC_KEY} --to {named}");
+    storage
+        .run(&upload)
+        .expect_code(0)
+        .prints(&[named, ": complete"]);
+    fails(&upload, &[], "already exists");
+    fails(
+        &format!("troupe restore --check {named}"),
+        &[],
+        "pass the file with its private key",
+    );
+    fails(
+        &format!("troupe restore --check {named} -i other.txt"),
+        &[],
+        "not encrypted for any key",
+    );
+    fails(
+        &format!("{backup} --to s3://missing/x"),
+        &[],
+        "the bucket does not exist",
+    );
+    fails(
+        &format!("{backup} --recipient {PRIVATE_KEY}"),
+        &[],
+        "key 1 is a private key",
+    );
+    fails(
+        &check,
+        &[("AWS_SECRET_ACCESS_KEY", "wrong")],
+        "AWS_SECRET_ACCESS_KEY is wrong",
+    );
+    fails(
+        &check,
+        &[("AWS_ACCESS_KEY_ID", "wrong")],
+        "does not know the access key",
+    );
+    let piped = format!(
+        "{backup} --recipient {PUBLIC_KEY} --to - | tee copy | troupe restore - -i key.txt --data piped"
+    );
+    storage
+        .run(&piped)
+        .expect_code(0)
+        .prints(&["restored bank"]);
+    fails(
+        "head -c 2000 copy | troupe restore - -i key.txt --check",
+        &[],
+        "E-backup-damaged",
+    );
+
+    // A download that breaks midway leaves no object.
+    let broken = format!(
+        "troupe backup --url {} --to s3://backups/cut.backup",
+        start_flaky_proxy(&node.url(), vec![2_000])
+    );
+    storage.run(&broken).expect_code(1);
+    fails(
+        "troupe restore --check s3://backups/cut.backup",
+        &[],
+        "does not exist",
+    );
+
+    storage.server.kill();
+    let failing = until("the outage to be reported", TIMEOUT, || {
+        Some(status(node))
+            .filter(|status| status["error"].is_string() && status["missed"].as_u64() >= Some(2))
+    });
+    assert!(failing["latest"].is_object(), "{failing}");
+    troupe(&["cluster", "status", "--url", &node.url()])
+        .prints(&["backups to s3://backups/bank (1s)", "E-backup-storage"]);
+}
+
+/// Returns the peak memory of a command, in KiB.
+fn peak_kib(storage: &Storage, line: &str) -> u64 {
+    let log = storage.directory.path().join("command.log");
+    let mut process = Process::start(&mut storage.command(&format!("exec {line}"), &[]), &log);
+    let mut peak = 0;
+    let status = until("the command to end", MOVE_TIMEOUT, || {
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+        peak = line
+            .and_then(|line| line.split_whitespace().next()?.parse().ok())
+            .unwrap_or(peak);
+        process.ended()
+    });
+    assert!(status.success(), "{}", process.last_output());
+    peak
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
+    const MIB: usize = 40;
+    let _guard = share_machine();
+    let Some(storage) = Storage::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options());
+    let node = &cluster.nodes[0];
+    deploy(
+        &storage,
+        node,
+        "export const Sink = act(() => whileLoop(() => waitFor(() => true, () => sequence([]))), { daemon: true });",
+    );
+    let body = json!("x".repeat(1 << 20));
+    let peaks = [(0, MIB), (MIB, 10 * MIB)].map(|(from, until)| {
+        for at in from..until {
+            let path = format!("/v1/workers/Sink/instances/{at}/messages");
+            assert_eventually("the message to be accepted", TIMEOUT, || {
+                (node.http().post(&path, &body).status < 300).then_some(())
+            });
+        }
+        let url = format!("s3://backups/{until}.backup");
+        let upload = peak_kib(
+            &storage,
+            &format!("troupe backup --url {} --to {url}", node.url()),
+        );
+        let download = peak_kib(&storage, &format!("troupe restore --check {url} -o json"));
+        let summary = storage
+            .run(&format!("troupe restore --check {url} -o json"))
+            .json();
+        assert!(
+            summary["bytes"].as_u64().unwrap() >= (until << 20) as u64,
+            "{summary}"
+        );
+        [upload, download]
+    });
+    println!("peak KiB of upload and download: {peaks:?}");
+    assert!(
+        (0..2).all(|at| peaks[1][at] < peaks[0][at] * 3 / 2),
+        "{peaks:?}"
+    );
+}

@@ -1,0 +1,62 @@
+//! Tests `troupe erase`.
+
+use serde_json::json;
+use tests::cluster::{Cluster, Options, troupe};
+use tests::wait::{TIMEOUT, until};
+
+use crate::share_machine;
+
+const SCRIPT: &str = "
+export const Person = act((self, { outbox }) => withState(() => null, last => whileLoop(() => waitFor(m => true, m => sequence([
+  modifyState(last, computeState([m], m => () => m.throws ? m.not.there : m)),
+  send(outbox, m),
+  reply(m, m),
+])))), { daemon: true, labels: last => ({ mail: last?.mail }) });
+";
+
+#[test]
+fn an_erased_instance_is_in_no_later_backup() {
+    let _guard = share_machine();
+    let mut cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[("person.js", SCRIPT)]);
+    let (http, url) = (cluster.nodes[0].http(), cluster.nodes[0].url());
+    let send = |key: &str, body| {
+        let sent = http.post(
+            &format!("/v1/workers/Person/instances/{key}/messages"),
+            &body,
+        );
+        assert!(sent.status < 300, "{}", sent.text);
+    };
+    send("gone", json!({ "mail": "secret@example.com" }));
+    send("kept", json!({ "mail": "other@example.com" }));
+    send(
+        "gone",
+        json!({ "mail": "secret@example.com", "throws": true }),
+    );
+    send("gone", json!({ "mail": "secret@example.com" }));
+    let erase = |more: &[&str]| troupe(&[&["erase", "Person/gone", "--url", &url], more].concat());
+    erase(&[]).expect_code(1).reports(&["E-running", "--force"]);
+    erase(&["--force"])
+        .expect_code(0)
+        .prints(&["killed and erased Person/gone", "dead letter"]);
+    erase(&["--force"])
+        .expect_code(1)
+        .reports(&["E-unknown-instance"]);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    let http = cluster.nodes[0].http();
+    http.get("/v1/workers/Person/instances/gone").expect(404);
+    let file = cluster.nodes[0].data().with_extension("backup");
+    troupe(&["backup", "--to", file.to_str().unwrap(), "--url", &url]).expect_code(0);
+    let backup = String::from_utf8_lossy(&std::fs::read(file).unwrap()).into_owned();
+    assert!(backup.contains("other@example.com") && !backup.contains("secret@example.com"));
+    // The key can be used again.
+    http.post(
+        "/v1/workers/Person/instances/gone/messages",
+        &json!({ "mail": "new" }),
+    );
+    until("a new instance", TIMEOUT, || {
+        (http.get("/v1/workers/Person/instances/gone").body["state"][0]["mail"] == "new")
+            .then_some(())
+    });
+}
