@@ -124,6 +124,10 @@ pub const KEY_BYTES_MAX: usize = u16::MAX as usize - 1;
 /// The maximum size of a store value (16 MiB), far below the 32-bit lengths of storage engines.
 pub const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// How long the id of a webhook delivery is remembered, in milliseconds of shard time. Providers retry for about three
+/// days.
+pub const WEBHOOK_ID_MS: u64 = 7 * 24 * 60 * 60 * 1000;
+
 /// The maximum size of an idempotency key.
 pub const IDEMPOTENCY_KEY_BYTES_MAX: usize = 256;
 

@@ -123,5 +123,7 @@ predicates! {
         spreads_over_zones,
         /// A server can post interim callbacks to a call's webhook address before the final one.
         accepts_interim_callbacks,
+        /// The id of a delivery to an incoming webhook is remembered for longer than other idempotency keys.
+        retains_webhook_ids,
     }
 }

@@ -175,6 +175,24 @@ pub struct Idempotency {
     pub digest: [u8; 32],
 }
 
+impl Idempotency {
+    /// Starts the keys of webhook deliveries. No header value can contain a line break, so no client can send such a key.
+    const WEBHOOK_PREFIX: &str = "webhook\n";
+
+    /// Returns the key of a delivery to an incoming webhook. It has no digest, because a redelivery may differ.
+    #[must_use]
+    pub fn of_webhook(id: &str) -> Idempotency {
+        Idempotency {
+            key: format!("{}{}", Self::WEBHOOK_PREFIX, blake3::hash(id.as_bytes())),
+            digest: [0; 32],
+        }
+    }
+
+    pub(crate) fn is_of_webhook(&self) -> bool {
+        self.key.starts_with(Self::WEBHOOK_PREFIX)
+    }
+}
+
 /// The header of every request from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GatewayHeader {

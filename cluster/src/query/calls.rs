@@ -68,6 +68,15 @@ pub(crate) fn is_withdrawn(reader: &dyn StateRead, call: &CallId) -> Result<bool
     Ok(reader.get(&keys::call_withdrawn(call))?.is_some())
 }
 
+/// Returns the body of an open request, and the time until which its service may work on it, in milliseconds of shard
+/// time.
+pub fn awaited(reader: &dyn StateRead, id: MessageId) -> Result<Option<(Body, u64)>, QueryError> {
+    Ok(request(reader, id)?.map(|request| match request.state {
+        RequestState::Accepted(due_ms) => (request.message.body, due_ms),
+        _ => (request.message.body, request.expires_ms),
+    }))
+}
+
 pub(crate) fn request(
     reader: &dyn StateRead,
     id: MessageId,

@@ -77,7 +77,12 @@ impl Shard {
         let accepted = matches!(outcome, Outcome::Accepted(_));
         if let (Some(scope), Some(idempotency), true) = (scope, &gateway.idempotency, accepted) {
             let records = &mut self.workers.outbox.records;
-            let retention_ms = records.limits.idempotency_ms;
+            let is_webhook = idempotency.is_of_webhook()
+                && vm::semantics::retains_webhook_ids(records.semantics);
+            let retention_ms = match is_webhook {
+                true => crate::limits::WEBHOOK_ID_MS,
+                false => records.limits.idempotency_ms,
+            };
             let expires_ms = records.now_ms.saturating_add(retention_ms);
             idempotency::remember(
                 &mut *records.store,

@@ -50,7 +50,9 @@ pub use jobs::{
     MigrationView, StartBatch, StartMigration,
 };
 pub use json::JsonText;
-pub use messages::{Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView};
+pub use messages::{
+    Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView, WebhookReceipt,
+};
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,

@@ -140,3 +140,12 @@ pub struct StoryView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
+
+/// The response to a provider that posted to an incoming webhook.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct WebhookReceipt {
+    /// The id of the message. A redelivery has the id of the first delivery.
+    pub message: String,
+    /// Whether an earlier delivery had the same id, so that the worker does not receive this one.
+    pub duplicate: bool,
+}

@@ -29,6 +29,9 @@ pub struct DevArguments {
     /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
+    /// Directory created by `troupe secrets new`, to try webhooks, secrets and permissions; clients then need a token
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub secrets: Option<PathBuf>,
     /// Directory in which the node stores its log and state
     #[arg(long, env = "TROUPE_DATA", default_value = ".troupe", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: PathBuf,

@@ -35,6 +35,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         data: arguments.data.clone(),
         http: arguments.http.clone(),
         open: arguments.open,
+        secrets: arguments.secrets.clone(),
         otlp: arguments.otlp.clone(),
         trace_url: arguments.trace_url.clone(),
         http_allow: arguments.http_allow.clone(),

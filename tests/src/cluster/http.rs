@@ -99,7 +99,13 @@ impl HttpClient {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        read(request.content_type("application/json").send(body)?)
+        if !headers
+            .iter()
+            .any(|(name, _)| name.eq_ignore_ascii_case("content-type"))
+        {
+            request = request.content_type("application/json");
+        }
+        read(request.send(body)?)
     }
 
     /// Sends a request with any method. Only `POST` includes `body`. Panics if there is no response.

@@ -6,3 +6,4 @@ mod origins_and_namespaces;
 mod read_permissions;
 mod secrets;
 mod secured_bus;
+mod webhooks;

@@ -235,7 +235,8 @@ const ORDER: (&str, &str) = (
     "order.js",
     r#"
 export const Order = act((self, { outbox, complete }) => waitFor(m => m.url, m => call(Http,
-  readState(m, m => ({ url: m.url, method: "POST", body: { cents: 5 }, webhook: "links.notify" })),
+  readState(m, m => ({ url: m.url, method: "POST", body: { cents: 5 }, webhook: "links.notify",
+    interim: { "payment.state": ["open", "checking"] } })),
   paid => complete(paid), { progress: page => send(outbox, readState(page, p => p.body)), timeout: "1h" })),
   { key: m => m.id, reuse: "reject" });
 "#,
@@ -290,6 +291,14 @@ fn an_answer_is_posted_later_at_any_node() {
         405,
         "a GET must not complete the call"
     );
+    let interim = |state: &str| json!({ "payment": { "state": state } });
+    for state in ["open", "checking"] {
+        node.post(answers, &interim(state)).expect(200);
+    }
+    assert_eventually("the progress reports", TIMEOUT, || {
+        let sent = node.get("/v1/workers/Order/instances/1/outbox").text;
+        (sent.contains("\"open\"") && sent.contains("checking")).then_some(())
+    });
     for _ in 0..2 {
         node.post(answers, &paid).expect(200);
     }
@@ -301,6 +310,7 @@ fn an_answer_is_posted_later_at_any_node() {
         (view["status"] == "completed").then_some(view)
     });
     assert_eq!(order["result"], paid);
+    assert_eq!(server.requests().len(), 1, "the request was sent again");
 }
 
 #[test]

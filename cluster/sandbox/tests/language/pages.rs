@@ -140,6 +140,7 @@ fn the_workers_in_the_guides_compile() {
         "README.md",
         "docs/async.md",
         "docs/editors.md",
+        "docs/incoming-webhooks.md",
         "docs/migration.md",
         "docs/options.md",
         "docs/schedules.md",

@@ -14,6 +14,7 @@ mod refusals;
 mod rules;
 pub mod text_file;
 pub mod tokens;
+pub mod webhooks;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,7 +45,8 @@ pub struct Access {
     is_refused: AtomicBool,
     jwt: jwt::Checker,
     providers: jwt::Providers,
-    refusals: refusals::RefusalLog,
+    refused_tokens: refusals::RefusalLog,
+    refused_webhooks: refusals::RefusalLog,
     /// The in-flight requests of namespaces that have a limit.
     pub in_flight: InFlight,
 }
@@ -71,7 +73,8 @@ impl Access {
             is_refused: AtomicBool::new(false),
             jwt: jwt::Checker::default(),
             providers: jwt::Providers::default(),
-            refusals: refusals::RefusalLog::default(),
+            refused_tokens: refusals::RefusalLog::default(),
+            refused_webhooks: refusals::RefusalLog::default(),
             in_flight: InFlight::default(),
         });
         drop(tokio::spawn(watch_file(Arc::downgrade(&access), text)));
@@ -107,8 +110,14 @@ impl Access {
             .await;
         let client = claims.and_then(|claims| rules.by_claims(&claims));
         client
-            .inspect_err(|reason| self.refusals.record(reason))
+            .inspect_err(|reason| self.refused_tokens.record("token", reason))
             .ok()
+    }
+
+    /// Logs why a delivery to a webhook was refused.
+    pub fn log_refused_webhook(&self, name: &str, problem: &api::Problem) {
+        let reason = format!("[webhook.{name}] {}: {:?}", problem.code, problem.detail);
+        self.refused_webhooks.record("webhook", &reason);
     }
 
     /// Returns the issuers at which the console can sign users in.
@@ -124,7 +133,7 @@ impl Access {
         self.path.parent().unwrap_or(&self.path)
     }
 
-    /// Returns the value of a script secret, read from the file of that name in the secrets directory.
+    /// Returns the value of a secret, read from the file of that name in the secrets directory.
     #[must_use]
     pub fn secret(&self, name: &str) -> Option<String> {
         let text = text_file::read(&self.path.with_file_name(name));

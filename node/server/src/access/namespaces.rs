@@ -55,11 +55,7 @@ impl Table {
             Pattern::new(subject).with_context(|| format!("`{subject}`"))
         });
         let secrets = self.secrets.into_iter().map(|(name, hosts)| {
-            let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-            ensure!(
-                !name.is_empty() && name.bytes().all(plain),
-                "invalid secret name `{name}`; use only letters, digits, `-` and `_`"
-            );
+            check_secret_name(&name)?;
             let hosts = AllowList::new(&Vec::from(hosts))?;
             Ok((name, hosts))
         });
@@ -78,6 +74,16 @@ impl Table {
             requests: self.requests,
         })
     }
+}
+
+/// Rejects a name that could refer to a file outside the secrets directory, or to one of the node's own.
+pub(super) fn check_secret_name(name: &str) -> anyhow::Result<()> {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    ensure!(
+        !name.is_empty() && name.bytes().all(plain),
+        "invalid secret name `{name}`; use only letters, digits, `-` and `_`"
+    );
+    Ok(())
 }
 
 impl NamespacePolicy {

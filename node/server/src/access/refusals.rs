@@ -1,4 +1,4 @@
-//! Logs why tokens are refused. Anyone can present a token, so the number of records is limited.
+//! Logs why tokens and webhook deliveries are refused. Anyone can send them, so the number of records is limited.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -13,9 +13,9 @@ const REASONS_MAX: usize = 20;
 pub(super) struct RefusalLog(Mutex<(Option<Instant>, BTreeSet<String>)>);
 
 impl RefusalLog {
-    pub(super) fn record(&self, reason: &str) {
+    pub(super) fn record(&self, kind: &str, reason: &str) {
         if self.admits(reason, Instant::now()) {
-            tracing::warn!(target: "audit", "audit: token refused: {reason}");
+            tracing::warn!(target: "audit", "audit: {kind} refused: {reason}");
         }
     }
 

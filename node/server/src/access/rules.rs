@@ -13,6 +13,7 @@ use super::jwt::{Claims, Issuer, Requirement, quoted};
 use super::namespaces::{NamespacePolicy, Table};
 use super::one_or_more::OneOrMore;
 use super::tokens::{self, Hash};
+use super::webhooks::{self, Webhook};
 
 /// The contents of `access.toml`.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +26,8 @@ pub struct Rules {
     deny_all: NamespacePolicy,
     /// The trusted JWT issuers.
     pub issuers: Vec<Issuer>,
+    /// The rules for incoming webhooks, by name.
+    pub webhooks: BTreeMap<String, Webhook>,
 }
 
 /// A client with its credentials and permissions.
@@ -55,6 +58,8 @@ struct File {
     namespace: BTreeMap<String, Table>,
     #[serde(default)]
     issuer: BTreeMap<String, Issuer>,
+    #[serde(default)]
+    webhook: BTreeMap<String, webhooks::Table>,
 }
 
 #[derive(Deserialize)]
@@ -90,7 +95,14 @@ impl Rules {
             .namespace
             .into_iter()
             .map(|(name, table)| Ok((name.clone(), table.read(&name)?)));
+        let webhooks = file.webhook.into_iter().map(|(name, table)| {
+            let webhook = table
+                .read(&name)
+                .with_context(|| format!("[webhook.{name}]"))?;
+            Ok((name, webhook))
+        });
         Ok(Rules {
+            webhooks: webhooks.collect::<anyhow::Result<_>>()?,
             clients: clients.collect::<anyhow::Result<_>>()?,
             issuers: issuers.values().cloned().collect(),
             namespaces: namespaces.collect::<anyhow::Result<_>>()?,

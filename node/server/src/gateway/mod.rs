@@ -45,6 +45,7 @@ use transport::{
 
 pub use admission::GatewayLimits;
 pub use bus::serve_bus;
+pub(crate) use callbacks::property_at;
 pub use error::GatewayError;
 pub use listen::Listener;
 pub(crate) use listen::Wakeup;
@@ -58,7 +59,7 @@ pub use queries::wire::Consistency;
 pub use reads::serve_queries;
 pub use replies::Replied;
 pub use reply_status::ReplyStatus;
-pub use requests::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait};
+pub use requests::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
 
 /// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);

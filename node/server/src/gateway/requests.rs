@@ -48,6 +48,19 @@ pub struct SendCall {
     pub expects_reply: bool,
 }
 
+/// A verified delivery to an incoming webhook.
+#[derive(Clone, Debug)]
+pub struct WebhookCall {
+    /// An instance or a worker name.
+    pub to: Address,
+    /// The message body.
+    pub body: vm::Data,
+    /// Identifies the webhook and the delivery. Later deliveries with this id are duplicates, whatever their body.
+    pub id: Option<String>,
+    /// The provider's trace context.
+    pub trace: Option<TraceContext>,
+}
+
 /// A request to start a run.
 #[derive(Clone, Debug)]
 pub struct StartCall {

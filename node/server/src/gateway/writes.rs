@@ -4,7 +4,7 @@ mod leftovers;
 
 use cluster::codes;
 use cluster::command::{
-    Command, DeadLetterRequest, KillRequest, PauseRequest, SendRequest, StartRequest,
+    Command, DeadLetterRequest, Idempotency, KillRequest, PauseRequest, SendRequest, StartRequest,
 };
 use cluster::message::Body;
 use cluster::outcome::Outcome;
@@ -14,7 +14,7 @@ use transport::{
 };
 
 use super::idempotency::{PropertyOrder, idempotency, is_reused};
-use super::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait};
+use super::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
 use super::{Gateway, GatewayError, unix_nanos};
 
 impl Gateway {
@@ -35,6 +35,32 @@ impl Gateway {
         }
         match is_reused(&sent) {
             true => self.send_once(call, asks, order.other()).await,
+            false => sent,
+        }
+    }
+
+    /// Sends the message of an incoming webhook, unless it is a redelivery, and waits for the commit.
+    ///
+    /// # Errors
+    /// As for [`Gateway::send`].
+    pub async fn deliver_webhook(&self, call: WebhookCall) -> Result<Admitted, GatewayError> {
+        self.require_receiver(&call.to).await?;
+        let (to, body) = (call.to, self.body(call.body)?);
+        let key = call.id.as_deref().map(Idempotency::of_webhook);
+        let send = || async {
+            let gateway = self.header(call.trace.as_ref(), key.clone())?;
+            let stamp = gateway.stamp.clone();
+            let command = Command::Send(SendRequest {
+                gateway,
+                to: to.clone(),
+                from: None,
+                body: body.clone(),
+            });
+            self.admit(&to, &Delivery::default(), stamp, command).await
+        };
+        let sent = send().await;
+        match self.arrived_since(&sent, &to).await {
+            true => send().await,
             false => sent,
         }
     }

@@ -13,15 +13,16 @@ use api::{IdentityView, Problem};
 use axum::Json;
 use axum::body::{Body, to_bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request};
+use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use super::problems;
-use crate::access::{Access, AccessRequest, Permission};
+use crate::access::{Access, AccessRequest, Client, Permission};
 use crate::gateway::GatewayError;
 pub(super) use caller::Caller;
-use caller::{Authenticated, Credential, refusal};
+use caller::{Authenticated, Credential, accepts_basic, refusal};
 use session::{Session, guard_body};
 
 /// How much of a rejected request's body is read, and for how long, to keep its connection open.
@@ -30,7 +31,9 @@ const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the handler if the client has the required permission. An unsecured node allows everything.
 pub(super) async fn check(need: Permission, request: Request, next: Next) -> Response {
-    let Some(access) = request.extensions().get::<Arc<Access>>().cloned() else {
+    let access = request.extensions().get::<Arc<Access>>().cloned();
+    // A public route ignores credentials, which may be meant for its handler or for a proxy.
+    let Some(access) = access.filter(|_| need != Permission::Nothing) else {
         return next.run(request).await;
     };
     let (mut parts, body) = request.into_parts();
@@ -48,13 +51,10 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
     };
     let changes = access.watch();
     let rules = access.rules();
-    let credential = Credential::of(&parts);
+    let credential = Credential::of(&parts, need);
     let client = credential.client(&access, &rules).await;
-    if let Some(problem) = refusal(client.as_ref(), &wanted) {
-        let who = client.as_ref().map_or("?", |client| &client.name);
-        let subject = client.as_ref().and_then(|client| client.subject.as_deref());
-        tracing::warn!(target: "audit", who, subject, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
-        return discard_body(body, refused(&problem)).await;
+    if let Some(response) = rejection(client.as_ref(), &parts, &wanted) {
+        return discard_body(body, response).await;
     }
     let max = wanted
         .is_of_namespace()
@@ -68,7 +68,7 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
         return next.run(Request::from_parts(parts, body)).await;
     };
     if parts.method != Method::GET {
-        tracing::info!(target: "audit", who = client.name.as_str(), subject = client.subject.as_deref(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
+        log_allowed(&client, &parts, &wanted);
     }
     let known = Arc::new(Authenticated {
         client,
@@ -85,6 +85,48 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
         name: wanted.name.map(str::to_owned),
     };
     run_until_revoked(session, Request::from_parts(parts, body), next).await
+}
+
+/// Checks a permission for a handler whose path does not determine it.
+pub(super) async fn require(
+    access: &Access,
+    parts: &Parts,
+    wanted: &AccessRequest<'_>,
+) -> Result<(), Response> {
+    let credential = Credential::of(parts, wanted.need);
+    let client = credential.client(access, &access.rules()).await;
+    if let Some(response) = rejection(client.as_ref(), parts, wanted) {
+        return Err(response);
+    }
+    if let Some(client) = &client {
+        log_allowed(client, parts, wanted);
+    }
+    Ok(())
+}
+
+/// If the client lacks the permission, logs that and returns the response.
+fn rejection(
+    client: Option<&Client>,
+    parts: &Parts,
+    wanted: &AccessRequest<'_>,
+) -> Option<Response> {
+    let problem = refusal(client, wanted)?;
+    let who = client.map_or("?", |client| &client.name);
+    let subject = client.and_then(|client| client.subject.as_deref());
+    tracing::warn!(target: "audit", who, subject, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
+    let mut response = refused(&problem);
+    // Some providers send the password in their URL only after this challenge.
+    if problem.status == 401 && accepts_basic(parts, wanted.need) {
+        let challenge = HeaderValue::from_static("Basic realm=\"troupe\"");
+        response
+            .headers_mut()
+            .append(header::WWW_AUTHENTICATE, challenge);
+    }
+    Some(response)
+}
+
+fn log_allowed(client: &Client, parts: &Parts, wanted: &AccessRequest<'_>) {
+    tracing::info!(target: "audit", who = client.name.as_str(), subject = client.subject.as_deref(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
 }
 
 /// Runs the handler. Reads, long polls and streams end when the client loses its permission. Writes run to completion,
@@ -129,7 +171,7 @@ pub(super) async fn who(caller: Caller) -> Json<IdentityView> {
 
 /// Drains the body of a rejected request so that the connection can be reused. If that fails, sets `Connection: close`,
 /// so that the client does not send its next request on a closed connection.
-async fn discard_body(body: Body, mut response: Response) -> Response {
+pub(super) async fn discard_body(body: Body, mut response: Response) -> Response {
     let read = tokio::time::timeout(DISCARD_TIMEOUT, to_bytes(body, DISCARD_BYTES_MAX)).await;
     if !matches!(read, Ok(Ok(_))) {
         let close = HeaderValue::from_static("close");
@@ -138,7 +180,7 @@ async fn discard_body(body: Body, mut response: Response) -> Response {
     response
 }
 
-fn busy(namespace: &str) -> Response {
+pub(super) fn busy(namespace: &str) -> Response {
     let detail = format!("namespace `{namespace}` has reached its limit of concurrent requests");
     let problem = Problem::new(429, "E-namespace-busy", "the namespace is busy", detail);
     let problem =

@@ -2,7 +2,6 @@
 
 mod authorization;
 mod backup;
-mod callbacks;
 mod calls;
 mod cluster;
 mod console;
@@ -37,6 +36,7 @@ mod steps;
 mod stories;
 mod tls;
 pub mod views;
+mod webhooks;
 mod workers;
 
 use std::path::Path;

@@ -118,6 +118,7 @@ fn path_parameter(name: &str) -> Value {
         "call" => ("string", Some("The `id` of one of the instance's `calls`.")),
         "query" => ("string", Some("A name in the worker's `query` option.")),
         "answer" => ("string", Some("The last segment of the webhook address.")),
+        "webhook" => ("string", Some("The name of a webhook in `access.toml`.")),
         "when" => (
             "string",
             Some("A step (`41` or `-3`), `@` and a time in milliseconds, or a message id."),

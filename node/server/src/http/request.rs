@@ -3,6 +3,7 @@
 //! Invalid input becomes a `GatewayError` with a code, and body sizes are bounded.
 
 mod form;
+mod multipart;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -101,6 +102,8 @@ pub(super) struct Body {
     bytes: Bytes,
     /// Whether the body is a URL-encoded form.
     is_form: bool,
+    /// The `Content-Type` header, if the body is a multipart form.
+    multipart: Option<String>,
     /// The `charset` parameter of the `Content-Type` header.
     charset: Option<String>,
     /// The permit for a large body, held until the handler drops the body.
@@ -130,10 +133,12 @@ impl FromRequest<Context> for ScriptsBody {
 
 impl Body {
     async fn read(request: Request, context: &Context, max: usize) -> Result<Body, GatewayError> {
-        let is_declared_form = declares_form(request.headers());
+        let is_declared_form = declares(request.headers(), "application/x-www-form-urlencoded");
         let content_type = request.headers().get("content-type");
         let content_type = content_type.and_then(|value| value.to_str().ok());
         let charset = content_type.and_then(charset::of).map(str::to_owned);
+        let multipart = content_type.filter(|_| declares(request.headers(), "multipart/form-data"));
+        let multipart = multipart.map(str::to_owned);
         let mut body = request.into_body().into_data_stream();
         let (mut kept, mut read, mut permit) = (BytesMut::new(), 0, None);
         while let Some(part) = next_part(&mut body).await? {
@@ -153,6 +158,7 @@ impl Body {
         }
         Ok(Body {
             is_form: is_declared_form && is_form(&kept),
+            multipart: multipart.filter(|_| !looks_like_json(&kept)),
             charset,
             bytes: kept.freeze(),
             _permit: permit,
@@ -160,21 +166,24 @@ impl Body {
     }
 }
 
-/// Returns whether the content type is a form. That alone is not proof: `curl -d` also sends it for JSON.
-fn declares_form(headers: &HeaderMap) -> bool {
+/// Returns whether the body has this media type. That alone is not proof: `curl -d` declares a form for JSON.
+fn declares(headers: &HeaderMap, wanted: &str) -> bool {
     let content_type = headers.get("content-type");
     let content_type = content_type
         .and_then(|content_type| content_type.to_str().ok())
         .unwrap_or("");
     let media_type = content_type.split(';').next().unwrap_or("").trim();
-    media_type.eq_ignore_ascii_case("application/x-www-form-urlencoded")
+    media_type.eq_ignore_ascii_case(wanted)
 }
 
 /// Returns whether a body looks like form fields rather than JSON, even malformed JSON.
 fn is_form(bytes: &[u8]) -> bool {
+    !looks_like_json(bytes) && bytes.contains(&b'=')
+}
+
+fn looks_like_json(bytes: &[u8]) -> bool {
     let begins = bytes.trim_ascii_start().first();
-    let is_json = begins.is_none_or(|first| matches!(first, b'{' | b'[' | b'"'));
-    !is_json && bytes.contains(&b'=')
+    begins.is_none_or(|first| matches!(first, b'{' | b'[' | b'"'))
 }
 
 async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, GatewayError> {
@@ -205,29 +214,45 @@ impl Body {
         self.bytes.is_empty()
     }
 
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Returns whether the body is a URL-encoded or multipart form.
+    pub(super) fn is_form(&self) -> bool {
+        self.is_form || self.multipart.is_some()
+    }
+
     /// Parses the body as a message.
     pub(super) fn message(&self, context: &Context) -> Result<vm::Data, GatewayError> {
-        match self.is_form {
+        match self.is_form() {
             true => self.form(),
             false => context.gateway()?.read_message(self.text()?.as_bytes()),
         }
     }
 
-    /// Parses a webhook body leniently: as a form, as JSON (like the `Http` service parses responses), or as a string.
-    pub(super) fn parse_lenient(&self, context: &Context) -> Result<vm::Data, GatewayError> {
-        if self.is_form {
-            return self.form();
+    /// Parses a webhook body: as a form, as JSON (like the `Http` service parses responses), or as a string. Returns
+    /// `None` if it is not text.
+    pub(super) fn parse_foreign(
+        &self,
+        context: &Context,
+    ) -> Result<Option<vm::Data>, GatewayError> {
+        if self.is_form() {
+            return self.form().map(Some);
         }
-        let limits = context.gateway()?.limits();
-        let text = match self.text() {
-            Ok(text) => text,
-            // Fall back to Latin-1, which maps each byte to one character and so loses nothing.
-            Err(_) => self.bytes.iter().map(|byte| char::from(*byte)).collect(),
-        };
-        match vm::data::parse_foreign_json(&text, limits, false) {
-            Err(error) if error.too_large => Err(GatewayError::of_json(&error, limits)),
-            Err(_) => Ok(vm::Data::text(&*text)),
-            Ok(parse_lenient) => Ok(parse_lenient),
+        let text = self.text().ok();
+        text.map(|text| json_or_string(&text, context)).transpose()
+    }
+
+    /// Like [`Body::parse_foreign`], but falls back to Latin-1, which maps each byte to one character and so loses
+    /// nothing.
+    pub(super) fn parse_lenient(&self, context: &Context) -> Result<vm::Data, GatewayError> {
+        match self.parse_foreign(context)? {
+            Some(value) => Ok(value),
+            None => {
+                let text: String = self.bytes.iter().map(|byte| char::from(*byte)).collect();
+                json_or_string(&text, context)
+            }
         }
     }
 
@@ -237,13 +262,26 @@ impl Body {
     }
 
     fn form(&self) -> Result<vm::Data, GatewayError> {
-        form::parse(&self.bytes, self.charset.as_deref()).map_err(GatewayError::BadBody)
+        let form = match &self.multipart {
+            Some(content_type) => multipart::parse(self.bytes.clone(), content_type),
+            None => form::parse(&self.bytes, self.charset.as_deref()),
+        };
+        form.map_err(GatewayError::BadBody)
     }
 
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, GatewayError> {
         let refused = |error: &dyn std::fmt::Display| GatewayError::BadBody(error.to_string());
         let text = vm::data::decode_text(&self.bytes).map_err(|error| refused(&error))?;
         serde_json::from_str(&text).map_err(|error| refused(&error))
+    }
+}
+
+fn json_or_string(text: &str, context: &Context) -> Result<vm::Data, GatewayError> {
+    let limits = context.gateway()?.limits();
+    match vm::data::parse_foreign_json(text, limits, false) {
+        Err(error) if error.too_large => Err(GatewayError::of_json(&error, limits)),
+        Err(_) => Ok(vm::Data::text(text)),
+        Ok(value) => Ok(value),
     }
 }
 
@@ -292,18 +330,20 @@ static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 static TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
+/// Reads the trace context of a request. W3C Trace Context requires a new trace if `traceparent` is invalid.
+pub(super) fn trace(headers: &HeaderMap) -> Option<TraceContext> {
+    let text = |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
+    TraceContext::parse(text(&TRACEPARENT)?, text(&TRACESTATE)).ok()
+}
+
 /// Reads the trace context and idempotency key of a write request.
 pub(super) fn delivery(headers: &HeaderMap, wait: WaitName) -> Result<Delivery, GatewayError> {
-    let text = |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    // W3C Trace Context requires a new trace if `traceparent` is invalid.
-    let trace =
-        text(&TRACEPARENT).and_then(|parent| TraceContext::parse(parent, text(&TRACESTATE)).ok());
     let idempotency_key = match headers.get(&IDEMPOTENCY_KEY) {
         None => None,
         Some(value) => Some(checked_key(value.to_str().ok())?),
     };
     Ok(Delivery {
-        trace,
+        trace: trace(headers),
         idempotency_key,
         wait: wait.into(),
     })

@@ -24,10 +24,10 @@ use super::openapi::describe::{
 };
 use super::openapi::{self, Operation};
 use super::{
-    Context, authorization, backup, callbacks, calls, cluster, console, dead_letters, forks,
-    health, history, instance_query, instance_search, instances, jobs, lists, messages, metrics,
-    origin, outbox, problems, programs, quotas, reactive, recovery, replay, schedules, services,
-    steps, stories, workers,
+    Context, authorization, backup, calls, cluster, console, dead_letters, forks, health, history,
+    instance_query, instance_search, instances, jobs, lists, messages, metrics, origin, outbox,
+    problems, programs, quotas, reactive, recovery, replay, schedules, services, steps, stories,
+    webhooks, workers,
 };
 use crate::access::Permission;
 
@@ -292,9 +292,12 @@ fn cluster_routes() -> Vec<Route> {
                 getInfo "Returns the node's name and version, and the URL of the trace viewer.";
             get "/v1/namespaces" Authenticated => console::namespaces,
                 listNamespaces "Lists the namespaces in which the client has a permission.";
-            post "/v1/answers/{answer}" Nothing => callbacks::post,
+            post "/v1/answers/{answer}" Nothing => webhooks::callbacks::post,
                 completeWebhook "Completes a call that waits for a webhook. The address itself authorizes it."
                 [body::<JsonText>];
+            post "/v1/webhooks/{webhook}" Nothing => webhooks::post,
+                receiveWebhook "Delivers a provider's event to a worker. The webhook's own signature or token authorizes it."
+                [body::<JsonText>, traced];
         }
     }
 }

@@ -87,6 +87,8 @@ fn every_route_rejects_unauthorized_clients() {
                 "/v1/whoami" | "/v1/info" | "/v1/namespaces" => (401, 200),
                 // This route is authorized by the token in its path rather than by a header, and this token is invalid.
                 "/v1/answers/{answer}" => (404, 404),
+                // Each webhook has its own authentication, and this one does not exist.
+                "/v1/webhooks/{webhook}" => (404, 404),
                 _ => (401, 403),
             };
             if (anonymous.0, foreign.0) != expected {

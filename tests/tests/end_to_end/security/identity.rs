@@ -141,7 +141,14 @@ fn a_token_gets_the_permissions_of_all_its_entries_or_a_logged_reason() {
         });
         assert!(!log.contains(&token), "a token is in the log");
     }
+}
 
+#[test]
+fn the_console_learns_where_to_sign_in() {
+    let _guard = share_machine();
+    let provider = start_provider();
+    let issuer = format!("http://{}", provider.host());
+    let (cluster, _directory) = start_node(&issuer);
     let node = cluster.any().http();
     let providers = node.get("/v1/sign-in").expect(200).body["providers"].take();
     assert_eq!(providers[0]["label"], "Broken");

@@ -25,8 +25,9 @@ use crate::limits::DriverLimits;
 use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
 use outcome::AcceptedStatuses;
 
-const FIELDS: [&str; 10] = [
-    "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook", "raw", "redirect",
+const FIELDS: [&str; 11] = [
+    "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook", "interim", "raw",
+    "redirect",
 ];
 
 /// Headers that scripts may not set, because the HTTP client or tracing sets them.

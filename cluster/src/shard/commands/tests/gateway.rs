@@ -112,6 +112,30 @@ fn an_idempotency_key_is_good_for_one_request_for_a_day() {
 }
 
 #[test]
+fn the_id_of_a_webhook_delivery_is_remembered_for_a_week() {
+    let mut bench = Bench::new();
+    let is_duplicate = |bench: &mut Bench, amount| {
+        let mut gateway = bench.gateway();
+        gateway.idempotency = Some(crate::entries::command::Idempotency::of_webhook(
+            "stripe evt_1",
+        ));
+        let body = Do::body(&[Do::Add(amount)]);
+        let request = SendRequest {
+            gateway,
+            to: address("Counter/a"),
+            from: None,
+            body,
+        };
+        receipt(bench.one(Command::Send(request))).duplicate
+    };
+    assert!(!is_duplicate(&mut bench, 1));
+    bench.now_ms += 6 * ShardLimits::default().idempotency_ms;
+    assert!(is_duplicate(&mut bench, 2));
+    bench.now_ms += ShardLimits::default().idempotency_ms;
+    assert!(!is_duplicate(&mut bench, 2));
+}
+
+#[test]
 fn a_request_for_another_shard_is_rejected_without_a_state_change() {
     let mut bench = Bench::of(64);
     let hash = bench.shard.state_hash();

@@ -605,6 +605,26 @@ impl ShardQuery for CallbackToken {
     }
 }
 
+/// Queries the `interim` field of an open `Http` request, and the time until which it waits for its callback. Requires
+/// `semantics::accepts_interim_callbacks`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct InterimCondition(pub MessageId);
+
+impl ShardQuery for InterimCondition {
+    type Response = Option<(Body, u64)>;
+    const QUERY_TAG: u32 = 120;
+    const RESPONSE_TAG: u32 = 120;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        Ok(
+            query::calls::awaited(reader, self.0)?.and_then(|(request, until_ms)| {
+                let condition = request.data().ok()?.property("interim")?.clone();
+                Some((Body::from_data(condition), until_ms))
+            }),
+        )
+    }
+}
+
 /// Queries the status of the stored service request of each call.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Requests(pub Vec<vm::CallId>);

@@ -146,7 +146,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         Reply PreviewMigration InstancesByStatus Counts LastUntil StepTime
         Backlogs QuotaUsage StoredBytes
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
-        ScheduledRun Requests
+        ScheduledRun Requests InterimCondition
         Mailbox Links RequestBodies SendTimes Deploys
         Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests
     }

@@ -11,14 +11,13 @@ use axum::extract::FromRequestParts;
 use axum::http::header;
 use axum::http::request::Parts;
 use axum::response::Response;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use transport::Address;
 
 use crate::access::{Access, AccessRequest, Client, Permission, Rules};
 use crate::http::tls::ClientCertificate;
 use crate::http::{Context, problems};
-
-/// The prefix of a token in the `Authorization` header.
-const BEARER: &str = "Bearer ";
 
 /// How a request identifies its client.
 pub(super) enum Credential {
@@ -28,14 +27,25 @@ pub(super) enum Credential {
 }
 
 impl Credential {
-    pub(super) fn of(parts: &Parts) -> Credential {
-        let token = || {
+    pub(super) fn of(parts: &Parts, need: Permission) -> Credential {
+        let value = |wanted: &str| {
             let value = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?;
-            let is_token = value.get(..BEARER.len())?.eq_ignore_ascii_case(BEARER);
-            is_token.then(|| Credential::Token(value[BEARER.len()..].trim().to_owned()))
+            let (scheme, value) = value.split_once(' ')?;
+            scheme.eq_ignore_ascii_case(wanted).then(|| value.trim())
         };
+        let bearer = value("Bearer").map(|token| Credential::Token(token.to_owned()));
         let certificate = || parts.extensions.get().cloned().map(Credential::Certificate);
-        token().or_else(certificate).unwrap_or(Credential::None)
+        let basic = || {
+            let pair = value("Basic").filter(|_| accepts_basic(parts, need))?;
+            let pair = String::from_utf8(BASE64.decode(pair).ok()?).ok()?;
+            let (user, password) = pair.split_once(':').unwrap_or((&pair, ""));
+            let token = if password.is_empty() { user } else { password };
+            Some(Credential::Token(token.to_owned()))
+        };
+        bearer
+            .or_else(certificate)
+            .or_else(basic)
+            .unwrap_or(Credential::None)
     }
 
     /// Returns the client that the credential currently identifies.
@@ -46,6 +56,14 @@ impl Credential {
             Credential::None => None,
         }
     }
+}
+
+/// Returns whether a request may present its token by Basic authentication, which exists for servers that know only a
+/// URL. A browser would attach a remembered password to the requests of any page, so browsers are excluded; they send
+/// one of these headers with every `POST`.
+pub(super) fn accepts_basic(parts: &Parts, need: Permission) -> bool {
+    let has = |name: &str| parts.headers.contains_key(name);
+    need == Permission::Send && !has("origin") && !has("sec-fetch-site")
 }
 
 /// The client of a request that passed authorization.

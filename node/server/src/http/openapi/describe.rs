@@ -2,7 +2,7 @@
 
 use api::{Accepted, JsonText};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
@@ -63,6 +63,7 @@ impl Describe for HeaderMap {}
 impl Describe for Caller {}
 impl Describe for Body {}
 impl Describe for ScriptsBody {}
+impl Describe for Request {}
 impl Describe for Response {}
 
 impl<T: IntoParams> Describe for Parameters<T> {

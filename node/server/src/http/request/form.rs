@@ -24,21 +24,28 @@ pub(super) fn parse(body: &[u8], declared: Option<&str>) -> Result<Data, String>
     let field = field.and_then(|(_, value)| std::str::from_utf8(value).ok());
     let declared = declared.or(field);
 
-    let mut fields: Vec<(String, Vec<Data>)> = Vec::new();
-    let mut positions = BTreeMap::new();
-    for (name, value) in &pairs {
+    let fields = pairs.iter().map(|(name, value)| {
         let decode = |bytes| {
             charset::decode(bytes, declared).map_err(|cause| {
                 let name = String::from_utf8_lossy(name);
                 format!("cannot decode the form field `{name}`: {cause}")
             })
         };
-        let name = decode(name)?.into_owned();
+        Ok((decode(name)?.into_owned(), Data::text(&*decode(value)?)))
+    });
+    collect(fields.collect::<Result<_, String>>()?)
+}
+
+/// Builds an object from the fields of a form. A repeated name maps to an array of its values.
+pub(super) fn collect(pairs: Vec<(String, Data)>) -> Result<Data, String> {
+    let mut fields: Vec<(String, Vec<Data>)> = Vec::new();
+    let mut positions = BTreeMap::new();
+    for (name, value) in pairs {
         let position = *positions.entry(name.clone()).or_insert(fields.len());
         if position == fields.len() {
             fields.push((name, Vec::new()));
         }
-        fields[position].1.push(Data::text(&*decode(value)?));
+        fields[position].1.push(value);
     }
     let properties = fields.into_iter().map(|(name, mut values)| {
         let value = match values.len() {

@@ -21,6 +21,7 @@ pub(super) fn with_callback_url(
     call: &Dispatch,
     message: &Data,
 ) -> Result<Option<Data>, ServiceFault> {
+    check_interim(message)?;
     let path = match message.property("webhook") {
         None | Some(Data::Null | Data::Undefined) => return Ok(None),
         Some(Data::Text(path)) => path.to_string_lossy(),
@@ -41,6 +42,37 @@ pub(super) fn with_callback_url(
     let body = insert_at_path(message.property("body"), &names, &url)?;
     let with_callback_url = replaced(message, "body", Some(body));
     Ok(Some(replaced(&with_callback_url, "webhook", None)))
+}
+
+/// Validates `interim`, by which the gateway recognises the callbacks that do not end the call.
+fn check_interim(message: &Data) -> Result<(), ServiceFault> {
+    let is_scalar = |value: &Data| {
+        matches!(
+            value,
+            Data::Text(_) | Data::Number(_) | Data::Boolean(_) | Data::Null
+        )
+    };
+    let is_valid = |(_, listed): (_, &Data)| {
+        listed
+            .as_array()
+            .unwrap_or(std::slice::from_ref(listed))
+            .iter()
+            .all(is_scalar)
+    };
+    match message.property("interim") {
+        None | Some(Data::Null | Data::Undefined) => Ok(()),
+        Some(_) if !is_wanted(message) => {
+            Err(ServiceFault::request("`interim` requires `webhook`"))
+        }
+        Some(Data::Object(paths))
+            if !paths.properties().is_empty() && paths.properties().iter().all(is_valid) =>
+        {
+            Ok(())
+        }
+        Some(_) => Err(ServiceFault::request(
+            "`interim` must map paths in the callback's body to values, such as { status: [\"queued\", \"running\"] }",
+        )),
+    }
 }
 
 /// Returns `value` with `text` inserted at the path `names`.

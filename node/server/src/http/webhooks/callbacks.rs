@@ -4,12 +4,12 @@ use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
 
-use super::Context;
-use super::request::Body;
 use crate::gateway::GatewayError;
+use crate::http::Context;
+use crate::http::request::Body;
 
-/// Delivers the body to the waiting call: JSON as a value, anything else as a string.
-pub(super) async fn post(
+/// Delivers the body to the waiting call: JSON or a form as a value, anything else as a string.
+pub(in crate::http) async fn post(
     State(context): State<Context>,
     Path(address): Path<String>,
     body: Body,

@@ -1,0 +1,225 @@
+//! The `[webhook.NAME]` tables of `access.toml`, each of which lets one provider post to one worker.
+
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use hyper::header::{self, HeaderName};
+use serde::Deserialize;
+use transport::{Address, Namespace};
+
+use super::namespaces::check_secret_name;
+use super::one_or_more::OneOrMore;
+
+/// The default `tolerance`, which the libraries of Stripe and Standard Webhooks use too.
+const TOLERANCE: Duration = Duration::from_secs(5 * 60);
+
+/// Headers with credentials, which must never reach a worker's history.
+const CREDENTIALS: [HeaderName; 3] = [
+    header::AUTHORIZATION,
+    header::COOKIE,
+    header::PROXY_AUTHORIZATION,
+];
+
+/// How a provider authenticates its deliveries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Scheme {
+    /// `Stripe-Signature`.
+    Stripe,
+    /// `X-Hub-Signature-256`.
+    Github,
+    /// Standard Webhooks, with `webhook-` or `svix-` headers.
+    Standard,
+    /// No signature: the credentials of a client that may send to the worker.
+    Token,
+}
+
+/// Where the id of a delivery comes from.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum IdSource {
+    /// A hash of the body.
+    Body,
+    /// A request header.
+    Header(String),
+    /// A dotted path in the parsed body.
+    Field(String),
+}
+
+/// Where the key of the receiving instance comes from.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a string or { field = \"PATH\" }"
+)]
+pub enum KeySource {
+    /// One instance receives all deliveries.
+    Fixed(String),
+    /// The key is in the body.
+    Field {
+        /// A dotted path in the parsed body.
+        field: String,
+    },
+}
+
+/// A `[webhook.NAME]` table as written in `access.toml`, before validation.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Table {
+    worker: String,
+    scheme: Scheme,
+    #[serde(default)]
+    secret: OneOrMore,
+    key: Option<KeySource>,
+    id: Option<IdSource>,
+    #[serde(rename = "type")]
+    message_type: Option<String>,
+    #[serde(default)]
+    headers: Vec<String>,
+    #[serde(default)]
+    raw: bool,
+    tolerance: Option<String>,
+}
+
+/// A validated rule for incoming webhooks.
+#[derive(Clone, Debug)]
+pub struct Webhook {
+    /// The receiving worker, without a key.
+    pub worker: Address,
+    /// How deliveries are authenticated.
+    pub scheme: Scheme,
+    /// The names of the files that hold the signing secrets.
+    pub secrets: Vec<String>,
+    /// The instance's key; `None` leaves it to the worker's `key` option.
+    pub key: Option<KeySource>,
+    /// The delivery id; `None` for the scheme's own.
+    pub id: Option<IdSource>,
+    /// The `type` of the message.
+    pub message_type: String,
+    /// The headers that the worker receives.
+    pub headers: Vec<HeaderName>,
+    /// Whether the worker also receives the unparsed body.
+    pub raw: bool,
+    /// The largest accepted difference between a signed timestamp and the node's clock.
+    pub tolerance: Duration,
+}
+
+impl Table {
+    pub(super) fn read(self, name: &str) -> anyhow::Result<Webhook> {
+        let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+        ensure!(
+            !name.is_empty() && name.bytes().all(plain),
+            "invalid name; use only letters, digits, `-` and `_`"
+        );
+        let worker = match self.worker.split('/').collect::<Vec<_>>()[..] {
+            [namespace, worker] => Address::bare(Namespace::new(namespace)?, worker)?,
+            _ => {
+                bail!("`worker` must have the form NAMESPACE/WORKER, such as \"default/Payments\"")
+            }
+        };
+        if let Some(KeySource::Fixed(key)) = &self.key {
+            worker.with_key(key).context("`key`")?;
+        }
+        if let Some(IdSource::Header(name)) = &self.id {
+            header_name(name).context("`id`")?;
+        }
+        let secrets = Vec::from(self.secret);
+        match self.scheme {
+            Scheme::Token => ensure!(
+                secrets.is_empty(),
+                "the scheme `token` has no `secret`; create a client with `troupe secrets token`"
+            ),
+            _ => ensure!(
+                !secrets.is_empty(),
+                "`secret` must name the file in the secrets directory that holds the signing secret"
+            ),
+        }
+        for secret in &secrets {
+            // The message does not quote the value, which is probably the secret itself.
+            ensure!(
+                !secret.starts_with("whsec_") && check_secret_name(secret).is_ok(),
+                "`secret` must be the name of a file that holds the secret; use only letters, digits, `-` and `_`"
+            );
+        }
+        let headers = self.headers.iter().map(|name| header_name(name));
+        Ok(Webhook {
+            worker,
+            scheme: self.scheme,
+            secrets,
+            key: self.key,
+            id: self.id,
+            message_type: self.message_type.unwrap_or_else(|| "webhook".to_owned()),
+            headers: headers.collect::<anyhow::Result<_>>()?,
+            raw: self.raw,
+            tolerance: tolerance(self.tolerance.as_deref(), self.scheme)?,
+        })
+    }
+}
+
+fn tolerance(text: Option<&str>, scheme: Scheme) -> anyhow::Result<Duration> {
+    let Some(text) = text else {
+        return Ok(TOLERANCE);
+    };
+    ensure!(
+        matches!(scheme, Scheme::Stripe | Scheme::Standard),
+        "`tolerance` has no effect, because this scheme has no timestamp"
+    );
+    let time_ms = vm::duration_ms(text).filter(|time_ms| *time_ms > 0);
+    let time_ms = time_ms.context("`tolerance` must be a duration such as \"5m\"")?;
+    Ok(Duration::from_millis(time_ms))
+}
+
+fn header_name(name: &str) -> anyhow::Result<HeaderName> {
+    let parsed = HeaderName::try_from(name).with_context(|| format!("`{name}`"))?;
+    ensure!(
+        !CREDENTIALS.contains(&parsed),
+        "the header `{name}` holds credentials, so workers cannot receive it"
+    );
+    Ok(parsed)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::access::Rules;
+
+    #[test]
+    fn mistakes_are_named_and_secrets_are_not() {
+        let signed = "worker = 'shop/Pay'\nscheme = 'github'";
+        let valid = format!("{signed}\nsecret = 'file'");
+        Rules::read(&format!("[webhook.a]\n{valid}\nid = 'body'")).unwrap();
+        for (table, named) in [
+            (
+                "worker = 'Pay'\nscheme = 'token'".to_owned(),
+                "NAMESPACE/WORKER",
+            ),
+            (
+                "worker = 'shop/Pay'\nscheme = 'none'".to_owned(),
+                "`stripe`",
+            ),
+            (signed.to_owned(), "`secret` must name"),
+            (format!("{signed}\nsecret = '../file'"), "name of a file"),
+            (
+                format!("{signed}\nsecret = 'whsec_hidden'"),
+                "name of a file",
+            ),
+            (
+                format!("{valid}\nheaders = ['Authorization']"),
+                "credentials",
+            ),
+            (
+                format!("{valid}\nid = {{ header = 'cookie' }}"),
+                "credentials",
+            ),
+            (format!("{valid}\ntolerance = '1m'"), "no timestamp"),
+            (format!("{valid}\nkey = {{ header = 'a' }}"), "field = "),
+        ] {
+            let error = Rules::read(&format!("[webhook.a]\n{table}")).unwrap_err();
+            let error = format!("{error:#}");
+            assert!(
+                error.contains(named) && !error.contains("hidden"),
+                "{error}"
+            );
+        }
+    }
+}
