@@ -204,6 +204,18 @@ groups:
             A backup of {{ $labels.troupe_cluster }} has been due for more than 30 minutes.
           runbook_url: docs/troubleshooting.md#troupebackuplate
 
+      # Backups can be on time while one node cannot reach the bucket, or while old ones cannot be deleted.
+      - alert: TroupeBackupErrors
+        expr: sum by (troupe_cluster) (rate(troupe_backup_failures_total[5m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Troupe cannot list, write or delete backups.
+          description: >-
+            Nodes of {{ $labels.troupe_cluster }} keep getting errors in scheduled backups. Run `troupe doctor`.
+          runbook_url: docs/troubleshooting.md#troupebackuperrors
+
       - alert: TroupeBackupsMissed
         expr: max by (troupe_cluster) (troupe_backups_missed) >= 3
         for: 5m

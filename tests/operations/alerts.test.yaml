@@ -324,6 +324,24 @@ tests:
         eval_time: 37m
         exp_samples: []
 
+  - name: TroupeBackupErrors
+    interval: 1m
+    input_series:
+      - { series: 'troupe_backup_failures_total{troupe_cluster="a", instance="1"}', values: 0+1x35 35x10 }
+      - { series: 'troupe_backup_failures_total{troupe_cluster="a", instance="2"}', values: 0x45 }
+      - { series: 'troupe_backup_failures_total{troupe_cluster="b", instance="1"}', values: 0+1x10 10x35 }
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeBackupErrors", alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeBackupErrors", alertstate="firing"})
+        eval_time: 32m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", severity="warning"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeBackupErrors", alertstate="firing"})
+        eval_time: 42m
+        exp_samples: []
+
   - name: TroupeBackupsMissed
     interval: 1m
     input_series:

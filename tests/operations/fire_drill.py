@@ -21,8 +21,10 @@ from workload import Service, Workload
 MIB = 1 << 20
 NODES = ("node-1", "node-2", "node-3")
 DISK_MIB, RESERVE_MIB = 512, 48
-BACKUP_SECONDS = 5
+BACKUP_SECONDS = 10
 HEALTHY_SECONDS = 25
+# Latency depends on the machine's other load. promtool tests this alert.
+IGNORED_ALERT = "TroupeCommitsSlow"
 NAMESPACE_VARIABLE = "TROUPE_TEST_OWN_MOUNTS"
 
 
@@ -86,7 +88,7 @@ class Drill:
         for alert in self.prometheus.get("alerts")["alerts"]:
             if re.search(r"\{\{|<no value>|error expanding|^ |  | \.", alert["annotations"]["description"]):
                 raise Failure(f"a broken description: {alert}")
-            if alert["state"] == "firing":
+            if alert["state"] == "firing" and alert["labels"]["alertname"] != IGNORED_ALERT:
                 found.setdefault(alert["labels"]["alertname"], []).append(alert["labels"])
         return found
 
@@ -153,7 +155,9 @@ class Drill:
 
     def stop_backups(self) -> None:
         self.bucket.server.kill()
-        self.await_firing("stopping the S3 server", TroupeBackupLate=None, TroupeBackupsMissed=None)
+        self.await_firing(
+            "stopping the S3 server", TroupeBackupErrors=None, TroupeBackupLate=None, TroupeBackupsMissed=None
+        )
         self.bucket.server.start()
         self.await_quiet("restarting it")
 

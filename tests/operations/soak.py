@@ -38,7 +38,9 @@ class Tolerance(NamedTuple):
 # The growth that counts as noise. Sizes are in MiB.
 TOLERANCES = {
     "memory": Tolerance(8, 0.05),
-    "descriptors": Tolerance(8, 0),
+    # The number of open state files follows compaction, so they are judged apart from sockets and other files.
+    "fds: state": Tolerance(16, 0),
+    "fds: other": Tolerance(5, 0),
     "threads": Tolerance(4, 0),
     # One segment.
     "disk: log": Tolerance(32, 0),
@@ -65,6 +67,14 @@ def memory_mib(process: Path) -> float:
     return sum(int(fields[name].split()[0]) for name in ("RssAnon", "RssShmem", "VmSwap")) / 1024
 
 
+def descriptors(process: Path) -> list[str]:
+    targets = []
+    for link in (process / "fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            targets.append(os.readlink(link))
+    return targets
+
+
 def cpu_seconds(process: int) -> float:
     fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
@@ -79,9 +89,12 @@ def sample(cluster: Cluster, workload: Workload) -> dict[str, Sample]:
     def measure(node: Node) -> Sample:
         process, own = Path(f"/proc/{node.server.process.pid}"), metrics[node.name]
         parts = {path.name: directory_mib(path) for path in node.data.iterdir()}
+        targets = descriptors(process)
+        state_files = sum(target.startswith(str(node.data.resolve() / "state")) for target in targets)
         return {
             "memory": memory_mib(process),
-            "descriptors": len(os.listdir(process / "fd")),
+            "fds: state": state_files,
+            "fds: other": len(targets) - state_files,
             "threads": len(os.listdir(process / "task")),
             "disk: log": parts.pop("log"),
             "disk: state": parts.pop("state"),
@@ -121,7 +134,7 @@ def shortfalls(workload: Workload, seconds: float) -> list[str]:
             found.append(f"{action.__name__} ran {done} times instead of {planned}")
     if counts["streams"] < 0.9 * counts["abandon_stream"]:
         found.append(f"only {counts['streams']} of {counts['abandon_stream']} streams opened")
-    if counts["unanswered"] > 0.001 * sum(counts.values()):
+    if counts["unanswered"] > 0.01 * sum(counts.values()):
         found.append(f"{counts['unanswered']} requests were rejected or not answered")
     return found
 

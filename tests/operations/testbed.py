@@ -132,6 +132,8 @@ class Testbed:
         self.directory = directory
         self.ports = free_ports()
         self.servers: list[Server] = []
+        # Files that servers leave outside the temporary directory.
+        self.litter: list[Path] = []
 
     def start(self, name: str, command: Sequence[str | Path], env: Mapping[str, str] | None = None) -> Server:
         self.servers.append(Server(self.directory / f"{name}.log", command, env))
@@ -145,6 +147,8 @@ class Testbed:
     def close(self) -> None:
         for server in reversed(self.servers):
             server.kill()
+        for path in self.litter:
+            path.unlink(missing_ok=True)
 
 
 class Bucket:
@@ -155,11 +159,8 @@ class Bucket:
     def __init__(self, testbed: Testbed) -> None:
         data = testbed.directory / "s3"
         data.mkdir()
-        ports = {
-            f"{part}.port{protocol}": next(testbed.ports)
-            for part in ("master", "volume", "filer", "s3")
-            for protocol in ("", ".grpc")
-        }
+        parts = ("master", "volume", "filer", "s3")
+        ports = {f"{part}.port{protocol}": next(testbed.ports) for part in parts for protocol in ("", ".grpc")}
         self.port = ports["s3.port"]
         self.files_port = ports["filer.port"]
         self.variables = {
@@ -167,12 +168,12 @@ class Bucket:
             "AWS_SECRET_ACCESS_KEY": "operations-test",
             "AWS_REGION": "us-east-1",
             "AWS_ENDPOINT_URL": f"http://{HOST}:{self.port}",
-            "AWS_ALLOW_HTTP": "true",
         }
         options = [f"-{name}={port}" for name, port in ports.items()]
         options += [f"-dir={data}", f"-ip={HOST}", "-master.telemetry=false", "-master.volumeSizeLimitMB=1024"]
         options += ["-volume.max=32", "-s3", "-s3.port.iceberg=0"]
         options += [f"-{part}.localSocket={data}/{part}.sock" for part in ("filer", "s3")]
+        testbed.litter += [Path(f"/tmp/seaweedfs-{part}-grpc-{ports[f'{part}.port.grpc']}.sock") for part in parts]
         self.server = testbed.start("s3", [tool("tool.sh", "weed"), "server", *options], self.variables)
 
     def create(self) -> None:

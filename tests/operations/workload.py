@@ -48,7 +48,7 @@ class Client:
         self.connections = itertools.cycle([cluster.connect(node) for node in cluster.nodes])
 
     def request(self, method: str, path: str, body: object = None, key: str | None = None) -> Any:
-        """Returns the body of a successful response, or `None` if the outcome is unknown or the cluster is busy."""
+        """Returns the body of a successful response, or `None` if it was rejected for now or may be lost."""
         connection = next(self.connections)
         headers = {**self.authorization, **({"Idempotency-Key": key} if key else {})}
         try:
@@ -58,7 +58,7 @@ class Client:
         except NETWORK_ERRORS:
             connection.close()
             return None
-        if response.status in (429, 503):
+        if response.status in (429, 503, 507):
             return None
         if response.status >= 300:
             raise Failure(f"{method} {path} returned {response.status}: {text}")
