@@ -166,3 +166,43 @@ test("follows steps, output and logs, and explains other waits", async ({ page, 
   await expect(diagnosis(page).getByRole("group", { name: "Value" })).toHaveText("42");
   await expect(button(page, "Send")).toBeDisabled();
 });
+
+test("erases an instance once it has ended and its name is typed", async ({
+  page,
+  freshNamespace,
+  cluster,
+  signIn,
+}) => {
+  const shop = await freshNamespace();
+  await Promise.all([shop.order("1", "shipping"), shop.order("2", "bug")]);
+  const [erase, dialog] = [page.getByRole("menuitem", { name: /^Erase/ }), page.getByRole("dialog")];
+  const openMenu = async (address: string): Promise<void> => {
+    await open(page, shop.namespace, address);
+    await button(page, "More").click();
+  };
+  await openMenu("Order/1");
+  await expect(erase).toBeDisabled();
+  await expect(erase).toContainText("Cancel or kill the run first");
+
+  await signIn(await cluster.createToken(`deploy ${shop.namespace}`));
+  await openMenu("Order/2");
+  await expect(erase).toBeDisabled();
+  await expect(erase).toContainText("Requires the permission admin");
+
+  await signIn(cluster.token("admin"));
+  await openMenu("Order/2");
+  await erase.click();
+  await expect(dialog).toContainText(`troupe erase Order/2 --namespace ${shop.namespace}`);
+  await dialog.getByLabel("Type Order/2 to confirm").fill("Order/1");
+  await expect(button(dialog, "Erase instance")).toBeDisabled();
+  await dialog.getByLabel("Type Order/2 to confirm").fill("Order/2");
+  await checkScreen(page, "instance-erase");
+  expect(await shop.deadLetters()).toHaveLength(1);
+  await button(dialog, "Erase instance").click();
+
+  await expect(page.getByRole("link", { name: "Order/1" })).toBeVisible();
+  await expect(page.getByRole("link", { name: "Order/2" })).toBeHidden();
+  expect(await shop.deadLetters()).toEqual([]);
+  await page.goBack();
+  await expect(page.getByRole("main")).toContainText("No such instance");
+});

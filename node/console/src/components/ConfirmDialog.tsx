@@ -1,7 +1,7 @@
 // Asks before an action, and stays open to show its error.
-import { Button, Group, Modal, Stack } from "@mantine/core";
+import { Button, Group, Modal, Stack, TextInput } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { CommandLine } from "./CommandLine";
 import { ErrorAlert } from "./ErrorAlert";
 
@@ -15,6 +15,8 @@ export interface ConfirmDialogProps {
   command?: string;
   danger?: boolean;
   disabled?: boolean;
+  /** Text that the user must type first, for an action that destroys data. */
+  phrase?: string;
   size?: string | number;
   children?: ReactNode;
 }
@@ -26,13 +28,33 @@ function Form({
   command,
   danger,
   disabled,
+  phrase,
   children,
 }: ConfirmDialogProps): ReactNode {
   const action = useMutation({ mutationFn: async () => onConfirm() });
+  const [typed, setTyped] = useState("");
   return (
     <Stack>
       {children && <div>{children}</div>}
       {command && <CommandLine command={command} />}
+      {phrase !== undefined && (
+        <TextInput
+          label={
+            <>
+              Type{" "}
+              <code className="mono" style={{ whiteSpace: "pre-wrap", overflowWrap: "anywhere" }}>
+                {phrase}
+              </code>{" "}
+              to confirm
+            </>
+          }
+          autoComplete="off"
+          spellCheck={false}
+          data-autofocus
+          value={typed}
+          onChange={(event) => setTyped(event.currentTarget.value)}
+        />
+      )}
       <ErrorAlert error={action.error} />
       <Group justify="flex-end" gap={8}>
         <Button variant="default" onClick={onClose}>
@@ -40,7 +62,7 @@ function Form({
         </Button>
         <Button
           color={danger ? "red" : undefined}
-          disabled={disabled}
+          disabled={disabled || (phrase !== undefined && typed !== phrase)}
           loading={action.isPending}
           onClick={() => action.mutate(undefined, { onSuccess: onClose })}
         >

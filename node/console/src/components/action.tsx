@@ -15,7 +15,14 @@ export interface Action {
   command?: string;
   /** Runs the action. Errors appear in the dialog if there is one; otherwise this function must report them. */
   onAction: () => unknown;
-  confirm?: { title: ReactNode; body?: ReactNode; confirmLabel?: string; disabled?: boolean; size?: string | number };
+  confirm?: {
+    title: ReactNode;
+    body?: ReactNode;
+    confirmLabel?: string;
+    disabled?: boolean;
+    phrase?: string;
+    size?: string | number;
+  };
   /** Disables the action and says why. */
   disabledReason?: string | false | null;
   danger?: boolean;

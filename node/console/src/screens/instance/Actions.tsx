@@ -18,6 +18,7 @@ import { SendDialog } from "../send/SendDialog";
 import { Consequences, type Ending } from "./Consequences";
 import { addressOf, IN_THE_PAST, type Instance, isRunning, pathOf, type ScopeProps } from "./model";
 import { useLatestStep } from "./queries";
+import { useErasure } from "./useErasure";
 
 const ENDINGS = {
   restart: { label: "Restart", icon: RotateCcw, done: "Restarted" },
@@ -102,6 +103,7 @@ export function Actions({ instance, scope }: ScopeProps): ReactNode {
   const restart = useEnding(instance, "restart", past || reactive || completed);
   const cancel = useEnding(instance, "cancel", ended || reactive);
   const kill = useEnding(instance, "kill", ended);
+  const erase = useErasure(instance, past);
   return (
     <>
       <ActionButton
@@ -123,7 +125,7 @@ export function Actions({ instance, scope }: ScopeProps): ReactNode {
         What if
       </Button>
       <TraceLink trace={latest?.trace} button />
-      <ActionMenu actions={[isRunning(instance) ? restart : cancel, kill]}>
+      <ActionMenu actions={[isRunning(instance) ? restart : cancel, kill, erase]}>
         {latest?.id && canReadStories && (
           <Menu.Item component={RouterLink} href={paths.story(latest.id)} leftSection={<Waypoints size={14} />}>
             Story of step {latest.step}

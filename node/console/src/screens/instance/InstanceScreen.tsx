@@ -84,7 +84,7 @@ function Missing({ name, instanceKey }: { name: string; instanceKey: string }): 
         </Group>
       }
     >
-      It has not started yet, or it ended and is no longer retained. This page updates when it starts.
+      It has not started yet, was erased, or ended and is no longer retained. This page updates when it starts.
     </EmptyState>
   );
 }
