@@ -50,3 +50,28 @@ test("leadership is transferred and rebalanced, and a node is drained", async ({
       .toEqual([]);
   }
 });
+
+test("shows zones, and scheduled backups with their failures", async ({ page }) => {
+  const main = page.getByRole("main");
+  await page.goto("/console/ns/default/cluster");
+  await expect(page.getByRole("table", { name: "Nodes" }).getByRole("row", { name: /node-2/ })).toContainText("zone-2");
+  await expect(main).not.toContainText(/backup/i);
+
+  // The shared cluster has no bucket, so its status is extended on the way to the page.
+  const latest = { name: "latest.backup", at_ms: Date.now() - 600_000, bytes: 3 * 2 ** 20 };
+  let backup: Schemas["ClusterView"]["backup"] = { to: "s3://backups/shop", schedule: "1h", latest, missed: 1 };
+  await page.route("**/v1/cluster", async (route) => {
+    const status = (await (await route.fetch()).json()) as Schemas["ClusterView"];
+    await route.fulfill({ json: { ...status, backup } });
+  });
+  await expect(main).toContainText(/Latest backup\d+ min ago, 3 MiB/);
+  await expect(main).toContainText("s3://backups/shop");
+  await expect(main).not.toContainText("missed");
+
+  backup = { ...backup, missed: 3 };
+  await expect(main).toContainText("3 scheduled backups were missed");
+  backup = { ...backup, error: "the bucket does not exist" };
+  await expect(main).toContainText("Backups are failing: the bucket does not exist");
+  await checkScreen(page, "cluster-backups");
+  await page.unrouteAll({ behavior: "wait" });
+});

@@ -15,6 +15,7 @@ import { StatusBadge } from "../../components/StatusBadge";
 import { formatCount, plural } from "../../lib/format";
 import { TONE_COLORS } from "../../lib/status";
 import { Backlog } from "./Backlog";
+import { Backups } from "./Backups";
 import { type Finding, findProblems } from "./findings";
 import { type Cluster, isMoving, nodeName, sortNodes, totalLoad } from "./model";
 import { Nodes } from "./Nodes";
@@ -101,6 +102,7 @@ export default function ClusterScreen(): ReactNode {
               <Problem key={finding.title} finding={finding} />
             ))}
             <Summary cluster={cluster} />
+            <Backups cluster={cluster} />
             <Nodes cluster={cluster} />
             <Shards cluster={cluster} />
             <Backlog />

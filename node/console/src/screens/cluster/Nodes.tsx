@@ -79,6 +79,14 @@ function Load({ load, total }: { load: number; total: number }): ReactNode {
   );
 }
 
+const ZONE: Column<Member> = {
+  id: "zone",
+  header: "Zone",
+  minWidth: 90,
+  hideBelow: "xs",
+  cell: ({ zone }) => zone ?? "—",
+};
+
 function columns(cluster: Cluster): Column<Member>[] {
   return [
     {
@@ -97,6 +105,7 @@ function columns(cluster: Cluster): Column<Member>[] {
       width: 104,
       cell: (node) => <StatusBadge status={isDrained(node) ? "drained" : node.state} />,
     },
+    ...(cluster.nodes.some(({ zone }) => zone) ? [ZONE] : []),
     {
       id: "address",
       header: "Address",

@@ -116,6 +116,19 @@ function ofShards(cluster: Cluster): Finding[] {
   ];
 }
 
+function ofBackups({ backup }: Cluster): Finding[] {
+  if (!backup) return [];
+  if (backup.error != null) {
+    const fix = `Check the nodes' credentials, and that they can write to ${backup.to}. They retry automatically.`;
+    return [{ severity: "warning", title: `Backups are failing: ${backup.error}`, fix }];
+  }
+  // A backup that is in progress counts as missed.
+  if (backup.missed <= 1) return [];
+  const fix =
+    "Search the nodes' logs for the cause. If a backup takes longer than its interval, lengthen the interval.";
+  return [{ severity: "warning", title: `${plural(backup.missed, "scheduled backup")} were missed`, fix }];
+}
+
 const SEVERITIES = ["danger", "warning", "info"];
 
 /** Returns the problems of a cluster, the most severe first. */
@@ -125,6 +138,7 @@ export function findProblems(cluster: Cluster): Finding[] {
     ...ofResponder(cluster),
     ...cluster.nodes.flatMap((node) => ofNode(cluster, node)),
     ...ofShards(cluster),
+    ...ofBackups(cluster),
   ];
   return all.toSorted((one, other) => SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity));
 }
