@@ -4,6 +4,7 @@ import { inNamespace } from "../lib/command";
 import { createSignal } from "../lib/signal";
 import { storedToken } from "../lib/token";
 import { localError, responseError } from "./errors";
+import { currentToken, renewToken } from "./renewal";
 import type { components, paths } from "./schema";
 
 export type Schemas = components["schemas"];
@@ -57,22 +58,38 @@ export function resolvePath(path: string, params: Record<string, unknown> = {}):
   return defaultPathSerializer(inNamespace(path), params);
 }
 
-/** Sends a request with the tab's token, unless it has its own. Returns only successful responses. */
-export async function authorizedFetch(request: Request): Promise<Response> {
-  const token = request.headers.has("Authorization") ? undefined : storedToken();
+async function send(request: Request, token: string | null): Promise<Response> {
   if (token) request.headers.set("Authorization", `Bearer ${token}`);
-  let response: Response;
   try {
-    response = await fetch(request);
+    const response = await fetch(request);
+    reachable.set(true);
+    return response;
   } catch (error) {
     if (request.signal.aborted) throw error;
     reachable.set(false);
     const hint = request.method === "GET" ? undefined : "The request may have been applied. Check before repeating it.";
     throw localError(0, "Cannot reach the node", `${location.host} did not respond.`, hint);
   }
-  reachable.set(true);
-  if (response.ok) return response;
+}
+
+/** Sends a request with the tab's token. Status 401 means that nothing was applied, so a renewed token gets a try. */
+async function sendWithToken(request: Request): Promise<Response> {
+  let token = await currentToken();
+  let response = await send(request.clone(), token);
+  if (response.status !== 401) return response;
+  if (token === storedToken() && !rejected.get()) await renewToken();
+  if (token !== storedToken()) {
+    token = storedToken();
+    response = await send(request, token);
+  }
   if (response.status === 401 && token === storedToken()) rejected.set(true);
+  return response;
+}
+
+/** Sends a request with the tab's token, unless it has its own. Returns only successful responses. */
+export async function authorizedFetch(request: Request): Promise<Response> {
+  const response = await (request.headers.has("Authorization") ? send(request, null) : sendWithToken(request));
+  if (response.ok) return response;
   throw await responseError(response);
 }
 

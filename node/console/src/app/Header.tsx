@@ -6,10 +6,9 @@ import { type ReactNode, useRef, useState } from "react";
 import { flushSync } from "react-dom";
 import { usePermissions } from "../api/permissions";
 import { useTimeZone } from "../lib/time";
-import { storedToken } from "../lib/token";
+import { storedSession, storedToken, storeToken } from "../lib/token";
 import { SearchDialog } from "./SearchDialog";
 import classes from "./Shell.module.css";
-import { signOut } from "./SignIn";
 
 const THEMES = {
   light: { label: "Light", icon: Sun },
@@ -75,8 +74,16 @@ function ThemeMenu(): ReactNode {
   );
 }
 
+/** Forgets the token, and ends the session at its provider. Leaving the page drops everything that was read. */
+function signOut(): void {
+  const url = storedSession()?.signOutUrl;
+  storeToken(null);
+  if (url) location.replace(url);
+  else location.reload();
+}
+
 function IdentityMenu(): ReactNode {
-  const { name, may } = usePermissions().identity;
+  const { name, subject, may } = usePermissions().identity;
   return (
     <Menu position="bottom-end" width={260} withinPortal={false}>
       <Menu.Target>
@@ -92,6 +99,11 @@ function IdentityMenu(): ReactNode {
           <Text size="sm" fw={600}>
             {name ? `Signed in as ${name}` : "This node requires no token"}
           </Text>
+          {subject && (
+            <Text size="xs" c="dimmed">
+              Subject: {subject}
+            </Text>
+          )}
           <Text size="xs" c="dimmed">
             {name ? `Permissions: ${may.join(", ") || "none"}` : "Every client has all permissions."}
           </Text>

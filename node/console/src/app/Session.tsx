@@ -1,11 +1,13 @@
 // Finds out who the client is, and shows the sign-in form if the node requires a token.
 import { Center, Loader } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type ReactNode, useSyncExternalStore } from "react";
+import { type ReactNode, Suspense, useSyncExternalStore } from "react";
 import { api, rejected } from "../api/client";
 import { IdentityContext } from "../api/permissions";
 import { ErrorAlert } from "../components/ErrorAlert";
-import { SignIn } from "./SignIn";
+import { lazyPart } from "../components/lazyPart";
+
+const SignIn = lazyPart<object>(() => import("../screens/sign-in/SignIn"));
 
 export function Session({ children }: { children: ReactNode }): ReactNode {
   const isRejected = useSyncExternalStore(rejected.subscribe, rejected.get);
@@ -16,7 +18,13 @@ export function Session({ children }: { children: ReactNode }): ReactNode {
     // Notices an expired token or a lost node on screens that do not poll, and the node's return.
     refetchInterval: ({ state }) => (state.error ? 2000 : 10_000),
   });
-  if (isRejected) return <SignIn />;
+  if (isRejected) {
+    return (
+      <Suspense>
+        <SignIn />
+      </Suspense>
+    );
+  }
   if (identity.data) return <IdentityContext value={identity.data}>{children}</IdentityContext>;
   return (
     <Center component="main" h="100dvh" p="md">

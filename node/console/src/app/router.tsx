@@ -1,5 +1,12 @@
 // The routes. Each screen is a separate chunk that loads on first use.
-import { createRootRoute, createRoute, createRouter, lazyRouteComponent, Outlet } from "@tanstack/react-router";
+import {
+  createRootRoute,
+  createRoute,
+  createRouter,
+  lazyRouteComponent,
+  Outlet,
+  useMatch,
+} from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import { Loading } from "../components/QueryState";
 import { parseSearch } from "../lib/navigation";
@@ -30,12 +37,22 @@ const SCREENS: Record<string, () => Promise<{ default: () => ReactNode }>> = {
   "/cluster": () => import("../screens/cluster/ClusterScreen"),
 };
 
-const root = createRootRoute({
-  component: () => (
+function Root(): ReactNode {
+  const isCallback = useMatch({ from: "/callback", shouldThrow: false, select: () => true });
+  if (isCallback) return <Outlet />;
+  return (
     <Session>
       <Outlet />
     </Session>
-  ),
+  );
+}
+
+const root = createRootRoute({ component: Root });
+
+const callback = createRoute({
+  getParentRoute: () => root,
+  path: "/callback",
+  component: lazyRouteComponent(() => import("../screens/sign-in/Callback")),
 });
 
 const home = createRoute({ getParentRoute: () => root, path: "/", component: Home });
@@ -58,7 +75,7 @@ const screens = Object.entries(SCREENS).map(([path, load]) =>
 );
 
 export const router = createRouter({
-  routeTree: root.addChildren([home, namespace.addChildren(screens)]),
+  routeTree: root.addChildren([home, callback, namespace.addChildren(screens)]),
   basepath: BASE,
   parseSearch,
   stringifySearch: formatSearch,

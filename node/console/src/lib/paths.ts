@@ -1,6 +1,8 @@
 // The console's URLs. Every screen lives below `/console/ns/NAMESPACE`.
 
 export const BASE = "/console";
+/** The page to which an identity provider returns the browser. */
+export const CALLBACK = `${BASE}/callback`;
 
 /** Search parameters to put in a URL. Empty values are left out. */
 export type Search = Record<string, string | number | boolean | null | undefined>;

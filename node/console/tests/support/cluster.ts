@@ -47,6 +47,17 @@ export class Cluster {
     return this.node("node-1").url;
   }
 
+  /** The text of `access.toml`. Nodes notice a change after a moment. */
+  get access(): string {
+    return readFileSync(path.join(this.#secrets, "access.toml"), "utf8");
+  }
+
+  set access(text: string) {
+    const file = path.join(this.#secrets, "access.toml");
+    writeFileSync(`${file}.new`, text, { mode: 0o600 });
+    renameSync(`${file}.new`, file);
+  }
+
   node(name: string): ClusterNode {
     const node = this.nodes.find((candidate) => candidate.name === name);
     if (!node) throw new Error(`the cluster has no node named ${name}`);
@@ -93,6 +104,7 @@ export class Cluster {
       secrets: this.#secrets,
       expect: this.nodes.length,
       shards: 4,
+      zone: name.replace("node", "zone"),
       trace_url: TRACE_URL,
     };
     const config = path.join(this.#directory, `${name}.toml`);
@@ -125,12 +137,8 @@ export class Cluster {
   /** Removes the client of a token from `createToken`, and waits until all nodes reject it. */
   async revokeToken(token: string): Promise<void> {
     const client = [...this.#tokens].find(([, candidate]) => candidate === token)?.[0];
-    const file = path.join(this.#secrets, "access.toml");
-    const tables = readFileSync(file, "utf8").split(/^(?=\[)/m);
-    writeFileSync(`${file}.new`, tables.filter((table) => !table.startsWith(`[who.${client}]`)).join(""), {
-      mode: 0o600,
-    });
-    renameSync(`${file}.new`, file);
+    const tables = this.access.split(/^(?=\[)/m);
+    this.access = tables.filter((table) => !table.startsWith(`[who.${client}]`)).join("");
     await this.#waitForStatus(token, 401);
   }
 

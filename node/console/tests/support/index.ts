@@ -66,10 +66,11 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
       return shop;
     }),
   page: async ({ context, cluster, client }, provide) => {
-    if (process.env.CONSOLE_DIST) await serveBuild(context, process.env.CONSOLE_DIST);
     if (client) await presetToken(context, cluster.token(client));
     const errors = await collectErrors(context);
-    await provide(await context.newPage());
+    const page = await context.newPage();
+    if (process.env.CONSOLE_DIST) await serveBuild(page, process.env.CONSOLE_DIST);
+    await provide(page);
     await Promise.all(cluster.nodes.map((node) => cluster.startNode(node.name)));
     expect(errors, "uncaught errors and CSP violations").toEqual([]);
   },
