@@ -2,7 +2,8 @@
 
 The first third of a series is warm-up, in which caches, logs and retention windows fill. The series levels off if the
 median of its last third exceeds the median of its middle third by no more than a tolerance. Medians ignore spikes, such
-as a backup, and the sawtooth of compaction, provided that its period is well below a third of the run.
+as a backup, and the sawtooth of compaction, provided that its period is well below a third of the run. A
+slower sawtooth is judged by its peaks instead, which requires a whole period in each third.
 
 A steady leak fails if it exceeds the tolerance per third of the run. A smaller leak passes.
 """
@@ -11,9 +12,19 @@ from __future__ import annotations
 
 import statistics
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 SAMPLES_MIN = 15
+
+Statistic = Callable[[Sequence[float]], float]
+
+
+class Tolerance(NamedTuple):
+    """Allows growth by `absolute`, or by the share `relative` of the middle third's level if that is more."""
+
+    absolute: float
+    relative: float = 0
+    level: Statistic = statistics.median
 
 
 class Verdict(NamedTuple):
@@ -26,15 +37,14 @@ class Verdict(NamedTuple):
         return self.last - self.middle <= self.allowed
 
 
-def medians(values: Sequence[float]) -> tuple[float, float]:
-    """Returns the medians of the middle and the last third of equally spaced samples."""
+def levels(values: Sequence[float], level: Statistic = statistics.median) -> tuple[float, float]:
+    """Returns the levels of the middle and the last third of equally spaced samples."""
     if len(values) < SAMPLES_MIN:
         raise ValueError(f"{len(values)} samples are too few to judge; at least {SAMPLES_MIN} are needed")
     third = len(values) // 3
-    return statistics.median(values[-2 * third : -third]), statistics.median(values[-third:])
+    return level(values[-2 * third : -third]), level(values[-third:])
 
 
-def judge(values: Sequence[float], absolute: float, relative: float) -> Verdict:
-    """Allows growth by `absolute`, or by the share `relative` of the middle third's median if that is more."""
-    middle, last = medians(values)
-    return Verdict(middle, last, max(absolute, relative * middle))
+def judge(values: Sequence[float], tolerance: Tolerance) -> Verdict:
+    middle, last = levels(values, tolerance.level)
+    return Verdict(middle, last, max(tolerance.absolute, tolerance.relative * middle))

@@ -2,8 +2,8 @@
 """Runs three nodes under a steady workload, and checks that their use of memory, descriptors and disk levels off.
 
 levelling.py describes the criterion. The raft log and the deduplication windows take about a quarter of an hour to
-fill at the default load, so a run of less than 45 minutes, or with less load, finds that they still grow. Needs Linux
-and 3 GiB of disk. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
+fill at the default load, so a run of less than 45 minutes, or with less load, may find that they still grow. Needs
+Linux and 4 GiB of disk. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
 from __future__ import annotations
@@ -15,35 +15,31 @@ import os
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
 
 import levelling
+from levelling import Tolerance
 from testbed import Bucket, Cluster, Failure, Node, Testbed, Unavailable, main, run, tool, until
 from workload import Service, Workload
 
 MIB = 1 << 20
 SAMPLE_SECONDS = 5
 BACKUPS_KEPT = 3
+# An election on a busy machine can interrupt one of the 30 backups, which is then retried.
+BACKUP_FAILURES_MAX = 3
 # The disk space of a record that outlives the test by design: a message record (7 days) or an idempotency key (1 day).
 RECORD_BYTES = 200
 
 Sample = dict[str, float]
 
-
-class Tolerance(NamedTuple):
-    absolute: float
-    relative: float
-
-
 # The growth that counts as noise. Sizes are in MiB.
 TOLERANCES = {
     "memory": Tolerance(8, 0.05),
     # The number of open state files follows compaction, so they are judged apart from sockets and other files.
-    "fds: state": Tolerance(16, 0),
-    "fds: other": Tolerance(5, 0),
-    "threads": Tolerance(4, 0),
-    # One segment.
-    "disk: log": Tolerance(32, 0),
+    "fds: state": Tolerance(16),
+    "fds: other": Tolerance(5),
+    "threads": Tolerance(4),
+    # The log grows to 16 segments of 32 MiB and is then compacted, about every 13 minutes.
+    "disk: log": Tolerance(64, level=max),
     "disk: state": Tolerance(4, 0.05),
     "disk: other": Tolerance(2, 0.1),
     "history": Tolerance(2, 0.1),
@@ -111,11 +107,11 @@ def growing(samples: Sequence[Mapping[str, Sample]]) -> list[str]:
     """Prints the verdict on each series, and returns the names of those that do not level off."""
     found = []
     print(f"{'':22}{'middle third':>14}{'last third':>12}{'growth':>9}{'allowed':>9}")
-    for name, (absolute, relative) in TOLERANCES.items():
+    for name, tolerance in TOLERANCES.items():
         for node in samples[0]:
-            verdict = levelling.judge([each[node][name] for each in samples], absolute, relative)
+            verdict = levelling.judge([each[node][name] for each in samples], tolerance)
             if name == "disk: state":
-                before, after = levelling.medians([each[node]["records"] for each in samples])
+                before, after = levelling.levels([each[node]["records"] for each in samples])
                 verdict = verdict._replace(allowed=verdict.allowed + (after - before) * RECORD_BYTES / MIB)
             middle, last, allowed = verdict
             figures = f"{middle:14.1f}{last:12.1f}{last - middle:+9.1f}{allowed:9.1f}"
@@ -145,7 +141,7 @@ def backup_settings(testbed: Testbed, seconds: float) -> dict[str, object]:
     run(keygen, "-o", identity)
     return {
         "backup_to": f"s3://{Bucket.NAME}/soak",
-        "backup_schedule": f"{max(round(seconds / 30), 10)}s",
+        "backup_schedule": f"{max(round(seconds / 30), 30)}s",
         "backup_keep": BACKUPS_KEPT,
         "backup_recipients": [run(keygen, "-y", identity).strip()],
     }
@@ -153,12 +149,15 @@ def backup_settings(testbed: Testbed, seconds: float) -> dict[str, object]:
 
 def check_backups(cluster: Cluster, bucket: Bucket) -> None:
     def is_current() -> bool:
-        return all(cluster.metrics(node)["troupe_backups_missed"] == 0 for node in cluster.nodes)
+        # A backup in progress counts as missed.
+        return all(cluster.metrics(node)["troupe_backups_missed"] <= 1 for node in cluster.nodes)
 
     until("a current backup", is_current)
     until(f"exactly {BACKUPS_KEPT} backups in the bucket", lambda: len(bucket.objects("soak")) == BACKUPS_KEPT)
-    if failures := sum(cluster.metrics(node)["troupe_backup_failures_total"] for node in cluster.nodes):
-        raise Failure(f"{failures:.0f} backups failed")
+    failures = sum(cluster.metrics(node)["troupe_backup_failures_total"] for node in cluster.nodes)
+    print(f"the newest {BACKUPS_KEPT} backups remain; {failures:.0f} attempts failed")
+    if failures > BACKUP_FAILURES_MAX:
+        raise Failure("too many backup attempts failed")
 
 
 def watch(cluster: Cluster, workload: Workload, seconds: float, out: Path) -> list[dict[str, Sample]]:
@@ -199,7 +198,6 @@ def soak(testbed: Testbed, options: argparse.Namespace) -> None:
     print(f"the ledger of {len(workload.ledger)} instances matches; {workload.counts['unanswered']} unknown outcomes")
     if bucket:
         check_backups(cluster, bucket)
-        print(f"no backup failed, and the newest {BACKUPS_KEPT} remain")
     if problems:
         raise Failure("\n  ".join(["the soak test", *problems]))
 

@@ -14,10 +14,10 @@ import soak
 MINUTES = [step / 12 for step in range(720)]
 
 
-def levels_off(shape):
+def levels_off(shape, resource="memory"):
     noise = random.Random(1)
     values = [shape(minute) + noise.uniform(-5, 5) for minute in MINUTES]
-    return levelling.judge(values, *soak.TOLERANCES["memory"]).levels_off
+    return levelling.judge(values, soak.TOLERANCES[resource]).levels_off
 
 
 def sawtooth(minute):
@@ -50,14 +50,19 @@ class Criterion(unittest.TestCase):
         self.assertFalse(levels_off(lambda minute: 100 + 2 ** int(minute / 10)))
         self.assertFalse(levels_off(lambda minute: 100 + 2 * max(0, minute - 40)))
 
+    def test_the_slow_sawtooth_of_the_log_levels_off_unless_its_peaks_rise(self):
+        for period in range(8, 21):
+            self.assertTrue(levels_off(lambda minute, p=period: 128 + 416 * (minute % p) / p, "disk: log"))
+            self.assertFalse(levels_off(lambda minute, p=period: 8 * minute + 416 * (minute % p) / p, "disk: log"))
+
     def test_too_few_samples_are_not_judged(self):
         with self.assertRaises(ValueError):
-            levelling.judge([1] * 14, 1, 0)
+            levelling.judge([1] * 14, levelling.Tolerance(1))
 
     def test_each_resource_of_each_node_is_judged(self):
         self.assertEqual(growing(), [])
         for name in soak.TOLERANCES:
-            self.assertEqual(growing(**{name: 2}), [f"{name} of other does not level off"])
+            self.assertEqual(growing(**{name: 4}), [f"{name} of other does not level off"])
 
     def test_records_excuse_only_their_own_size(self):
         records = soak.MIB / soak.RECORD_BYTES
