@@ -56,7 +56,7 @@ def api(method: str, path: str, body: Any = None) -> Any:
     return response
 
 
-def wait(description: str, condition: Callable[[], Optional[T]], seconds: int = 120) -> T:
+def wait(description: str, condition: Callable[[], Optional[T]], seconds: int = 180) -> T:
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < deadline, f"timed out waiting until {description}"
@@ -75,8 +75,8 @@ def serve(directory: Path, program: str, arguments: str) -> "subprocess.Popen[by
         return subprocess.Popen([program, *arguments.split()], cwd=directory, stdout=log, stderr=log)
 
 
-def start(directory: Path) -> list["subprocess.Popen[bytes]"]:
-    """Starts the control plane, and points Helm at it."""
+def start(directory: Path) -> None:
+    """Starts the control plane, and points Helm at it. Its processes end with the PID namespace."""
     shell(f"ip link set lo up; ip link add name pods up type bridge; ip address add {HOST}/16 dev pods")
     shell("openssl ecparam -name prime256v1 -genkey -noout -out accounts.key", directory)
     (directory / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n")
@@ -95,16 +95,16 @@ def start(directory: Path) -> list["subprocess.Popen[bytes]"]:
         --service-account-key-file=accounts.key --service-account-signing-key-file=accounts.key
         --service-account-issuer=https://kubernetes.default.svc --disable-admission-plugins=TaintNodesByCondition
         --feature-gates=PodTopologyLabelsAdmission=true"""
-    servers = [serve(directory, tool("ETCD"), "--data-dir etcd"), serve(directory, str(apiserver), arguments)]
+    serve(directory, tool("ETCD"), "--data-dir etcd")
+    serve(directory, str(apiserver), arguments)
     wait("the API server is ready", lambda: try_api("GET", "/readyz")[0] == 200)
     common = "--kubeconfig=kubeconfig --leader-elect=false --secure-port=0"
     controllers = f"{common} --controllers={CONTROLLERS} --root-ca-file=certificates/apiserver.crt"
-    servers.append(serve(directory, str(apiserver.with_name("kube-controller-manager")), controllers))
-    servers.append(serve(directory, str(apiserver.with_name("kube-scheduler")), common))
+    serve(directory, str(apiserver.with_name("kube-controller-manager")), controllers)
+    serve(directory, str(apiserver.with_name("kube-scheduler")), common)
     for kind in ["ServiceMonitor", "PrometheusRule"]:
         define_resource("monitoring.coreos.com", kind)
     define_resource("cert-manager.io", "Certificate")
-    return servers
 
 
 def define_resource(group: str, kind: str) -> None:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Optional
 
 from chart import tool
-from control_plane import HOST, api, http, shell, try_api, wait
+from control_plane import HOST, api, http, shell, try_api
 
 ZONES = {f"host-{number}": f"zone-{number % 3}" for number in range(6)}
 ENTRYPOINTS = {"troupe": "troupe", "nats": "nats-server"}
@@ -181,7 +181,7 @@ class Pod:
                 self.start(container)
             kinds = ["readinessProbe"] if self.ready else ["startupProbe", "livenessProbe", "readinessProbe"]
             self.report("Running", all(self.probe(container, kind) for container in containers for kind in kinds))
-            if second % 3 == 2:
+            if second % 5 == 4:
                 self.sync_volumes()
             if self.deleted.wait(1):
                 return
@@ -224,7 +224,6 @@ class Kubelet:
         self.incidents: list[str] = []
         # Whether a pod's data disappears when the pod stops, as it does on a machine's local disk.
         self.loses_volumes = False
-        self.stopping = threading.Event()
         shell(f"""
             mount -t tmpfs tmpfs /run; mkdir -p {self.root}/{{usr,dev,proc,etc,opt}}; cd {self.root}
             mount -o bind,ro /usr usr; mount --rbind /dev dev; mount --bind /proc proc; ln -s usr/{{bin,lib,lib64}} .
@@ -236,8 +235,7 @@ class Kubelet:
             node = {"metadata": {"name": name, "labels": labels}, "status": {"capacity": capacity}}
             api("POST", "/api/v1/nodes", node)
         threading.excepthook = lambda error: self.incidents.append(repr(error.exc_value))
-        self.thread = threading.Thread(target=self.run, daemon=True)
-        self.thread.start()
+        threading.Thread(target=self.run, daemon=True).start()
 
     def find(self, namespace: str, name: str) -> list[Pod]:
         """Returns the past and present pods whose name matches a pattern, oldest first."""
@@ -263,7 +261,8 @@ class Kubelet:
         replace_file(self.root / "etc/hosts", "\n".join([*lines, ""]).encode())
 
     def run(self) -> None:
-        while not self.stopping.wait(0.4):
+        while True:
+            time.sleep(0.5)
             scheduled = api("GET", "/api/v1/pods?fieldSelector=spec.nodeName!=")["items"]
             manifests = {manifest["metadata"]["uid"]: manifest for manifest in scheduled}
             for uid in manifests.keys() - self.pods.keys():
@@ -274,10 +273,3 @@ class Kubelet:
                     pod.deleted.set()
             self.provision_volumes()
             self.publish_names()
-
-    def stop(self) -> None:
-        self.stopping.set()
-        self.thread.join()
-        for pod in self.pods.values():
-            pod.deleted.set()
-        wait("all pods have stopped", lambda: all(pod.stopped for pod in self.pods.values()))

@@ -10,8 +10,10 @@ Exit code: 0 if the tests pass, 1 if not, 2 for invalid usage, 3 if a tool is no
 import argparse
 import os
 import shutil
+import signal
 import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 from typing import NoReturn
@@ -48,6 +50,18 @@ def provide_cluster_tools() -> None:
             unavailable(f"{program} is not installed beside kube-apiserver")
 
 
+def run_isolated() -> int:
+    """Runs this script again in private namespaces, and cleans up after it even if it is interrupted."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    with tempfile.TemporaryDirectory(prefix="troupe-kubernetes-") as directory:
+        child = subprocess.Popen([*ISOLATE, sys.executable, *sys.argv], env={**os.environ, "TMPDIR": directory})
+        try:
+            return child.wait()
+        finally:
+            child.kill()
+            child.wait()
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--troupe", required=True, type=Path, metavar="BIN", help="the troupe binary")
@@ -62,11 +76,11 @@ def main() -> int:
         provide("HELM", "tool.sh", "helm")
         if options.long:
             provide_cluster_tools()
-            os.execvp(ISOLATE[0], [*ISOLATE, sys.executable, *sys.argv])
+            return run_isolated()
     loader = unittest.TestLoader()
     loader.testNamePatterns = [f"*{options.k}*"] if options.k else None
     tests = loader.loadTestsFromNames(["test_rendering", "test_cluster"] if options.long else ["test_rendering"])
-    result = unittest.TextTestRunner(verbosity=2).run(tests)
+    result = unittest.TextTestRunner(verbosity=2, warnings="ignore").run(tests)
     return 0 if result.wasSuccessful() and result.testsRun > 0 else 1
 
 

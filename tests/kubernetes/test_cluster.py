@@ -18,20 +18,18 @@ from control_plane import HOST, api, http, serve, shell, try_api, wait
 from kubelet import ZONES, Kubelet
 
 COUNTERS = 8
-QUICK = {"minReadySeconds": 0, "shutdownDelaySeconds": 1, "settings": {"shards": 4, "log_format": "text"}}
+# A debug build shares the machine with a control plane, so its responses take longer than a network's round trip.
+SETTINGS = {"shards": 2, "round_trip_ms": 120, "log_format": "text"}
+QUICK = {"minReadySeconds": 0, "shutdownDelaySeconds": 1, "settings": SETTINGS}
 
 
 def setUpModule():
     global directory, kubelet
     assert os.getpid() == 1, "these tests change the network and the mounts; start them with run.py --long"
-    temporary = tempfile.TemporaryDirectory(prefix="troupe-kubernetes-")
-    unittest.addModuleCleanup(temporary.cleanup)
-    directory = Path(temporary.name)
+    directory = Path(tempfile.mkdtemp())
     os.environ["PATH"] = f"/run/root/opt:{Path(tool('AGE')).parent}:{os.environ['PATH']}"
-    for server in control_plane.start(directory):
-        unittest.addModuleCleanup(stop, server)
+    control_plane.start(directory)
     kubelet = Kubelet(directory)
-    unittest.addModuleCleanup(kubelet.stop)
 
 
 def stop(server):
@@ -79,7 +77,7 @@ class Release:
         self.put_directory(secret, "tls")
 
     def try_apply(self, *options, **changes):
-        options = ["--install", "--namespace", self.namespace, "--timeout", "150s", *options]
+        options = ["--install", "--namespace", self.namespace, "--timeout", "300s", *options]
         return helm("upgrade", *options, "troupe", values={**self.values, **changes})
 
     def apply(self, *options, **changes):
@@ -123,19 +121,24 @@ class Release:
         token = "TROUPE_TOKEN_FILE=admin.token" if self.token else ""
         shell(f"{token} troupe deploy --url {url} {script}", self.directory)
 
-    def add(self, counter, amount, key):
-        """Adds to a counter, retrying on other pods until one replies. Returns the counter's total."""
-        path, turns = f"/v1/workers/Counter/instances/c{counter}/messages?wait=reply", itertools.count(counter)
+    def insist(self, method, path, body=None, key=""):
+        """Repeats a request to a counter on one pod after another, until it succeeds."""
+        turns = itertools.count(self.acknowledged)
 
         def attempt():
-            code, total = self.request("POST", path, {"type": "add", "args": [amount]}, key, next(turns))
-            assert code in (0, 200, 202, 429, 503), total
-            return [total] if code == 200 else None
+            code, response = self.request(method, f"/v1/workers/Counter/instances/{path}", body, key, next(turns))
+            assert code in (0, 200, 202, 429, 503), response
+            return response if code == 200 else None
 
-        return wait(f"the write {key} is acknowledged", attempt, 60)[0]
+        return wait(f"{method} {path} succeeds", attempt, 60)
+
+    def write(self):
+        number = self.acknowledged
+        self.insist("POST", f"c{number % COUNTERS}/messages?wait=turn", {"type": "add", "args": [1]}, str(number))
+        self.acknowledged += 1
 
     def total(self):
-        return sum(self.add(counter, 0, os.urandom(8).hex()) for counter in range(COUNTERS))
+        return sum(self.insist("GET", f"c{counter}")["state"][0]["total"] for counter in range(COUNTERS))
 
     @contextlib.contextmanager
     def under_load(self):
@@ -143,15 +146,14 @@ class Release:
         done, before = threading.Event(), self.acknowledged
 
         def write():
-            while not done.wait(0.05):
-                self.add(self.acknowledged % COUNTERS, 1, f"{self.namespace}-{self.acknowledged}")
-                self.acknowledged += 1
+            while not done.wait(0.1):
+                self.write()
 
         writer = threading.Thread(target=write, daemon=True)
         writer.start()
         try:
             yield
-            wait("a write is acknowledged", lambda: self.acknowledged > before)
+            wait("every counter was written", lambda: self.acknowledged >= before + COUNTERS)
         finally:
             done.set()
             writer.join()

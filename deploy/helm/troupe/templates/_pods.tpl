@@ -161,8 +161,6 @@ topologySpreadConstraints:
 {{- with .Values.s3.endpoint }}
 - name: AWS_ENDPOINT_URL
   value: {{ quote . }}
-- name: AWS_ALLOW_HTTP
-  value: {{ hasPrefix "http://" . | quote }}
 {{- end }}
 {{- /* Named one by one, so that Kubernetes reports a missing key. */}}
 {{- range $key := ternary (list) (list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY") (empty .Values.s3.existingSecret) }}
