@@ -177,7 +177,8 @@ class Pod:
                     continue
                 if self.spec["restartPolicy"] == "Never":
                     return self.report("Failed" if code else "Succeeded")
-                self.kubelet.incidents.append(f"{self.name}: {container['name']} exited with {code}")
+                last_line = self.log(container["name"]).strip().rpartition("\n")[2]
+                self.kubelet.incidents.append(f"{self.name}: {container['name']} exited with {code}: {last_line}")
                 self.start(container)
             kinds = ["readinessProbe"] if self.ready else ["startupProbe", "livenessProbe", "readinessProbe"]
             self.report("Running", all(self.probe(container, kind) for container in containers for kind in kinds))
