@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::store::{GroupId, StateReader, StoreView};
+use cluster::store::{GroupId, StoreView};
 use cluster::{Command, Entry, query};
 use tokio::time::Instant;
 use transport::ShardId;
@@ -153,12 +153,12 @@ impl Holds {
 
     /// Retains a view of the local replica of `shard`, which must not have applied the backup's marker yet.
     async fn hold(self: &Arc<Self>, backup: u64, shard: ShardId) -> Result<(), HoldError> {
-        // The read fails unless the replica is an active member of its group.
-        let read = self.router.read(shard, false).await;
+        // The read waits until the replica is up to date, so that the backup contains no data that was erased earlier.
+        let read = self.router.read(shard, true).await;
         read.map_err(HoldError::new)?;
         let local = self.router.local(shard);
         let local = local.ok_or_else(|| HoldError::new("this node has no replica of the shard"))?;
-        let view = view(&local.group, &local.reader).await?;
+        let view = view(&local.group).await?;
         let cut = query::last_cut(&*view).map_err(HoldError::new)?;
         if cut >= backup {
             return Err(HoldError::new("a newer backup has started"));
@@ -218,14 +218,7 @@ impl Holds {
         let system = self.router.system();
         let system =
             system.ok_or_else(|| HoldError::new("the system group is not running on this node"))?;
-        let host = system.group.host();
-        let flushed = host.with(|machine| {
-            let store = machine.store();
-            store.flush().map(|()| store.reader())
-        });
-        let reader = flushed.await.map_err(HoldError::new)?;
-        let reader = reader.map_err(HoldError::new)?;
-        let view = view(&system.group, &reader).await?;
+        let view = view(&system.group).await?;
         self.insert(
             backup,
             SYSTEM,
@@ -244,22 +237,14 @@ impl Holds {
     }
 }
 
-/// Returns a view of the durable state, flushing first if nothing is durable yet.
-async fn view(
-    group: &Group,
-    reader: &Arc<dyn StateReader>,
-) -> Result<Arc<dyn StoreView>, HoldError> {
-    let taken = take_view(reader).await?;
-    if taken.index() > 0 {
-        return Ok(taken);
-    }
-    let flushed = group.host().with(|machine| machine.store().flush()).await;
-    flushed.map_err(HoldError::new)?.map_err(HoldError::new)?;
-    take_view(reader).await
-}
-
-async fn take_view(reader: &Arc<dyn StateReader>) -> Result<Arc<dyn StoreView>, HoldError> {
-    let reader = Arc::clone(reader);
+/// Flushes a replica's state, because a view contains only what is durable, and returns a view of it.
+async fn view(group: &Group) -> Result<Arc<dyn StoreView>, HoldError> {
+    let flushed = group.host().with(|machine| {
+        let store = machine.store();
+        store.flush().map(|()| store.reader())
+    });
+    let reader = flushed.await.map_err(HoldError::new)?;
+    let reader = reader.map_err(HoldError::new)?;
     // Taking a view may block on the disk.
     let taken = blocking::run(move || reader.view()).await;
     let taken = taken.map_err(HoldError::new)?.map_err(HoldError::new)?;

@@ -280,7 +280,8 @@ impl Restorer<'_> {
         else {
             return Err(inconsistent("a group is missing"));
         };
-        if group != wanted.0 || unit == 0 {
+        // Earlier releases could back up a new replica, which has no state and all of its entries.
+        if group != wanted.0 || (unit == 0 && wanted == SYSTEM) {
             return Err(inconsistent("a group is missing"));
         }
         let mut store = self.ports.stores.open(wanted)?;

@@ -6,9 +6,9 @@ use crate::common::workers::{address, deploy, send};
 use crate::common::{Machine, TIMEOUT, config, eventually, start_all, start_with};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
-use cluster::{Body, Command, Outcome, query, shard_of};
+use cluster::{Body, Command, Entry, EntryStamp, Outcome, query, shard_of};
 use cluster_raft::Groups;
-use cluster_raft::backup::format::Reader;
+use cluster_raft::backup::format::{Reader, frame, preamble};
 use cluster_raft::backup::{Backup, NewCluster, Record, Restored, restore};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::NodeInfo;
@@ -302,4 +302,64 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
     // All members have now applied a backup marker, so the version check is skipped.
     machines[2].crash(third, 2);
     nodes[0].begin_backup("test").await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_a_replica_without_state_is_restored() {
+    let machine = Machine::new(&MemoryNetwork::default(), 1);
+    let node = machine
+        .start(config(1, Discovery::Alone, SHARDS))
+        .await
+        .unwrap();
+    assert!(node.wait_ready(TIMEOUT).await);
+    let taken = read(&node).await;
+    // Replace the section of each shard by one that starts from an empty state.
+    let mut file = preamble().to_vec();
+    let (mut reader, mut cut, mut is_shard) = (Reader::new(&taken[..]).unwrap(), 0, false);
+    while let Some(record) = reader.read().unwrap() {
+        let records = match record {
+            Record::Header(ref head) => {
+                cut = head.cut;
+                vec![record]
+            }
+            Record::Group {
+                group, incarnation, ..
+            } if group > 0 => {
+                is_shard = true;
+                let stamp = EntryStamp {
+                    time_ms: 1,
+                    entropy: [0; 16],
+                };
+                let entry = Entry {
+                    stamp,
+                    commands: vec![Command::Cut(cut)],
+                };
+                vec![
+                    Record::Group {
+                        group,
+                        incarnation,
+                        unit: 0,
+                    },
+                    Record::Entries(vec![(3, entry.encode().unwrap())]),
+                    Record::GroupEnd {
+                        pairs: 0,
+                        entries: 1,
+                    },
+                ]
+            }
+            Record::End { .. } => vec![Record::End {
+                hash: *blake3::hash(&file).as_bytes(),
+            }],
+            _ if is_shard => Vec::new(),
+            _ => vec![record],
+        };
+        file.extend(records.iter().flat_map(frame));
+    }
+    let machine = Machine::new(&MemoryNetwork::default(), 2);
+    restore_onto(&machine, &file).await;
+    let node = machine
+        .start(config(2, Discovery::Alone, SHARDS))
+        .await
+        .unwrap();
+    assert!(node.wait_ready(TIMEOUT).await);
 }

@@ -42,14 +42,14 @@ fn an_erased_instance_is_in_no_later_backup() {
     erase(&["--force"])
         .expect_code(1)
         .reports(&["E-unknown-instance"]);
-    cluster.nodes[0].kill();
-    cluster.nodes[0].restart();
-    let http = cluster.nodes[0].http();
-    http.get("/v1/workers/Person/instances/gone").expect(404);
     let file = cluster.nodes[0].data().with_extension("backup");
     troupe(&["backup", "--to", file.to_str().unwrap(), "--url", &url]).expect_code(0);
     let backup = String::from_utf8_lossy(&std::fs::read(file).unwrap()).into_owned();
     assert!(backup.contains("other@example.com") && !backup.contains("secret@example.com"));
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    let http = cluster.nodes[0].http();
+    http.get("/v1/workers/Person/instances/gone").expect(404);
     // The key can be used again.
     http.post(
         "/v1/workers/Person/instances/gone/messages",
