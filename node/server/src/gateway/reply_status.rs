@@ -34,9 +34,31 @@ pub(super) fn reply_status(
     reader: &dyn StateRead,
     id: MessageId,
 ) -> Result<ReplyStatus, QueryError> {
+    with_reply(reader, id, || status_without_reply(gateway, reader, id))
+}
+
+/// Returns the stored reply if there is one, and otherwise the result of `status`.
+fn with_reply(
+    reader: &dyn StateRead,
+    id: MessageId,
+    status: impl FnOnce() -> Result<ReplyStatus, QueryError>,
+) -> Result<ReplyStatus, QueryError> {
     if let Some(reply) = query::reply(reader, id)? {
         return Ok(ReplyStatus::Reply(reply));
     }
+    let status = status()?;
+    if matches!(status, ReplyStatus::Pending | ReplyStatus::Routed(_)) {
+        return Ok(status);
+    }
+    // The reads are not one snapshot. If the worker replied in between, it now looks as if it never would.
+    Ok(query::reply(reader, id)?.map_or(status, ReplyStatus::Reply))
+}
+
+fn status_without_reply(
+    gateway: &Gateway,
+    reader: &dyn StateRead,
+    id: MessageId,
+) -> Result<ReplyStatus, QueryError> {
     let Some(record) = query::message(reader, id)? else {
         return Ok(ReplyStatus::Pending);
     };
@@ -128,5 +150,52 @@ fn of_run(view: InstanceView) -> ReplyStatus {
             None => no_reply(view.status, "the run ended without a `reply` or a result"),
         },
         status => ReplyStatus::Ended(status, view.error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use bytes::Bytes;
+    use cluster::record::ReplyRecord;
+    use cluster::store::{Pair, StoreError};
+
+    use super::*;
+
+    /// A store in which every key holds a reply, once the flag is set.
+    struct Replies(Cell<bool>);
+
+    impl StateRead for Replies {
+        fn get(&self, _: &[u8]) -> Result<Option<Bytes>, StoreError> {
+            let reply = ReplyRecord {
+                body: Body::default(),
+                time_ms: 0,
+            };
+            Ok(self
+                .0
+                .get()
+                .then(|| transport::codec::encode(&reply, usize::MAX).unwrap()))
+        }
+
+        fn scan(&self, _: &[u8], _: Option<&[u8]>, _: usize) -> Result<Vec<Pair>, StoreError> {
+            Ok(Vec::new())
+        }
+
+        fn scan_back(&self, _: &[u8], _: Option<&[u8]>, _: usize) -> Result<Vec<Pair>, StoreError> {
+            Ok(Vec::new())
+        }
+    }
+
+    #[test]
+    fn a_reply_that_is_stored_between_two_reads_is_returned() {
+        for replies in [false, true] {
+            let store = Replies(Cell::new(false));
+            let status = with_reply(&store, MessageId([1; 16]), || {
+                store.0.set(replies);
+                Ok(no_reply(InstanceStatus::Running, "the call is not held"))
+            });
+            assert_eq!(matches!(status.unwrap(), ReplyStatus::Reply(_)), replies);
+        }
     }
 }
