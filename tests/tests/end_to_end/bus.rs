@@ -234,3 +234,28 @@ fn an_outbox_stream_resumes_after_the_last_event_id() {
     let again = format!("{path}?after={}", all[0].id);
     assert_eq!(node.follow(&again, Some(&all[1].id), 1), all[2..]);
 }
+
+#[test]
+fn a_node_that_starts_before_nats_waits_for_it() {
+    let _guard = share_machine();
+    let Some(mut nats) = NatsServer::start() else {
+        return;
+    };
+    nats.kill();
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::new("early", directory.path(), &["--bus".to_owned(), nats.url()]);
+    node.start();
+    until("an attempt to subscribe to fail", TIMEOUT, || {
+        node.output()
+            .contains("still waiting for the bus")
+            .then_some(())
+    });
+    let waiting = node.http().get("/readyz").expect(503);
+    assert!(
+        waiting.text.contains("connecting to the bus"),
+        "{}",
+        waiting.text
+    );
+    nats.restart();
+    node.await_ready();
+}

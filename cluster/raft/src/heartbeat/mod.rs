@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use transport::{BusError, Headers, SubscribeOptions, Subscription};
 
 use crate::clock::NodeTime;
-use crate::rpc::{Endpoint, encoding};
+use crate::rpc::{Endpoint, encoding, subscribe_with_retry};
 pub use board::{HeartbeatBoard, Leader, Process};
 pub(crate) use report::agreed;
 pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport, Weight};
@@ -57,7 +57,7 @@ pub async fn listen(
 ) -> Result<HeartbeatListener, BusError> {
     let pattern = endpoint.subjects.hello().pattern();
     let bus = &endpoint.buses.control;
-    let subscription = bus.subscribe(pattern, SubscribeOptions::default()).await?;
+    let subscription = subscribe_with_retry(&**bus, pattern, SubscribeOptions::default()).await?;
     let board = Arc::new(HeartbeatBoard::new(endpoint.local, silent_after, time, own));
     let task = tokio::spawn(receive(Arc::clone(&board), subscription));
     Ok(HeartbeatListener { board, task })

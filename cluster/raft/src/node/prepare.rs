@@ -57,6 +57,10 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let opened = blocking::run(move || apply.start_log(disk, log_config)).await;
     let (log, threads) = opened.map_err(|error| StartError::System(error.to_string()))??;
     identity_store.change(|identity| identity.log_used = true)?;
+    config
+        .startup
+        .progress
+        .wait_for("connecting to the bus".to_owned());
     let network = connect(config, ports, identity.node).await?;
     let silent_after = Duration::from_millis(config.cluster_limits.silent_ms);
     let clock = Arc::clone(&ports.clock);

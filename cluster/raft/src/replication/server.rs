@@ -12,7 +12,7 @@ use transport::{BusError, BusMessage, Headers, RaftChannel, SubscribeOptions, Su
 use super::eager::{PendingFuture, poll_once};
 use super::messages::{ReplicaAddress, Request, Response, WireVoteResponse};
 use super::{Member, Network};
-use crate::rpc::encoding;
+use crate::rpc::{encoding, subscribe_with_retry};
 use crate::state_machine::host::{Host, Raft};
 use crate::types::{Config, Reference};
 
@@ -44,7 +44,8 @@ pub async fn serve(network: &Arc<Network>) -> Result<Server, BusError> {
         let local = transport::NodeId(network.endpoint.local);
         let pattern = network.endpoint.subjects.raft(local, channel).pattern();
         let bus = network.bus(channel);
-        let subscription = bus.subscribe(pattern, SubscribeOptions::default()).await?;
+        let subscription =
+            subscribe_with_retry(&**bus, pattern, SubscribeOptions::default()).await?;
         tasks.push(tokio::spawn(receive(
             Arc::clone(network),
             channel,

@@ -1,8 +1,9 @@
 //! A node's access to the bus: its id, the cluster's subjects, and its connections.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use transport::{Bus, Subjects};
+use transport::{Bus, BusError, Pattern, Subjects, SubscribeOptions, Subscription};
 
 use crate::types::NodeId;
 
@@ -36,4 +37,24 @@ pub struct Endpoint {
     pub(crate) subjects: Subjects,
     /// Its connections.
     pub(crate) buses: Buses,
+}
+
+/// Subscribes as soon as the bus is connected. A node may start before NATS does, or while it restarts.
+///
+/// # Errors
+/// If the bus is closed or rejects the subscription.
+pub async fn subscribe_with_retry(
+    bus: &dyn Bus,
+    pattern: Pattern,
+    options: SubscribeOptions,
+) -> Result<Subscription, BusError> {
+    loop {
+        match bus.subscribe(pattern.clone(), options.clone()).await {
+            Err(BusError::Disconnected) => {
+                tracing::warn!(code = "E-bus-disconnected", "still waiting for the bus");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            result => return result,
+        }
+    }
 }

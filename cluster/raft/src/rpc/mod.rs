@@ -23,7 +23,7 @@ use transport::{
 use crate::errors::ProposeError;
 use crate::limits::PIECE_BYTES;
 use crate::types::{HoldRequest, NodeId, NodeInfo, Proposal, Reference};
-pub use endpoint::{Buses, Endpoint};
+pub use endpoint::{Buses, Endpoint, subscribe_with_retry};
 use pieces::{Piece, Pieces, Reassembly};
 
 /// The subject suffix of these requests.
@@ -162,7 +162,7 @@ pub async fn serve(
     let local = transport::NodeId(endpoint.local);
     let pattern = endpoint.subjects.node(local, KIND).pattern();
     let bus = Arc::clone(&endpoint.buses.traffic);
-    let subscription = bus.subscribe(pattern, SubscribeOptions::default()).await?;
+    let subscription = subscribe_with_retry(&*bus, pattern, SubscribeOptions::default()).await?;
     let receiver = Receiver {
         local: endpoint.local,
         bus,

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cluster_raft::rpc::subscribe_with_retry;
 use futures::StreamExt;
 use serde_json::json;
 use tokio::task::JoinHandle;
@@ -26,7 +27,7 @@ pub async fn serve_bus(gateway: &Arc<Gateway>) -> Result<JoinHandle<()>, BusErro
     let gateway = Arc::clone(gateway);
     let pattern = gateway.groups.subjects().all_workers();
     let options = SubscribeOptions::default().queue_group(QUEUE_GROUP);
-    let mut requests = gateway.bus.subscribe(pattern, options).await?;
+    let mut requests = subscribe_with_retry(&*gateway.bus, pattern, options).await?;
     Ok(tokio::spawn(async move {
         while let Some(message) = requests.next().await {
             let gateway = Arc::clone(&gateway);
