@@ -30,7 +30,7 @@ pub fn maintain_member(administration: &Arc<Administration>, config: &Config) ->
             match (recorded, removed) {
                 (Ok(true), Ok(true)) => return,
                 (Err(error), _) | (_, Err(error)) => {
-                    tracing::debug!(%error, "cannot update the members yet; retrying")
+                    tracing::debug!(%error, "cannot update the members yet; retrying");
                 }
                 _ => {}
             }

@@ -86,6 +86,16 @@ fn deploy(storage: &Storage, node: &Node, script: &str) {
         .expect_code(0);
 }
 
+fn balances(node: &Node) -> Vec<Value> {
+    let state = |at| {
+        node.http()
+            .get(&format!("/v1/workers/Account/instances/a{at}"))
+            .body["state"]
+            .clone()
+    };
+    (0..ACCOUNTS).map(state).collect()
+}
+
 fn status(node: &Node) -> Value {
     node.http().get("/v1/cluster").body["backup"].clone()
 }
@@ -132,15 +142,6 @@ fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
     let survivor = &old[(coordinator + 1) % 3];
     await_backup(survivor);
     let sums = await_settled(survivor);
-    let balances = |node: &Node| {
-        let state = |at| {
-            node.http()
-                .get(&format!("/v1/workers/Account/instances/a{at}"))
-                .body["state"]
-                .clone()
-        };
-        Vec::from_iter((0..ACCOUNTS).map(state))
-    };
     let before = balances(survivor);
     assert!(sums.got > 0);
     await_backup(survivor);
@@ -151,9 +152,12 @@ fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
         .filter(|node| node.is_started())
         .for_each(Node::kill);
     old.iter().for_each(Node::lose_data);
-    let kept = storage.names();
+    restore_and_compare(&storage, three("new"), &before);
+}
 
-    let mut new = three("new");
+/// Follows the steps of the manual.
+fn restore_and_compare(storage: &Storage, mut new: [Node; 3], before: &[Value]) {
+    let kept = storage.names();
     std::fs::create_dir_all(new[0].data().join("lost+found")).unwrap();
     let restore = format!(
         "troupe restore {PREFIX} --identity key.txt --if-empty --data {}",
@@ -234,6 +238,14 @@ fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
         &[("AWS_ACCESS_KEY_ID", "wrong")],
         "does not know the access key",
     );
+    pipes_and_broken_downloads(&storage, node);
+    storage.server.kill();
+    outage_is_reported(node);
+}
+
+fn pipes_and_broken_downloads(storage: &Storage, node: &Node) {
+    let backup = format!("troupe backup --url {}", node.url());
+    let fails = |line: &str, cause: &str| storage.run(line).expect_code(1).reports(&[cause]);
     let piped = format!(
         "{backup} --recipient {PUBLIC_KEY} --to - | tee copy | troupe restore - -i key.txt --data piped"
     );
@@ -243,7 +255,6 @@ fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
         .prints(&["restored bank"]);
     fails(
         "head -c 2000 copy | troupe restore - -i key.txt --check",
-        &[],
         "E-backup-damaged",
     );
 
@@ -255,11 +266,11 @@ fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
     storage.run(&broken).expect_code(1);
     fails(
         "troupe restore --check s3://backups/cut.backup",
-        &[],
         "does not exist",
     );
+}
 
-    storage.server.kill();
+fn outage_is_reported(node: &Node) {
     let failing = until("the outage to be reported", TIMEOUT, || {
         Some(status(node))
             .filter(|status| status["error"].is_string() && status["missed"].as_u64() >= Some(2))
