@@ -54,7 +54,7 @@ pub enum EraseStep {
     DeadLetters(u64),
 }
 
-/// What one step of erasing an instance removed.
+/// The result of one step of erasing an instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Erased {
     /// Whether the instance exists or existed.

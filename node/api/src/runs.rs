@@ -65,7 +65,7 @@ pub struct RunView {
     pub error: Option<ErrorView>,
 }
 
-/// What erasing an instance removed.
+/// The amounts of data that an erasure removed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Erasure {
     /// The instance, as `NAME/KEY`.

@@ -93,14 +93,11 @@ fn a_lost_zone_is_covered_by_the_others_until_it_returns() {
 fn a_rebalance_keeps_the_spread() {
     let mut view = zoned("aabbcc", 16, 3);
     converge(&mut view);
-    let load = |shard: &ShardView| {
-        if shard.replicas.contains(&node(1)) {
-            1_000
-        } else {
-            1
-        }
-    };
-    let loads = view.shards.iter().map(|shard| (shard.shard, load(shard)));
+    let on_first = view
+        .shards
+        .iter()
+        .filter(|shard| shard.replicas.contains(&node(1)));
+    let loads = on_first.take(4).map(|shard| (shard.shard, 1_000));
     let mut placements = balance_by_load(&view, &loads.collect());
     placements.retain(|(_, placement)| !placement.replicas.is_empty());
     assert!(!placements.is_empty());
