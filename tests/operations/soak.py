@@ -106,15 +106,15 @@ def sample(cluster: Cluster, workload: Workload) -> dict[str, Sample]:
 def growing(samples: Sequence[Mapping[str, Sample]]) -> list[str]:
     """Prints the verdict on each series, and returns the names of those that do not level off."""
     found = []
-    print(f"{'':22}{'middle third':>14}{'last third':>12}{'growth':>9}{'allowed':>9}")
+    print(f"{'':22}{'earlier':>14}{'last third':>12}{'growth':>9}{'allowed':>9}")
     for name, tolerance in TOLERANCES.items():
         for node in samples[0]:
             verdict = levelling.judge([each[node][name] for each in samples], tolerance)
             if name == "disk: state":
                 before, after = levelling.levels([each[node]["records"] for each in samples])
                 verdict = verdict._replace(allowed=verdict.allowed + (after - before) * RECORD_BYTES / MIB)
-            middle, last, allowed = verdict
-            figures = f"{middle:14.1f}{last:12.1f}{last - middle:+9.1f}{allowed:9.1f}"
+            earlier, last, allowed = verdict
+            figures = f"{earlier:14.1f}{last:12.1f}{last - earlier:+9.1f}{allowed:9.1f}"
             print(f"{name:14}{node:8}{figures}{'' if verdict.levels_off else '  GROWS'}")
             if not verdict.levels_off:
                 found.append(f"{name} of {node} does not level off")

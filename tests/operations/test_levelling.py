@@ -42,6 +42,10 @@ class Criterion(unittest.TestCase):
         self.assertTrue(levels_off(lambda minute: 100 + sawtooth(minute)))
         self.assertTrue(levels_off(lambda minute: 900 if minute > 58 else 100))
 
+    def test_recovering_from_a_dip_levels_off_unless_it_overshoots(self):
+        self.assertTrue(levels_off(lambda minute: (140, 110, 135)[int(minute / 20)]))
+        self.assertFalse(levels_off(lambda minute: (140, 110, 155)[int(minute / 20)]))
+
     def test_a_leak_of_half_a_mebibyte_per_minute_grows(self):
         self.assertFalse(levels_off(lambda minute: 100 + minute / 2))
         self.assertFalse(levels_off(lambda minute: 100 + minute / 2 + sawtooth(minute)))

@@ -73,7 +73,7 @@ test("lists the undos before it cancels, kills or restarts", async ({ page, fres
 
   await open(page, shop.namespace, "Order/2");
   await button(page, "More").click();
-  await page.getByRole("menuitem", { name: "Kill" }).click();
+  await page.getByRole("menuitem", { name: /^Kill/ }).click();
   await expect(dialog.getByRole("list", { name: "Undos that will be lost" })).toContainText("stock.restock");
   await button(dialog, "Kill run").click();
   await expect(diagnosis(page)).toContainText(/unresolved side effect/i);
