@@ -281,6 +281,10 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
             json!({ "id": lock(&books).orders[&order][0], "version": 2 })
         );
     }
+    assert_orders_replay(&cluster);
+}
+
+fn assert_orders_replay(cluster: &Cluster) {
     cluster.await_equal_replicas(TIMEOUT);
     // Unoptimized nodes need more than the command's time limit to replay all orders.
     let verified = troupe(&[
