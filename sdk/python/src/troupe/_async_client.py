@@ -1,0 +1,194 @@
+"""The asynchronous client. Its logic is in `_operations`; a test keeps its signatures equal to the sync client's."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable
+from typing import Literal, Protocol, cast
+
+from typing_extensions import Self, Unpack
+
+from troupe import wire
+from troupe._cluster import Cluster, Options, Urls
+from troupe._events import Event
+from troupe._operations import Address, Filter, Operations
+from troupe._stubs import H, Handlers, Stub
+from troupe._transport import AsyncTransport
+from troupe._values import ResultType, T
+
+
+class AsyncClient:
+    """A client of a cluster. Use it from one asyncio event loop.
+
+    `url` is one or more node addresses (default: TROUPE_URL). A request is retried on all of them for `timeout`
+    seconds. Waits for a reply, a result or output have no default limit, but give up after an outage of that length.
+    """
+
+    def __init__(self, url: Urls = None, *, timeout: float = 30, **options: Unpack[Options]) -> None:
+        cluster = Cluster(url, options)
+        self._operations = Operations(cluster, timeout)
+        self._transport = AsyncTransport(cluster)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Closes the connections. Runs continue."""
+        await self._transport.http.aclose()
+
+    def worker(self, name: str, key: str | None = None) -> AsyncWorker:
+        """Returns a handle for an instance or, without `key`, for the worker. It makes no request."""
+        return AsyncWorker(self, Address(name, key))
+
+    def list(
+        self, worker: str | None = None, **conditions: Unpack[Filter]
+    ) -> AsyncGenerator[wire.InstanceSummary, None]:
+        """Iterates over the matching instances, fetching pages as needed."""
+        return self._transport.iterate(self._operations.instances(worker, conditions))
+
+    async def answer(self, address: str, value: object = None, *, timeout: float | None = None) -> None:
+        """Completes a call that a handler deferred. Raises `E-late-answer` if the caller no longer waits."""
+        await self._transport.run(self._operations.settle(address, "answer", value, timeout))
+
+    async def fail(
+        self, address: str, message: str, *, status: int = 400, body: object = None, timeout: float | None = None
+    ) -> None:
+        """Fails a call that a handler deferred."""
+        await self._transport.run(self._operations.fail(address, message, status, body, timeout))
+
+
+class AsyncHandler(Protocol):
+    async def __call__(
+        self,
+        *args: object,
+        result_type: ResultType[T] = None,
+        start: bool = True,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> T: ...
+
+
+class AsyncWorker:
+    """A handle for a worker or one of its instances."""
+
+    def __init__(self, client: AsyncClient, address: Address) -> None:
+        self.name = address.name
+        self.key = address.key
+        self._client = client
+        self._address = address
+        self._operations = client._operations
+        self._run = client._transport.run
+
+    def __repr__(self) -> str:
+        return f"<AsyncWorker {self._address}>"
+
+    @property
+    def handlers(self) -> Handlers[AsyncHandler]:
+        """The methods of a class worker: `handlers.deposit(5)`. Keyword arguments are the options of `call`."""
+        return Handlers(self.call)
+
+    def stub(self, interface: Callable[..., H]) -> H:
+        """Returns the handlers with the types of a protocol class, whose return annotations validate the replies."""
+        return cast(H, Stub(interface, self.call))
+
+    async def start(
+        self,
+        config: object = None,
+        *,
+        message: object = None,
+        again: bool = False,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> AsyncRun:
+        """Starts a run, or returns the key's running or retained run with `created` false.
+
+        With `again`, starts a new run after an earlier one has ended, and raises `E-running` if it has not.
+        """
+        operation = self._operations.start(self._address, config, message, again, idempotency_key, timeout)
+        address, created = await self._run(operation)
+        return AsyncRun(self._client, address, created)
+
+    async def attach(self, run: str | None = None, *, timeout: float | None = None) -> AsyncRun:
+        """Returns the run with this id, or else the current or last run. Never starts one."""
+        return AsyncRun(self._client, await self._run(self._operations.attach(self._address, run, timeout)), False)
+
+    async def send(
+        self,
+        message: object,
+        *,
+        wait: Literal["commit", "turn"] = "commit",
+        start: bool = True,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> wire.Accepted:
+        """Sends a message, and returns once it is durable. With `start=False`, it cannot start a run.
+
+        `wait="turn"` also waits until the worker has processed it, and so detects that it was dropped.
+        """
+        return await self._run(self._operations.send(self._address, message, wait, start, idempotency_key, timeout))
+
+    async def call(
+        self,
+        message: object,
+        *,
+        result_type: ResultType[T] = None,
+        start: bool = True,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> T:
+        """Sends a message and returns the reply. If `timeout` expires first, raises `OutcomeUnknown`."""
+        operation = self._operations.call(self._address, message, result_type, start, idempotency_key, timeout)
+        return cast(T, await self._run(operation))
+
+    async def query(
+        self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
+    ) -> T:
+        """Returns the value of a query or of a class worker's getter."""
+        return cast(T, await self._run(self._operations.query(self._address, name, args, result_type, timeout)))
+
+    async def describe(self, *, timeout: float | None = None) -> wire.InstanceView:
+        """Returns the instance's status, state and open calls."""
+        return await self._run(self._operations.describe(self._address, timeout))
+
+    async def cancel(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
+        """Cancels the current run, which then runs its undos and `finally` blocks."""
+        return await self._run(self._operations.end(self._address, True, idempotency_key, timeout))
+
+    async def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
+        """Ends the current run without any cleanup."""
+        return await self._run(self._operations.end(self._address, False, idempotency_key, timeout))
+
+
+class AsyncRun:
+    """One execution of an instance. `worker` is the handle of that instance; `id` can be `None` for a generated key."""
+
+    def __init__(self, client: AsyncClient, address: Address, created: bool) -> None:
+        self.id = address.run
+        self.key = address.key or ""
+        self.created = created
+        self.worker = client.worker(address.name, address.key)
+        self._address = address
+        self._operations = client._operations
+        self._transport = client._transport
+
+    def __repr__(self) -> str:
+        return f"<AsyncRun {self.id} of {self._address}>"
+
+    async def result(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> T:
+        """Waits for the run to end and returns its result. Raises `WorkerFailed` or `WaitTimeout`."""
+        return cast(T, await self._transport.run(self._operations.result(self._address, result_type, timeout)))
+
+    def output(
+        self, *, after: str | None = None, result_type: ResultType[T] = None, timeout: float | None = None
+    ) -> AsyncGenerator[Event[T], None]:
+        """Iterates over the run's output until the run ends, and resumes after lost connections.
+
+        `after` is the id of the last event already seen. `timeout` limits the wait for each event.
+        """
+        return self._transport.iterate(self._operations.output(self._address, after, result_type, timeout))
+
+    def sse(self, *, after: str | None = None) -> AsyncGenerator[bytes, None]:
+        """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`."""
+        return self._transport.iterate(self._operations.relay(self._address, after))

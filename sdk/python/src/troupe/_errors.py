@@ -1,0 +1,126 @@
+"""The errors that the SDK raises, and those that handlers raise."""
+
+import asyncio
+import json
+from typing import Any
+
+
+class TroupeError(Exception):
+    """The base of all errors of the SDK. A write that raises exactly this class was rejected and had no effect.
+
+    `code` is stable; `status` is the HTTP status, if the error came from a response.
+    """
+
+    def __init__(self, message: str, *, code: str = "", hint: str | None = None, status: int | None = None) -> None:
+        super().__init__(message)
+        self.message = message
+        self.code = code
+        self.hint = hint
+        self.status = status
+
+    def __str__(self) -> str:
+        return f"[{self.code}] {self.message}" + (f" (hint: {self.hint})" if self.hint else "")
+
+
+class InvalidValue(TroupeError, ValueError):
+    """A value cannot be sent, for example because it contains NaN. Nothing was sent."""
+
+
+class UnexpectedValue(TroupeError, ValueError):
+    """The operation succeeded, but its `value` does not match `result_type`."""
+
+    value: Any = None
+
+
+class Unavailable(TroupeError):
+    """No node accepted the request in time. A write was certainly not applied."""
+
+
+class WaitTimeout(TroupeError, TimeoutError):
+    """The `timeout` of a wait for a result or for output expired. The run continues."""
+
+
+class OutcomeUnknown(TroupeError):
+    """A write may have been applied. Repeat it with `idempotency_key` to learn its outcome without applying it twice.
+
+    `message_id` is set if the message is known to be accepted, so that only its processing is in doubt.
+    """
+
+    idempotency_key: str | None = None
+    message_id: str | None = None
+
+
+class WorkerFailed(TroupeError):
+    """The run or handler failed, or ended without a reply. `value` is what it threw or passed to `fail`.
+
+    `outcome` is `failed`, `killed`, `cancelled`, `restarted` or another status of the run or turn.
+    """
+
+    outcome: str = "failed"
+    value: Any = None
+    stack: tuple[str, ...] = ()
+
+
+class NotDelivered(TroupeError):
+    """The message was accepted, but the worker dropped it or it became a dead letter.
+
+    `outcome` says which. `dead_letter` is the id to pass to `troupe dead-letters retry`.
+    """
+
+    outcome: str = "dropped"
+    dead_letter: str | None = None
+    value: Any = None
+
+
+class FinalError(Exception):
+    """Raise this in a handler to fail the call without a retry. The worker's error has `status` and `body`."""
+
+    def __init__(self, message: str, *, status: int = 400, body: object = None) -> None:
+        super().__init__(message)
+        self.status = status
+        self.body = body
+
+
+class RetryableError(Exception):
+    """Raise this in a handler to have the request retried, but not within `retry_after` seconds."""
+
+    def __init__(self, message: str, *, status: int = 503, retry_after: float | None = None) -> None:
+        super().__init__(message)
+        self.status = status
+        self.retry_after = retry_after
+
+
+class Cancelled(asyncio.CancelledError):
+    """Raised by the methods of `Context` once the caller no longer waits. `except Exception` does not catch it."""
+
+
+def parse_problem(body: bytes) -> dict[str, Any] | None:
+    """Returns the problem details in a response, or `None` if it did not come from a node."""
+    try:
+        problem = json.loads(body)
+    except ValueError:
+        return None
+    is_problem = isinstance(problem, dict) and all(isinstance(problem.get(name), str) for name in ("code", "detail"))
+    return problem if is_problem else None
+
+
+def response_error(url: str, status: int, body: bytes) -> TroupeError:
+    """Converts a response with an unexpected status or content to an error."""
+    problem = parse_problem(body)
+    if problem is None:
+        return TroupeError(
+            f"{url} did not respond like a Troupe node: status {status}, body {body[:120].decode(errors='replace')!r}",
+            code="E-bad-response",
+            hint="check `url` or TROUPE_URL, and any proxy in between",
+            status=status,
+        )
+    code, hint = problem["code"], problem.get("hint")
+    if code == "E-no-path":
+        hint = f"check that {url} is the base URL of a node, and that the node is not older than this SDK"
+    elif status == 401:
+        hint = "pass a valid `token` or `token_file`, or set TROUPE_TOKEN_FILE"
+    if code in ("E-handler-failed", "E-no-reply"):
+        failed = WorkerFailed(problem["detail"], code=code, hint=hint, status=status)
+        failed.value = problem.get("value")
+        return failed
+    return TroupeError(problem["detail"], code=code, hint=hint, status=status)

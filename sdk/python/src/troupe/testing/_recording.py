@@ -1,0 +1,117 @@
+"""Records the requests that services receive in a test, and optionally delivers each twice."""
+
+import contextlib
+import copy
+import inspect
+import time
+from collections.abc import Awaitable
+from dataclasses import dataclass, field
+from typing import Any
+
+from troupe._context import READY, Context
+from troupe._service import Handler, Service
+from troupe._values import Duration, decode, encode
+
+
+@dataclass(frozen=True)
+class Request:
+    """A request that a service received. `type` and `args` are those of the message `body`, if it has them."""
+
+    service: str
+    type: str | None
+    args: list[Any]
+    body: Any
+    key: str
+    attempt: int
+
+
+@dataclass
+class FakeContext(Context):
+    """A context for calling a handler directly, without a node. It collects `chunks` and `reports` of progress."""
+
+    key: str = "test"
+    attempt: int = 1
+    deadline: float = field(default_factory=lambda: time.time() + 86_400)
+    cancelled: bool = False
+    address: str = "Test/1"
+    deferred: bool = False
+    chunks: list[Any] = field(default_factory=list)
+    reports: list[Any] = field(default_factory=list)
+
+    def emit(self, chunk: object) -> Awaitable[None]:
+        self.raise_if_cancelled()
+        self.chunks.append(decode(encode(chunk, "chunk")))
+        return READY
+
+    def progress(self, value: object) -> None:
+        self.reports.append(decode(encode(value, "progress")))
+
+    def defer(self, timeout: Duration | None = None) -> str:
+        self.deferred = True
+        return self.address
+
+    def sleep(self, seconds: float) -> None:
+        self.raise_if_cancelled()
+
+
+class _Unheard(Context):
+    """The context of a delivery whose answer and chunks are lost."""
+
+    def __init__(self, real: Context) -> None:
+        self._real = real
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._real, name)
+
+    def emit(self, chunk: object) -> Awaitable[None]:
+        self.raise_if_cancelled()
+        return READY
+
+    def progress(self, value: object) -> None:
+        pass
+
+    def defer(self, timeout: Duration | None = None) -> str:
+        return self._real.defer(timeout)
+
+    def sleep(self, seconds: float) -> None:
+        self._real.sleep(seconds)
+
+
+class _Twice(Handler):
+    """Runs a handler, discards its outcome as if the answer were lost, and runs it again with the same key."""
+
+    def __init__(self, handler: Handler) -> None:
+        super().__init__(handler.function, handler.name)
+        self._handler = handler
+
+    def invoke(self, message: Any, context: Context) -> Any:
+        if self.is_async:
+            return self._invoke_async(message, context)
+        with contextlib.suppress(Exception):
+            first = self._handler.invoke(copy.deepcopy(message), _Unheard(context))
+            if inspect.iscoroutine(first):
+                return self._invoke_async(message, context, first)
+        return self._handler.invoke(message, context)
+
+    async def _invoke_async(self, message: Any, context: Context, first: Awaitable[object] | None = None) -> Any:
+        with contextlib.suppress(Exception):
+            await (first or self._handler.invoke(copy.deepcopy(message), _Unheard(context)))
+        return await self._handler.invoke(message, context)
+
+
+class RecordedService(Service):
+    """Has the handlers of `service`, and appends each request from the node to `requests`."""
+
+    def __init__(self, service: Service, requests: list[Request], duplicate: bool) -> None:
+        super().__init__(service.name, concurrency=service.concurrency)
+        self._handlers = service._handlers
+        self._requests = requests
+        self._duplicate = duplicate
+
+    def _select(self, message: Any, context: Context) -> Handler:
+        body = copy.deepcopy(message)
+        fields = body if isinstance(body, dict) else {}
+        request = Request(self.name, fields.get("type"), fields.get("args", []), body, context.key, context.attempt)
+        self._requests.append(request)
+        handler = super()._select(message, context)
+        return _Twice(handler) if self._duplicate else handler
