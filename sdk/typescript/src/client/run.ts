@@ -1,0 +1,58 @@
+// One run of an instance: its result and its output.
+
+import { segment } from "../cluster.js";
+import { outcomeError } from "../errors.js";
+import type { Wire } from "../wire.js";
+import { Output, type OutputOptions } from "./output.js";
+import type { ReadOptions, Transport } from "./transport.js";
+
+/** The length of one long poll. A node that hangs is noticed only after this time. */
+const POLL_MS = 20_000;
+
+export function instanceRoute(worker: string, key: string | number): string {
+  return `/workers/${segment(worker, "the worker's name")}/instances/${segment(key, "the instance's key")}`;
+}
+
+export class Run<Result = any, Value = any> {
+  /** The instance, as `NAME/KEY`. */
+  readonly instance: string;
+  readonly key: string;
+  /** The id of the run. Can be absent if the node generated the key, which then identifies the run. */
+  readonly id: string | undefined;
+  /** Whether this call of `start` created the run. */
+  readonly created: boolean;
+  readonly #transport: Transport;
+  readonly #route: string;
+
+  /** @internal */
+  constructor(transport: Transport, instance: string, id: string | undefined, created: boolean) {
+    const slash = instance.indexOf("/");
+    this.instance = instance;
+    this.key = instance.slice(slash + 1);
+    this.id = id;
+    this.created = created;
+    this.#transport = transport;
+    this.#route = instanceRoute(instance.slice(0, slash), this.key);
+  }
+
+  /** Waits for the run to end, however long that takes. Throws `WorkerFailed` unless it completed. */
+  async result({ signal }: ReadOptions = {}): Promise<Result> {
+    const route = `${this.#route}/result`;
+    const query = { run: this.id, wait: POLL_MS };
+    for (;;) {
+      const { status, body } = await this.#transport.json<Wire["Outcome"]>({ method: "GET", route, query, waitMs: POLL_MS, signal });
+      if (status === 202) continue;
+      if (body.status === "completed") return (body.result ?? null) as Result;
+      throw outcomeError(this.instance, body);
+    }
+  }
+
+  /** Returns the values that the run sends to its outbox, from its start or from `after`. */
+  output(options: OutputOptions = {}): Output<Value> {
+    const route = `${this.#route}/outbox`;
+    return new Output(
+      (after, signal) => this.#transport.events({ method: "GET", route, query: { run: this.id, until: "end", after }, signal }),
+      options,
+    );
+  }
+}

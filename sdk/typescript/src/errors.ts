@@ -1,0 +1,173 @@
+// The errors that the SDK throws, and those that a service handler throws to choose how its call fails.
+
+import type { Wire } from "./wire.js";
+
+export interface ErrorDetails {
+  hint?: string | null | undefined;
+  status?: number | undefined;
+  cause?: unknown;
+}
+
+/** The base of all errors of the SDK. Unless it is one of the subclasses, a write that throws it was not applied. */
+export class TroupeError extends Error {
+  override name = "TroupeError";
+  /** A stable error code, such as `E-unknown-worker`. */
+  readonly code: string;
+  /** A suggested fix. */
+  readonly hint: string | undefined;
+  /** The HTTP status, if a node responded with an error. */
+  readonly status: number | undefined;
+
+  constructor(code: string, message: string, { hint, status, cause }: ErrorDetails = {}) {
+    super(message, cause === undefined ? {} : { cause });
+    this.code = code;
+    this.hint = hint ?? undefined;
+    this.status = status;
+  }
+}
+
+/** A handler threw an error, or a run ended without a result. */
+export class WorkerFailed extends TroupeError {
+  override name = "WorkerFailed";
+  /** `failed`, `killed`, `cancelled` or `restarted`. */
+  readonly outcome: string;
+  /** The value passed to `fail`, or the `message` and own properties of the error that the worker threw. */
+  readonly value: unknown;
+
+  constructor(code: string, message: string, details: ErrorDetails & { outcome: string; value?: unknown }) {
+    super(code, message, details);
+    this.outcome = details.outcome;
+    this.value = details.value;
+  }
+}
+
+/** The cluster accepted a message, but the worker dropped it or it became a dead letter. */
+export class NotDelivered extends TroupeError {
+  override name = "NotDelivered";
+  /** `dropped` or `dead-letter`. */
+  readonly outcome: string;
+
+  constructor(code: string, message: string, details: ErrorDetails & { outcome: string }) {
+    super(code, message, details);
+    this.outcome = details.outcome;
+  }
+}
+
+/** A write may have been applied. Repeat it with `idempotencyKey` to apply it at most once and get its result. */
+export class OutcomeUnknown extends TroupeError {
+  override name = "OutcomeUnknown";
+  /** Absent for `answer` and `fail`, which can be repeated without a key. */
+  readonly idempotencyKey: string | undefined;
+
+  constructor(request: string, idempotencyKey: string | undefined, cause: unknown) {
+    super("E-outcome-unknown", `${request} may have been applied: ${messageOf(cause)}`, {
+      hint: idempotencyKey && `repeat it with { idempotencyKey: ${JSON.stringify(idempotencyKey)} }`,
+      status: cause instanceof TroupeError ? cause.status : undefined,
+      cause,
+    });
+    this.idempotencyKey = idempotencyKey;
+  }
+}
+
+/** Thrown by a service handler to fail its call without a retry. The worker receives `status` and `body`. */
+export class FinalError extends Error {
+  override name = "FinalError";
+  readonly status: number;
+  readonly body: unknown;
+
+  constructor(message: string, options: { status?: number; body?: unknown; cause?: unknown } = {}) {
+    super(message, options);
+    this.status = options.status ?? 400;
+    this.body = options.body;
+  }
+}
+
+/** Thrown by a service handler to have its request retried, like any other exception, but not before a delay. */
+export class RetryableError extends Error {
+  override name = "RetryableError";
+  /** 503 by default. 429 also reduces the rate of requests. */
+  readonly status: number;
+  readonly retryAfterMs: number | undefined;
+
+  constructor(message: string, options: { status?: number; retryAfterMs?: number; cause?: unknown } = {}) {
+    super(message, options);
+    this.status = options.status ?? 503;
+    this.retryAfterMs = options.retryAfterMs;
+  }
+}
+
+/** Describes anything that can be thrown. */
+export function messageOf(error: unknown): string {
+  // A connection to a name with several addresses fails with an AggregateError that has no message of its own.
+  if (error instanceof AggregateError && !error.message) return error.errors.map(messageOf).join(", ");
+  const message = (error as { message?: unknown } | null | undefined)?.message;
+  if (typeof message === "string" && message) return message;
+  try {
+    return String(error);
+  } catch {
+    return "an object without a message";
+  }
+}
+
+/** Converts the outcome of a message or run that has no value into the matching error. */
+export function outcomeError(subject: string, outcome: Wire["Outcome"], details: ErrorDetails = {}): TroupeError {
+  const { status, error } = outcome;
+  const reason = error ? `: ${error.message}` : "";
+  const all = { ...details, outcome: status, value: error?.value };
+  switch (status) {
+    case "dropped":
+      return new NotDelivered("E-no-reply", `${subject} dropped the message, because it waits for another`, all);
+    case "dead-letter":
+      return new NotDelivered(error?.code ?? "E-no-reply", `the message to ${subject} is a dead letter${reason}`, all);
+    case "failed":
+    case "undone":
+      return new WorkerFailed(error?.code ?? "E-no-reply", `${subject} failed${reason}`, { ...all, outcome: "failed" });
+    case "killed":
+    case "cancelled":
+    case "restarted": {
+      const code = error?.code ?? (status === "cancelled" ? "E-cancelled" : "E-killed");
+      return new WorkerFailed(code, `${subject} was ${status}${reason}`, all);
+    }
+    default:
+      return new WorkerFailed("E-no-reply", `${subject} did not reply (${status})${reason}`, all);
+  }
+}
+
+/** Converts an HTTP response with an unexpected status into the matching error. */
+export function responseError(url: URL, status: number, text: string): TroupeError {
+  const problem = parseProblem(text);
+  if (!problem) {
+    const message = `${url.origin} responded with status ${status}, but not like a Troupe node`;
+    const hint = "check the URL, and any proxy in front of the node";
+    return new TroupeError(status >= 500 || status === 429 ? "E-unavailable" : "E-setting", message, { status, hint });
+  }
+  const { code, detail, hint, value } = problem;
+  if (code === "E-handler-failed") {
+    const own = (value as { code?: unknown } | null | undefined)?.code;
+    return new WorkerFailed(typeof own === "string" ? own : code, detail, { status, hint, outcome: "failed", value });
+  }
+  const parts = code === "E-no-reply" && /^(.*) did not reply to \w+: ([\w-]+)(?:: \[(.*?)\] (.*))?$/s.exec(detail);
+  if (!parts) return new TroupeError(code, detail, { status, hint });
+  const [, subject = "", outcome = "", cause, message = ""] = parts;
+  return outcomeError(subject, { status: outcome, error: cause ? { code: cause, message, value } : null }, { status });
+}
+
+function parseProblem(text: string): Wire["Problem"] | undefined {
+  try {
+    const problem = JSON.parse(text) as Wire["Problem"];
+    return typeof problem.code === "string" && typeof problem.detail === "string" ? problem : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Converts an error of a socket. A problem with TLS gets `E-https`, because a retry does not solve it. */
+export function connectionError(url: URL, cause: unknown): TroupeError {
+  const code = String((cause as { code?: unknown } | null)?.code);
+  if (/CERT|^ERR_(SSL|TLS)_(?!HANDSHAKE_TIMEOUT)|^EPROTO$|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$/.test(code)) {
+    const hint = "check that the node serves HTTPS; for a private CA, set `authority` or TROUPE_AUTHORITY";
+    return new TroupeError("E-https", `TLS with ${url.origin} failed: ${messageOf(cause).trim()}`, { hint, cause });
+  }
+  const hint = "check that a node is running, and that `url` or TROUPE_URL has its address and scheme";
+  return new TroupeError("E-unavailable", `no response from ${url.origin}: ${messageOf(cause)}`, { hint, cause });
+}

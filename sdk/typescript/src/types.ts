@@ -1,0 +1,68 @@
+// Reads the types of a worker from its definition. `troupe.d.ts` puts them in the property `~worker`, which exists only
+// at compile time, so this package does not depend on the global declarations of the script API.
+
+/** The type of a value after it has been sent as JSON: a `Date` is a string, and methods are gone. */
+export type Json<Value> = unknown extends Value
+  ? Value
+  : Value extends { toJSON(): infer Converted }
+    ? Converted
+    : Value extends readonly unknown[]
+      ? { [Index in keyof Value]: Sent<Value[Index]> }
+      : Value extends string | number | boolean | null | undefined
+        ? Value
+        : { [Key in keyof Value as DataKey<Key, Value[Key]>]: Json<Value[Key]> };
+
+type DataKey<Key, Value> = Key extends symbol ? never : 0 extends 1 & Value ? Key : [Value] extends [Function] ? never : Key;
+
+/** The type in which a whole value or an array item arrives: like `Json`, but `undefined` is `null`. */
+export type Sent<Value> = unknown extends Value ? Value : Value extends void ? null : Json<Value>;
+
+/** The types of one worker. */
+export interface WorkerTypes {
+  message: (message: any) => void;
+  config: (config: any) => void;
+  result: any;
+  reply: any;
+  output: any;
+  queries: any;
+  handlers: any;
+}
+
+/** The names of the workers that a module exports. */
+export type WorkerName<Module> = unknown extends Module
+  ? string
+  : { [Name in keyof Module]: Module[Name] extends { "~worker": unknown } ? Name : never }[keyof Module] & string;
+
+/** The types of the worker that a module exports as `Name`. */
+export type TypesOf<Module, Name> = unknown extends Module
+  ? WorkerTypes
+  : Module[Name & keyof Module] extends { "~worker": infer Types extends WorkerTypes }
+    ? Types
+    : never;
+
+export type MessageOf<Types extends WorkerTypes> = Parameters<Types["message"]>[0];
+export type ConfigOf<Types extends WorkerTypes> = Parameters<Types["config"]>[0];
+
+/** The reply to a message: the result of the handler that it names, or else the worker's declared reply. */
+export type ReplyOf<Types extends WorkerTypes, Message> = unknown extends Types["handlers"]
+  ? Sent<Types["reply"]>
+  : Message extends { type: infer Name extends keyof Types["handlers"] }
+    ? Returned<Types["handlers"][Name]>
+    : Sent<Types["reply"]>;
+
+export type Arguments<Method> = unknown extends Method ? any[] : Method extends (...args: infer Args) => any ? Args : never;
+export type Returned<Method> = unknown extends Method
+  ? any
+  : Method extends (...args: any[]) => infer Value
+    ? Sent<Awaited<Value>>
+    : never;
+
+/** Functions that call the handlers of a worker. */
+export type HandlerCalls<Handlers> = unknown extends Handlers
+  ? any
+  : { readonly [Name in keyof Handlers]: (...args: Arguments<Handlers[Name]>) => Promise<Returned<Handlers[Name]>> };
+
+declare const answeredWith: unique symbol;
+
+/** The address of a deferred request. It is a string, which can be stored and later passed to `answer` or `fail`. */
+export type Deferred<Reply = any> = string & { readonly [answeredWith]: { reply: Reply } };

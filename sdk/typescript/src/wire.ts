@@ -1,0 +1,198 @@
+// Generated from /openapi.json by `check.sh --update`. Do not edit.
+
+export interface Wire {
+  Accepted: {
+    duplicate?: boolean;
+    first?: string | null;
+    instance?: string | null;
+    left?: Wire["TerminationView"] | null;
+    message: string;
+    outcome?: Wire["Outcome"] | null;
+    run?: string | null;
+    trace: string;
+  };
+  CallErrorView: {
+    at_ms: number;
+    code: string;
+    message: string;
+    status?: number | null;
+  };
+  CallView: {
+    attempts: number;
+    expires_ms?: number | null;
+    id: string;
+    last_error?: Wire["CallErrorView"] | null;
+    next_retry_ms?: number | null;
+    note?: string | null;
+    request?: Wire["JsonText"] | null;
+    service: string;
+    status: string;
+  };
+  ErrorView: {
+    code: string;
+    message: string;
+    stack?: Wire["StackFrame"][];
+    value?: Wire["JsonText"] | null;
+  };
+  FrameView: {
+    at: Wire["LineView"];
+    function: string;
+  };
+  InstancePage: {
+    indexing?: boolean;
+    instances: Wire["InstanceSummary"][];
+    next?: string | null;
+  };
+  InstanceSummary: {
+    ended_ms?: number | null;
+    error?: Wire["ErrorView"] | null;
+    key: string;
+    labels?: {
+      [key: string]: string;
+    };
+    name: string;
+    program: string;
+    shard: number;
+    started_ms: number;
+    status: string;
+    step: number;
+    waits_at?: Wire["LineView"] | null;
+  };
+  InstanceView: {
+    calls?: Wire["CallView"][];
+    children?: string[];
+    computed?: Wire["ReactiveView"] | null;
+    deadlock?: string | null;
+    ended_ms?: number | null;
+    error?: Wire["ErrorView"] | null;
+    history_first: number;
+    key: string;
+    labels?: {
+      [key: string]: string;
+    };
+    labels_error?: string | null;
+    mailbox: number;
+    name: string;
+    node?: string | null;
+    parent?: string | null;
+    program: string;
+    remarks?: string[];
+    result?: Wire["JsonText"] | null;
+    run: string;
+    shard: number;
+    size?: Wire["SizeView"] | null;
+    stacks?: Wire["StackView"][];
+    started_ms: number;
+    state: Wire["JsonText"][];
+    state_names?: (string | null)[];
+    status: string;
+    step: number;
+    undoes?: boolean;
+    undos?: string[];
+    unresolved?: Wire["UnresolvedView"][];
+    waits?: Wire["OpenWaitView"][];
+    waits_at?: Wire["LineView"] | null;
+    waits_for?: string[];
+    waits_until_ms?: number | null;
+  };
+  JsonText: unknown;
+  LineView: {
+    column: number;
+    file: string;
+    line: number;
+    text: string;
+  };
+  MessageView: {
+    applied?: Wire["StoryMessage"] | null;
+    id: string;
+    outcome?: Wire["Outcome"] | null;
+    reply?: Wire["JsonText"] | null;
+    status: string;
+  };
+  OpenWaitView: {
+    at?: Wire["LineView"] | null;
+    until_ms?: number | null;
+    waits_for: string;
+  };
+  OutboxMessage: {
+    at_ms: number;
+    id: string;
+    message: Wire["JsonText"];
+    message_id: string;
+  };
+  Outcome: {
+    dead_letter?: string | null;
+    error?: Wire["ErrorView"] | null;
+    result?: Wire["JsonText"] | null;
+    status: string;
+  };
+  Problem: {
+    code: string;
+    detail: string;
+    diagnostics?: string[];
+    hint?: string | null;
+    status: number;
+    title: string;
+    type: string;
+    value?: Wire["JsonText"] | null;
+  };
+  QueryResultView: {
+    value?: Wire["JsonText"] | null;
+  };
+  ReactiveView: {
+    error?: Wire["JsonText"] | null;
+    key: string;
+    name: string;
+    sources: Wire["SourceView"][];
+    value?: Wire["JsonText"] | null;
+  };
+  SizeView: {
+    modules?: {
+      [key: string]: number;
+    };
+    state_bytes: number;
+    stored_bytes: number;
+  };
+  SourceView: {
+    source: string;
+    version?: number | null;
+  };
+  StackFrame: {
+    column: number;
+    file: string;
+    function: string;
+    line: number;
+  };
+  StackView: {
+    caller?: string | null;
+    frames: Wire["FrameView"][];
+    until_ms?: number | null;
+    waits_for: string;
+  };
+  StoryMessage: {
+    at_ms: number;
+    cause?: string | null;
+    from?: string | null;
+    id: string;
+    kind: string;
+    node?: string | null;
+    outcome: string;
+    shard: number;
+    step?: number | null;
+    to: string;
+  };
+  TerminationView: {
+    cancelled?: string[];
+    children: number;
+    earlier?: number;
+    running?: string[];
+    undos: number;
+    unresolved?: Wire["UnresolvedView"][];
+  };
+  UnresolvedView: {
+    at: string;
+    count: number;
+    kind: string;
+    message: string;
+  };
+}

@@ -1,0 +1,107 @@
+// A backend that imports the types of its workers beside @types/node. It is only type-checked, and never run.
+
+import { connect, service, validate, type Context, type Json } from "@troupe/sdk";
+import { z } from "zod";
+import type { Payment, Probe } from "../services.js";
+import type * as shop from "../workers/shop.js";
+
+type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+const expect = <_Condition extends true>() => {};
+
+// The globals keep the types of Node.js.
+setTimeout(() => {}, 1).unref();
+clearInterval(setInterval(() => {}, 1).unref());
+(await fetch("http://127.0.0.1", { keepalive: true, body: new FormData() })).body?.getReader();
+await crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, true, ["encrypt"]);
+console.table(structuredClone({}, { transfer: [] }));
+
+const troupe = connect<typeof shop>();
+const order = troupe.worker("Order", 1);
+const run = await order.start({ cents: 1 });
+const result = await run.result();
+expect<Same<typeof result, { receipt: string; tracking: string; at: string }>>();
+const shipped = await order.handlers.ship({ tracking: "a" });
+expect<Same<typeof shipped, { accepted: boolean }>>();
+const called = await order.call({ type: "ship", args: [{ tracking: "a" }] });
+expect<Same<typeof called, { accepted: boolean }>>();
+const paid = await order.query("isIn", "paid");
+expect<Same<typeof paid, boolean>>();
+for await (const event of run.output()) expect<Same<typeof event.value, { step: string }>>();
+
+// @ts-expect-error: a misspelled worker
+troupe.worker("Ordre");
+// @ts-expect-error: a misspelled property of the config
+await order.start({ cent: 1 });
+// @ts-expect-error: the config is required
+await order.start();
+// @ts-expect-error: a misspelled handler
+await order.handlers.shop({ tracking: "a" });
+// @ts-expect-error: a misspelled property of the reply
+console.log(shipped.acepted);
+// @ts-expect-error: a misspelled message
+await order.send({ type: "shop", args: [{ tracking: "a" }] });
+// @ts-expect-error: a misspelled query
+await order.query("isOn", "paid");
+// @ts-expect-error: an argument of a query has the wrong type
+await order.query("isIn", 1);
+
+const counter = troupe.worker("Counter", "a");
+const total = await counter.with({ idempotencyKey: "k" }).handlers.add();
+expect<Same<typeof total, number>>();
+const doubled = await counter.query("doubled");
+expect<Same<typeof doubled, number>>();
+// @ts-expect-error: a field is not a query
+await counter.query("total");
+// @ts-expect-error: a getter is not a handler
+await counter.handlers.doubled();
+
+export const Tree = act((_self: Troupe.Address<{ n: number }, { at: Date }>, helpers: Troupe.Helpers<void, string>) => helpers.complete("a"));
+export const Plain = act(async () => {});
+const others = connect<{ Tree: typeof Tree; Plain: typeof Plain; limit: 5 }>();
+const reply = await others.worker("Tree").call({ n: 1 });
+expect<Same<typeof reply, { at: string }>>();
+const nothing = await (await others.worker("Plain").start()).result();
+expect<Same<typeof nothing, null>>();
+await others.worker("Plain").handlers.anything(await others.worker("Plain", 1).query("any", 1));
+// @ts-expect-error: this export is not a worker
+others.worker("limit");
+
+const untyped = connect().worker("Any", 1);
+console.log((await (await untyped.start()).result()).any, (await untyped.handlers.any(1)).any, (await untyped.call({})).any);
+
+interface Tree { children: Tree[]; at?: Date; pair: [Date, number]; method(): void; loose: any }
+expect<Same<Json<Tree>["children"][0]["at"], string | undefined>>();
+expect<Same<Json<Tree>["pair"], [string, number]>>();
+expect<Same<keyof Json<Tree>, "children" | "at" | "pair" | "loose">>();
+
+export const Prices = service("Prices", async (message: { item: string }, ctx) => ({ cents: message.item.length, key: ctx.key }));
+export const Checked = service("Checked", validate(z.object({ id: z.string() }), input => input.id));
+service("Typed", {
+  // @ts-expect-error: the context is typed without an annotation
+  handler: (_input: string, ctx) => ctx.kye,
+  several: (a: string, b: number, ctx: Context) => [a, b, ctx.attempt],
+});
+
+declare const payment: Troupe.AddressOf<typeof Payment>;
+declare const probe: Troupe.AddressOf<typeof Probe>;
+declare const prices: Troupe.AddressOf<typeof Prices>;
+declare const checked: Troupe.AddressOf<typeof Checked>;
+
+act(async () => {
+  const charged = await remote(payment).charge({ cents: 1 });
+  expect<Same<typeof charged, { receipt: string; at: string }>>();
+  const refunded = await remote(payment).refund("a", "b");
+  expect<Same<typeof refunded, null>>();
+  const approval = await remote(probe).later();
+  expect<Same<typeof approval, { approved: boolean }>>();
+  const sum = await remote(probe).checked({ n: "1" });
+  expect<Same<typeof sum, number>>();
+  const id = await call(checked, { id: "a" });
+  expect<Same<typeof id, string>>();
+  // @ts-expect-error: an argument is missing
+  await remote(payment).refund("a");
+  // @ts-expect-error: the caller passes the input of the schema, not its output
+  await remote(probe).checked({ n: 1 });
+  // @ts-expect-error: a misspelled property of the reply
+  console.log((await call(prices, { item: "a" })).cent);
+});
