@@ -529,6 +529,11 @@ pub(crate) fn call_error(call: &vm::CallId) -> Vec<u8> {
     Key(request_of_call(call)).bytes(&[2]).0
 }
 
+/// The key of the position in a call's stream of chunks.
+pub(crate) fn call_stream(call: &vm::CallId) -> Vec<u8> {
+    Key(request_of_call(call)).bytes(&[3]).0
+}
+
 /// The key of a subscribed state or result of an instance (number 0), or of one of its subscribers.
 pub(crate) fn watched(source: &Address, part: &Part, number: u64) -> Vec<u8> {
     let key = Key::new(WATCHED).address(source);

@@ -18,6 +18,7 @@ mod messages;
 mod output;
 pub mod overview;
 mod past_settings;
+mod pending_work;
 mod programs;
 pub(crate) mod receipts;
 mod schedules;
@@ -46,6 +47,7 @@ pub use mailbox::{QueuedMessage, mailbox};
 pub use messages::{WebhookSecret, is_open_request, message, reply, story, webhook_secret};
 pub use output::{OutputItem, OutputPage, output};
 pub use past_settings::{deploys, limits_since, served_at, served_before};
+pub use pending_work::{PendingWork, pending_work, state_version};
 pub use programs::{
     active_program, decoded_program, installed_program, open_states, run, shown_result,
 };

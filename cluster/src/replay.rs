@@ -54,6 +54,7 @@ pub struct Replay<'a> {
     subscriptions: Subscriptions,
     turns: u64,
     first_difference: Option<u64>,
+    result: Option<Body>,
 }
 
 /// Open subscriptions by their number within the run, each with its source and request.
@@ -86,6 +87,7 @@ impl<'a> Replay<'a> {
             subscriptions: BTreeMap::new(),
             turns: 0,
             first_difference: None,
+            result: None,
         }
     }
 
@@ -131,6 +133,12 @@ impl<'a> Replay<'a> {
     #[must_use]
     pub fn states(&self) -> Option<Vec<KeptState>> {
         self.run.as_ref().map(|(_, run)| run.kept_states())
+    }
+
+    /// Returns the result with which the last replayed turn completed its run, unless that turn differs from history.
+    #[must_use]
+    pub fn result(&self) -> Option<&Body> {
+        self.result.as_ref()
     }
 
     /// Returns the encoded run, if one is known.
@@ -201,6 +209,10 @@ impl<'a> Replay<'a> {
         if !same && self.first_difference.is_none() {
             self.first_difference = Some(step);
         }
+        self.result = match &ran.end {
+            End::Completed(result) if same => Some(result.clone()),
+            _ => None,
+        };
         if let (End::Failed(_), Some(before)) = (&ran.end, before) {
             run.roll_back_to(&*before);
         }

@@ -34,7 +34,7 @@ pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
 pub use lists::{ActivityArguments, ListArguments, ProblemsArguments, ServicesArguments};
-pub use node::{DevArguments, NodeArguments};
+pub use node::{DevArguments, DevClock, NodeArguments};
 pub use past::{
     DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments,
     VerifyArguments,

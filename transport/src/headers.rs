@@ -27,6 +27,17 @@ pub const TRACESTATE: &str = "tracestate";
 /// Marks the bus's notice that a request's subject has no subscriber. Only a bus sets it.
 pub const NO_RESPONDERS: &str = "Troupe-Nobody-Listens";
 
+/// Marks a response with which a node returns a service request unprocessed, so that the leader publishes it again.
+pub const RETURNED: &str = "Troupe-Returned";
+/// Announces to a shard's leader that a node is about to unsubscribe from the service subject in this header.
+pub const LEAVING: &str = "Troupe-Leaving";
+/// The idempotency key of a service request, which is the same for all attempts. It has the same name as in HTTP.
+pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
+/// The attempt number of a service request, starting at 1.
+pub const ATTEMPT: &str = "Troupe-Attempt";
+/// The deadline of a service request, in Unix milliseconds.
+pub const DEADLINE: &str = "Troupe-Deadline";
+
 /// Invalid headers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {

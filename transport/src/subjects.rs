@@ -189,6 +189,12 @@ impl Subjects {
         self.build(&format!("shard.{shard}"))
     }
 
+    /// `troupe.C.shard.N.withdrawn`: the ids of the shard's service requests whose callers have stopped waiting.
+    #[must_use]
+    pub fn withdrawn(&self, shard: ShardId) -> Subject {
+        self.build(&format!("shard.{shard}.withdrawn"))
+    }
+
     /// `troupe.C.answer.SHARD.TOKEN`: responses to one of a shard's requests to services.
     #[must_use]
     pub fn answer(&self, shard: ShardId, token: &str) -> Subject {

@@ -125,5 +125,9 @@ predicates! {
         accepts_interim_callbacks,
         /// The id of a delivery to an incoming webhook is remembered for longer than other idempotency keys.
         retains_webhook_ids,
+        /// A start can attach to the existing run of its key, even one that has ended.
+        attaches_starts,
+        /// A service can stream numbered chunks, which the caller receives without loss.
+        streams_chunks,
     }
 }

@@ -101,7 +101,9 @@ impl Committed for Command {
             | Command::BusMessage(request) => {
                 commit(&request.gateway.stamp, times, sink);
             }
-            Command::Start(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Start(request) | Command::StartOnce(request) => {
+                commit(&request.gateway.stamp, times, sink)
+            }
             Command::Kill(request) => commit(&request.gateway.stamp, times, sink),
             Command::Pause(request) => commit(&request.gateway.stamp, times, sink),
             Command::Schedule(request) => commit(&request.gateway.stamp, times, sink),

@@ -74,6 +74,7 @@ impl<O: ExternalServices> Sandbox<O> {
             | Action::Output(_)
             | Action::Settled(_)
             | Action::Replied(_)
+            | Action::Reported { .. }
             | Action::Skipped { .. }
             | Action::Missed { .. }
             | Action::StoryStarted(_) => {}

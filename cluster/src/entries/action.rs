@@ -35,6 +35,13 @@ pub enum Action {
     Dispatch(Dispatch),
     /// Abandon the service request with this message id.
     AbandonRequest(MessageId),
+    /// End the current attempt of a service request, because a host has reported on it.
+    Reported {
+        /// The id of the request's message.
+        request: MessageId,
+        /// The error message, if the attempt failed.
+        error: Option<String>,
+    },
     /// Propose `Continue`.
     Continue,
     /// Publish a value that a root instance (one without a parent) emitted to its output.

@@ -98,6 +98,10 @@ pub enum Command {
     AskExisting(SendRequest),
     /// Erase a bounded part of an instance's data. Requires semantics version 4.
     Erase(Erase),
+    /// Like [`Command::Start`], but rejected with `E-running` for any retained run. Requires semantics version 4.
+    StartOnce(StartRequest),
+    /// Apply the report of a service that is connected to a node. Requires semantics version 4.
+    HostReport(super::dispatch::HostReport),
 }
 
 /// One step of erasing an instance. Each step may be repeated.

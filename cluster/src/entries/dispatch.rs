@@ -71,6 +71,61 @@ pub struct ServiceReport {
     pub event: RequestEvent,
 }
 
+/// A report from a service host, which is a process that connects to a node instead of the bus.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostReport {
+    /// The service that the host is authorized to provide. The report has no effect on another service's request.
+    pub service: Address,
+    /// The id of the request's message.
+    pub request: MessageId,
+    /// The host's id for the execution of the handler, if that execution streams chunks.
+    pub stream: Option<u64>,
+    /// The reported event.
+    pub event: HostEvent,
+}
+
+/// An event that a service host reports.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HostEvent {
+    /// An event that services on the bus report as well.
+    Request(RequestEvent),
+    /// The next chunks of a stream.
+    Chunks {
+        /// The index of the first chunk in its stream.
+        offset: u64,
+        /// An array of the chunks.
+        chunks: Body,
+        /// The time until the next attempt, in milliseconds.
+        for_ms: u64,
+    },
+}
+
+impl HostEvent {
+    /// Returns the approximate size in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match self {
+            HostEvent::Request(event) => event.bytes(),
+            HostEvent::Chunks { chunks, .. } => chunks.bytes().len(),
+        }
+    }
+}
+
+/// The `type` of the progress report that contains chunks.
+pub(crate) const CHUNKS_TYPE: &str = "chunks";
+
+/// Returns the progress report in which a caller receives chunks, or `None` if they are nested too deeply for that.
+#[must_use]
+pub fn chunk_report(attempt: u32, offset: u64, chunks: Data) -> Option<Data> {
+    let fields = [
+        ("type", Data::text(CHUNKS_TYPE)),
+        ("attempt", Data::Number(f64::from(attempt))),
+        ("offset", Data::Number(offset as f64)),
+        ("chunks", chunks),
+    ];
+    Data::object_from(fields).ok()
+}
+
 /// An event in the processing of a service request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestEvent {

@@ -113,7 +113,7 @@ pub fn open_requests(
     Ok(page)
 }
 
-fn dispatcher(
+pub(super) fn dispatcher(
     reader: &dyn StateRead,
     service: &Address,
 ) -> Result<Option<DispatcherRecord>, QueryError> {

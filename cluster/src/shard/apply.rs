@@ -12,6 +12,7 @@ use crate::entries::entry::Entry;
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys;
 use crate::shard::commands;
+use crate::shard::commands::start::IfEnded;
 use crate::shard::{Outbox, Records, Shard, ShardError, Workers};
 
 impl Shard {
@@ -67,7 +68,11 @@ impl Shard {
             Command::AskExisting(request) => {
                 commands::send::apply(self, request, Intent::AskExisting)
             }
-            Command::Start(request) => commands::start::apply(self, request),
+            Command::Start(request) => commands::start::apply(self, request, IfEnded::Start),
+            Command::StartOnce(request) => commands::start::apply(self, request, IfEnded::Reject),
+            Command::HostReport(report) => {
+                commands::service_report::apply_of_host(&mut self.workers, report)
+            }
             Command::Kill(request) => commands::kill::apply(self, request),
             Command::Cancel(request) => commands::kill::cancel(self, request),
             Command::TimerFired => commands::timer::apply(&mut self.workers),

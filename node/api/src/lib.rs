@@ -7,6 +7,7 @@
 
 mod access;
 mod calls;
+mod clock;
 mod cluster;
 mod dead_letters;
 mod filter;
@@ -23,10 +24,12 @@ mod replay;
 mod runs;
 mod schedules;
 mod services;
+pub mod socket;
 mod versions;
 
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
 pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
+pub use clock::{AdvanceClock, ClockView};
 pub use cluster::{
     BackupStatus, ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
     RebalanceRequest, RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView,
@@ -65,9 +68,11 @@ pub use replay::{
     MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
     RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
-pub use runs::{Erasure, MailboxMessage, MailboxPage, RunPage, RunView};
+pub use runs::{Erasure, MailboxMessage, MailboxPage, RunPage, RunResult, RunView};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
-pub use services::{ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView};
+pub use services::{
+    ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView,
+};
 pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.

@@ -24,6 +24,10 @@ pub struct Accepted {
     /// Whether the idempotency key was already used, so that the request was not applied again.
     #[serde(default)]
     pub duplicate: bool,
+    /// With `if_exists=attach`: whether this request, or an earlier one with its idempotency key, started the run. If
+    /// not, `message` and `trace` identify the start of the existing run, or are empty if that is no longer retained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<bool>,
     /// The outcome, if the client waited for it or it is already known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,

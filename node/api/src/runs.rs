@@ -81,3 +81,32 @@ pub struct Erasure {
     /// The number of dead letters and queued messages.
     pub dead_letters: u64,
 }
+
+/// The status of a run, and its result or error once it has ended.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RunResult {
+    /// The instance, as `NAME/KEY`.
+    pub instance: String,
+    /// The run's id.
+    pub run: String,
+    /// `completed`, `failed`, `killed`, `cancelled` or `restarted`; before the end, `waiting`, `paused` or `backing-off`.
+    pub status: String,
+    /// The result of a completed run, if it has one.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "crate::json::present"
+    )]
+    pub result: Option<JsonText>,
+    /// The error that ended the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ErrorView>,
+}
+
+impl RunResult {
+    /// Returns whether the run has ended.
+    #[must_use]
+    pub fn has_ended(&self) -> bool {
+        !matches!(self.status.as_str(), "waiting" | "paused" | "backing-off")
+    }
+}

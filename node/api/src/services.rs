@@ -77,3 +77,17 @@ pub struct ServiceRequestView {
     /// The message body.
     pub message: JsonText,
 }
+
+/// The error with which a service ends a deferred request.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ServiceFailure {
+    /// The error message.
+    pub message: String,
+    /// An HTTP-style status code, which decides whether the request is retried (default 400: it is not).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
+    /// Details, which the caller receives as the error's `body`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<JsonText>,
+}

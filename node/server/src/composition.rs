@@ -38,6 +38,7 @@ use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::restore;
 use crate::subscriptions::serve_subscriptions;
 use crate::telemetry::OtlpSink;
+use crate::test_clock::StoredClock;
 
 /// The time limit for transferring leadership at shutdown.
 const LEAVE_DEADLINE: Duration = Duration::from_secs(8);
@@ -52,6 +53,8 @@ pub struct Node {
     pub components: Components,
     /// The address of the HTTP server.
     pub http: SocketAddr,
+    /// The URL of the HTTP server, with `https` if it has a certificate.
+    pub url: String,
     groups: Groups,
     server: Server,
     /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the member record and backups.
@@ -90,6 +93,7 @@ impl Node {
         let problems = context.problem_source(&config.data.join("state"));
         let statuses = Arc::clone(&context.subscriptions);
         let backups = context.backups.clone();
+        let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
@@ -102,7 +106,7 @@ impl Node {
             Arc::clone(&spans),
             &settings.latencies,
         )?;
-        settings.startup = startup;
+        (settings.startup, settings.test_clock) = (startup, test_clock);
         let groups = Groups::start(settings, ports).await?;
         if let Some(sink) = &sink {
             sink.identify(NodeId(groups.local()), &config.name);
@@ -129,6 +133,7 @@ impl Node {
             ],
             components,
             http,
+            url: format!("{}://{http}", scheme(config)),
             groups,
             server,
             sink,
@@ -223,6 +228,10 @@ fn http_context(
         backups: config
             .backup_policy()?
             .map(ScheduledBackups::new)
+            .transpose()?,
+        test_clock: config
+            .test_clock
+            .map(|mode| StoredClock::open(mode, &config.data).map(Arc::new))
             .transpose()?,
         large_bodies: Context::large_bodies(),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
@@ -324,15 +333,18 @@ fn gateway_limits(config: &Config) -> GatewayLimits {
 
 /// Returns the URL advertised to others. It uses the node's name if the server listens on all interfaces.
 fn advertised(config: &Config, http: SocketAddr) -> String {
-    let directory = config.secrets.as_deref();
-    let scheme = match directory.is_some_and(Encryption::is_in) {
-        true => "https",
-        false => "http",
-    };
+    let scheme = scheme(config);
     if http.ip().is_unspecified() {
         return format!("{scheme}://{}:{}", config.name, http.port());
     }
     format!("{scheme}://{http}")
+}
+
+fn scheme(config: &Config) -> &'static str {
+    match config.secrets.as_deref().is_some_and(Encryption::is_in) {
+        true => "https",
+        false => "http",
+    }
 }
 
 /// Returns the in-process buses of a single node.

@@ -35,6 +35,18 @@ pub struct DevArguments {
     /// Directory in which the node stores its log and state
     #[arg(long, env = "TROUPE_DATA", default_value = ".troupe", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: PathBuf,
+    /// The clock that workers see. Advance a test clock with POST /v1/dev/clock
+    #[arg(long, value_enum, default_value = "real", value_name = "CLOCK")]
+    pub clock: DevClock,
+    /// With `json`, standard output has only a JSON line with the node's URL after each deploy
+    #[arg(
+        long,
+        short,
+        value_enum,
+        default_value = "table",
+        value_name = "FORMAT"
+    )]
+    pub output: super::Output,
     /// Hosts that workers may send HTTP requests to, such as api.example.com or *.example.com:8443
     #[arg(
         long,
@@ -170,4 +182,15 @@ pub struct NodeArguments {
     /// Print the effective settings as TOML and exit
     #[arg(long)]
     pub print_config: bool,
+}
+
+/// The values of `troupe dev --clock`.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub enum DevClock {
+    /// The machine's clock
+    Real,
+    /// A test clock that runs at normal speed and can be advanced
+    Skipping,
+    /// A test clock that moves only when it is advanced
+    Manual,
 }

@@ -16,10 +16,11 @@ use server::deployment::{Deployed, MigrationOptions, Scripts};
 use server::gateway::GatewayError;
 use server::schedules;
 use server::telemetry::{self, LogFormat};
+use server::test_clock::TestClockMode;
 use tokio::sync::mpsc;
 use transport::Namespace;
 
-use crate::arguments::DevArguments;
+use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
 use crate::sources::ScriptRoot;
 
@@ -29,6 +30,9 @@ const DEBOUNCE: Duration = Duration::from_millis(80);
 /// Runs the node until it is interrupted, and prints the console output and errors of workers.
 pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     telemetry::start_logs(LogFormat::Text, Some("warn,openraft=off,async_nats=off"));
+    if arguments.output == Output::Json {
+        output::reserve_stdout();
+    }
     let config = Config {
         cluster: arguments.cluster.clone(),
         bus: arguments.bus.clone(),
@@ -40,6 +44,11 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         trace_url: arguments.trace_url.clone(),
         http_allow: arguments.http_allow.clone(),
         public_url: arguments.public_url.clone(),
+        test_clock: match arguments.clock {
+            DevClock::Real => None,
+            DevClock::Skipping => Some(TestClockMode::Skipping),
+            DevClock::Manual => Some(TestClockMode::Manual),
+        },
         // Check the host name even with `--open`, to prevent DNS rebinding.
         http_hosts: vec!["localhost".to_owned()],
         ..Config::default()
@@ -48,11 +57,11 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     super::runtime()?.block_on(async {
         let node = Node::start(&config, bus::connect(&config).await?).await?;
         output::line(&format!(
-            "serving http://{}, data under {}",
-            node.http,
+            "serving {}, data under {}",
+            node.url,
             config.data.display()
         ));
-        output::line(&format!("console at http://{}/console", node.http));
+        output::line(&format!("console at {}/console", node.url));
         let (changed, mut changes) = mpsc::unbounded_channel();
         let mut watched = ScriptWatcher::new(changed)?;
         let reports = super::live_logs::follow(&node.components.gateway);
@@ -87,6 +96,7 @@ async fn deploy(
     before: Option<Scripts>,
 ) -> Option<Scripts> {
     if files.is_empty() {
+        announce(node, Some(&[]));
         return None;
     }
     let (directory, entries) = match ScriptRoot::of(files) {
@@ -95,6 +105,7 @@ async fn deploy(
             // Keep watching, because a file is briefly missing while an editor replaces it.
             watched.watch(files);
             output::error(&error);
+            announce(node, None);
             return None;
         }
     };
@@ -123,6 +134,7 @@ async fn deploy(
         Err(rejected) => {
             super::check::print(&rejected);
             output::line("not deployed; the previous version keeps running");
+            announce(node, None);
             None
         }
     }
@@ -158,6 +170,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
             if !unserved.is_empty() {
                 output::line(&super::deploy::unserved(&unserved, &served));
             }
+            return announce(node, Some(&names));
         }
         Err(GatewayError::Script(diagnostics)) => {
             for diagnostic in diagnostics {
@@ -167,6 +180,16 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
         }
         Err(error) => output::error(&anyhow::Error::new(error.problem())),
     }
+    announce(node, None);
+}
+
+/// With `--output json`, reports the deployed workers, or that the deploy failed.
+fn announce(node: &Node, workers: Option<&[&str]>) {
+    let url = &node.url;
+    output::event(&match workers {
+        Some(workers) => serde_json::json!({ "event": "ready", "url": url, "workers": workers }),
+        None => serde_json::json!({ "event": "failed", "url": url }),
+    });
 }
 
 /// Warns of deployed workers that the files no longer define. They would get messages meant for a same-named service.

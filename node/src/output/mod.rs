@@ -4,6 +4,7 @@ mod indent;
 pub(crate) mod story;
 
 use std::io::IsTerminal;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::Problem;
 use comfy_table::{ContentArrangement, Table, presets};
@@ -22,10 +23,30 @@ pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Whether standard output is reserved for [`event`].
+static IS_RESERVED: AtomicBool = AtomicBool::new(false);
+
+/// Reserves standard output for [`event`]. Other lines go to standard error from now on.
+pub fn reserve_stdout() {
+    IS_RESERVED.store(true, Ordering::Relaxed);
+}
+
+/// Prints an event as a line of JSON, if standard output is reserved for events.
+pub fn event(event: &serde_json::Value) {
+    if IS_RESERVED.load(Ordering::Relaxed) {
+        write_line(std::io::stdout().lock(), &event.to_string());
+    }
+}
+
 /// Prints a line to standard output. Exits silently if the pipe is closed.
 pub fn line(text: &str) {
-    use std::io::Write;
-    let mut out = std::io::stdout().lock();
+    match IS_RESERVED.load(Ordering::Relaxed) {
+        true => write_line(std::io::stderr().lock(), text),
+        false => write_line(std::io::stdout().lock(), text),
+    }
+}
+
+fn write_line(mut out: impl std::io::Write, text: &str) {
     if writeln!(out, "{text}").is_err() {
         std::process::exit(0);
     }

@@ -37,6 +37,7 @@ impl Driver {
                 | Action::Turn(_)
                 | Action::Settled(_)
                 | Action::Replied(_)
+                | Action::Reported { .. }
                 | Action::StoryStarted(_)
                 | Action::RunEnded(_)
                 | Action::Skipped { .. }

@@ -5,6 +5,7 @@
 
 pub mod peers;
 pub mod slew;
+pub mod test_clock;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -16,6 +17,7 @@ use crate::ports::Clock;
 use crate::types::NodeId;
 use peers::{Offset, PeerClocks, median, offset, wall};
 use slew::{Base, Nanos};
+use test_clock::TestClock;
 
 /// How long the range of trusted clock values is cached, so that a timestamp need not scan all peers' clocks.
 const BOUNDS_TTL: Nanos = 50_000_000;
@@ -43,6 +45,7 @@ pub struct NodeTime {
     states: OnceLock<watch::Receiver<Arc<SystemState>>>,
     /// Whether the local clock is skewed beyond the limit.
     is_wrong: AtomicBool,
+    test_clock: OnceLock<Arc<TestClock>>,
 }
 
 impl NodeTime {
@@ -62,6 +65,7 @@ impl NodeTime {
             bounds: Mutex::default(),
             states: OnceLock::new(),
             is_wrong: AtomicBool::new(false),
+            test_clock: OnceLock::new(),
         })
     }
 
@@ -69,6 +73,12 @@ impl NodeTime {
     pub fn follow(&self, states: watch::Receiver<Arc<SystemState>>) {
         // Only node startup calls this, once.
         let _ = self.states.set(states);
+    }
+
+    /// Takes shard time and the time of messages from `clock`.
+    pub(crate) fn use_test_clock(&self, clock: Arc<TestClock>) {
+        // Only node startup calls this, once.
+        let _ = self.test_clock.set(clock);
     }
 
     /// Returns whether the local clock is skewed beyond the limit.
@@ -91,6 +101,9 @@ impl NodeTime {
     /// stamped with this value, so that one wrong clock cannot advance the hybrid logical clocks of all nodes.
     #[must_use]
     pub fn trusted_ms(&self) -> u64 {
+        if let Some(clock) = self.test_clock.get() {
+            return clock.now_ms();
+        }
         let target = self.target(self.clock.monotonic_nanos());
         target.unwrap_or_else(|| self.wall()) / 1_000_000
     }
@@ -192,6 +205,9 @@ impl ShardTime {
 
     /// Advances to the timestamp of an applied entry or a loaded state.
     pub fn observe(&self, time_ms: u64) {
+        if let Some(clock) = self.test_clock() {
+            clock.advance_to(time_ms);
+        }
         let time = time_ms.saturating_mul(1_000_000);
         let mut base = lock(&self.base);
         if time > base.time {
@@ -202,6 +218,9 @@ impl ShardTime {
     /// Returns the timestamp for the next entry, in Unix milliseconds.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
+        if let Some(clock) = self.test_clock() {
+            return clock.now_ms();
+        }
         let monotonic = self.node.clock.monotonic_nanos();
         let target = self.node.target(monotonic);
         let mut base = lock(&self.base);
@@ -212,6 +231,10 @@ impl ShardTime {
         };
         *base = base.advance(monotonic, target);
         base.time / 1_000_000
+    }
+
+    pub(crate) fn test_clock(&self) -> Option<&TestClock> {
+        self.node.test_clock.get().map(|clock| &**clock)
     }
 }
 

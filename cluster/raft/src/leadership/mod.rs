@@ -207,6 +207,7 @@ impl Leadership {
                     self.requests.send(request);
                 }
                 Action::AbandonRequest(request) => self.requests.abort(request),
+                Action::Reported { request, error } => self.requests.end_attempt(request, error),
                 Action::Continue => self.more.notify_one(),
                 Action::Output(output) => {
                     let _ = self.outputs.send(output);

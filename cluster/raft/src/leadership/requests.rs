@@ -9,6 +9,7 @@ mod bus;
 mod http;
 mod listen;
 mod pace;
+mod pauses;
 mod replies;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport};
 use cluster::{BuiltIn, Command, Outcome};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use transport::MessageId;
+use transport::{Headers, MessageId};
 
 use super::{DriverParts, services};
 use crate::errors::ProposeError;
@@ -40,6 +41,7 @@ pub(super) struct Requests {
 /// The requests sent over the bus that are waiting for their service to respond.
 struct PendingRequests {
     listens: watch::Sender<bool>,
+    pauses: pauses::Pauses,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
 }
 
@@ -49,6 +51,8 @@ enum Notification {
     Reported(Option<String>),
     /// The request's subject has no subscribers.
     NoSubscribers,
+    /// A node returned the request, because its service host is busy or has left.
+    Returned,
 }
 
 impl Requests {
@@ -56,6 +60,7 @@ impl Requests {
         let mut tasks = JoinSet::new();
         let pending = Arc::new(PendingRequests {
             listens: watch::Sender::new(false),
+            pauses: pauses::Pauses::default(),
             waiting: Mutex::default(),
         });
         tasks.spawn(listen::run(Arc::clone(parts), Arc::clone(&pending)));
@@ -102,6 +107,20 @@ impl Requests {
         }
         self.http.abort(request);
         self.pending.lock().remove(&request);
+        // Service hosts cancel the handler. One that misses this notice learns of it at its next heartbeat.
+        let parts = Arc::clone(&self.parts);
+        self.tasks.spawn(async move {
+            let endpoint = &parts.router.endpoint;
+            let (subject, id) = (endpoint.subjects.withdrawn(parts.shard), request.to_string());
+            if let Err(error) = endpoint.buses.traffic.publish(subject, Headers::new(), id.into()).await {
+                tracing::debug!(shard = %parts.shard, %error, "failed to announce a withdrawn request");
+            }
+        });
+    }
+
+    /// Ends the wait for a response to a request, because a service host has committed one itself.
+    pub(super) fn end_attempt(&self, request: MessageId, error: Option<String>) {
+        self.pending.notify(request, Notification::Reported(error));
     }
 }
 
@@ -121,7 +140,7 @@ impl PendingRequests {
         let mut waiting = self.lock();
         let notifications = match notification {
             Notification::Reported(_) => waiting.remove(&request),
-            Notification::NoSubscribers => waiting.get(&request).cloned(),
+            Notification::NoSubscribers | Notification::Returned => waiting.get(&request).cloned(),
         };
         if let Some(notifications) = notifications {
             // The attempt may have ended already.

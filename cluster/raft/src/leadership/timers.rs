@@ -7,12 +7,14 @@ use cluster::Command;
 use tokio::sync::watch;
 
 use super::DriverParts;
+use crate::clock::test_clock::TestClock;
 
 /// The longest sleep before the shard's clock is read again, because it may be adjusted meanwhile.
 const STEP_MS: u64 = 1_000;
 
 /// Fires the timer in `due`; each new value replaces the previous one. Returns when the sender is dropped.
 pub(super) async fn run(parts: Arc<DriverParts>, mut due: watch::Receiver<Option<u64>>) {
+    let mut advances = parts.time.test_clock().map(TestClock::advances);
     loop {
         let at_ms = *due.borrow_and_update();
         let left_ms = at_ms.map(|at_ms| at_ms.saturating_sub(parts.time.now_ms()));
@@ -24,7 +26,16 @@ pub(super) async fn run(parts: Arc<DriverParts>, mut due: watch::Receiver<Option
             }
             Some(left_ms) => {
                 let pause = Duration::from_millis(left_ms.min(STEP_MS));
-                let waited = tokio::time::timeout(pause, due.changed()).await;
+                let changed = async {
+                    let Some(advances) = &mut advances else {
+                        return due.changed().await;
+                    };
+                    tokio::select! {
+                        changed = due.changed() => changed,
+                        advanced = advances.changed() => advanced,
+                    }
+                };
+                let waited = tokio::time::timeout(pause, changed).await;
                 waited.unwrap_or(Ok(()))
             }
             None => due.changed().await,

@@ -43,6 +43,8 @@ pub struct Config {
     pub driver_limits: DriverLimits,
     /// The intervals and timeouts between nodes.
     pub cluster_limits: ClusterLimits,
+    /// The clock that replaces shard time. Only a node that is alone in its cluster may have one.
+    pub test_clock: Option<std::sync::Arc<crate::clock::test_clock::TestClock>>,
 }
 
 impl Config {
@@ -70,6 +72,7 @@ impl Config {
             memory_limits: MemoryLimits::default(),
             driver_limits: DriverLimits::default(),
             cluster_limits: ClusterLimits::default(),
+            test_clock: None,
         }
     }
 

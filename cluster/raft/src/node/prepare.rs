@@ -65,6 +65,9 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     let silent_after = Duration::from_millis(config.cluster_limits.silent_ms);
     let clock = Arc::clone(&ports.clock);
     let time = NodeTime::new(clock, identity.node, silent_after);
+    if let Some(clock) = &config.test_clock {
+        time.use_test_clock(Arc::clone(clock));
+    }
     let own = Process {
         incarnation: identity.incarnation,
         number: ports.entropy.number(),

@@ -332,7 +332,10 @@ impl Protocol for ShardProtocol {
                 | Command::Ask(send)
                 | Command::AskExisting(send)
                 | Command::BusMessage(send) => send.body.bytes().len(),
-                Command::Start(start) => body(&start.config) + body(&start.message),
+                Command::HostReport(report) => report.event.bytes(),
+                Command::Start(start) | Command::StartOnce(start) => {
+                    body(&start.config) + body(&start.message)
+                }
                 Command::Install(install) => install.program.len(),
                 Command::Activate(activate) => activate.names.len() * 64,
                 Command::EffectDone(done) => match &done.result {
@@ -353,6 +356,7 @@ impl Protocol for ShardProtocol {
                 | Command::Ask(_)
                 | Command::AskExisting(_)
                 | Command::Start(_)
+                | Command::StartOnce(_)
                 | Command::Read(_)
                 | Command::RetryDeadLetter(_)
         )

@@ -1,7 +1,7 @@
-//! `ServiceReport`: applies a service request's result or progress, and returns whether the request was still open.
+//! `ServiceReport`, `HostReport`: applies a service request's result or progress, and returns whether it was still open.
 
 use crate::entries::command::{EffectDone, EffectResult};
-use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport};
+use crate::entries::dispatch::{HostReport, RequestEvent, ServiceError, ServiceReport};
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};
 
@@ -9,6 +9,16 @@ pub(crate) fn apply(workers: &mut Workers, report: &ServiceReport) -> Result<Out
     let wanted = workers.apply_report(report)?;
     workers.run_queue()?;
     Ok(Outcome::Wanted(wanted))
+}
+
+/// Applies the report of a service host.
+pub(crate) fn apply_of_host(
+    workers: &mut Workers,
+    report: &HostReport,
+) -> Result<Outcome, ShardError> {
+    let outcome = workers.apply_host_report(report)?;
+    workers.run_queue()?;
+    Ok(outcome)
 }
 
 /// Applies a service result in the format of semantics version 1 after the shard has upgraded to a later version.

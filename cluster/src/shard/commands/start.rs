@@ -1,4 +1,4 @@
-//! `Start`: a client starts a run, with a given or generated key.
+//! `Start`, `StartOnce`: a client starts a run, with a given or generated key.
 //!
 //! The request is rejected if the instance is already running (`E-running`) or the key is reserved for the runtime.
 
@@ -14,8 +14,29 @@ use crate::shard::{
     GENERATED_KEY_PREFIX, Job, Shard, ShardError, StartedBy, Workers, generated_key,
 };
 
-pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome, ShardError> {
+/// What a start does if the instance has a run that has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfEnded {
+    Start,
+    Reject,
+}
+
+pub(crate) fn apply(
+    shard: &mut Shard,
+    request: &StartRequest,
+    if_ended: IfEnded,
+) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.to, |workers| {
+        // Checked first, because attaching to a run needs no capacity.
+        if if_ended == IfEnded::Reject
+            && request.to.key().is_some()
+            && workers.is_running(&request.to)?.is_some()
+        {
+            return Ok(Some(Rejection::new(
+                codes::RUNNING,
+                format!("{} already has a run", request.to),
+            )));
+        }
         let (outbox, to) = (&workers.outbox, &request.to);
         let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
         let held = || outbox.worker_paused(to).or_else(|| outbox.over_quota(to));

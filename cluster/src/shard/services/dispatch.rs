@@ -9,6 +9,7 @@
 
 mod adopt;
 mod dispatchers;
+mod host_reports;
 mod hosts;
 mod late_replies;
 mod operator;

@@ -17,6 +17,8 @@ pub enum Permission {
     Send,
     /// Reading the outcome of a message by its id, which senders may do too.
     Outcome,
+    /// Receiving and answering the requests to a service.
+    Serve,
     /// Pausing, restarting and killing instances, and handling dead letters.
     Operate,
     /// Deploying and undeploying programs.
@@ -45,6 +47,7 @@ impl AccessRequest<'_> {
             Permission::Read
                 | Permission::Send
                 | Permission::Outcome
+                | Permission::Serve
                 | Permission::Operate
                 | Permission::Deploy
         )
@@ -59,6 +62,7 @@ impl std::fmt::Display for AccessRequest<'_> {
             Permission::Admin => return out.write_str("admin"),
             Permission::Read => "read",
             Permission::Send | Permission::Outcome => "send",
+            Permission::Serve => "serve",
             Permission::Operate => "operate",
             Permission::Deploy => "deploy",
         };
@@ -87,7 +91,7 @@ pub(super) enum Grant {
 /// The action that a grant allows in a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verb {
-    /// Serving requests as a service on the bus. Grants nothing over HTTP.
+    /// Serving requests as a service, on the bus or over the service socket.
     Serve,
     Read,
     Send,
@@ -137,7 +141,7 @@ impl Grant {
         })
     }
 
-    /// Returns the namespace in which the grant allows HTTP requests; `*` stands for all.
+    /// Returns the namespace in which the grant gives access to workers; `*` stands for all.
     pub(super) fn namespace(&self) -> Option<&str> {
         match self {
             Grant::Admin => Some("*"),
@@ -172,7 +176,7 @@ impl Grant {
 impl Verb {
     fn covers(self, need: Permission) -> bool {
         match self {
-            Verb::Serve => false,
+            Verb::Serve => need == Permission::Serve,
             Verb::Read => matches!(need, Permission::Read | Permission::Outcome),
             Verb::Send => matches!(need, Permission::Send | Permission::Outcome),
             Verb::Operate => {
@@ -181,7 +185,10 @@ impl Verb {
                     Permission::Read | Permission::Send | Permission::Outcome | Permission::Operate
                 )
             }
-            Verb::Deploy => !matches!(need, Permission::Status | Permission::Admin),
+            Verb::Deploy => !matches!(
+                need,
+                Permission::Status | Permission::Admin | Permission::Serve
+            ),
         }
     }
 }

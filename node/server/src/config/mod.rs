@@ -82,6 +82,9 @@ pub struct Config {
     /// The URL of a trace in the trace viewer, with `{trace}` in place of the trace id. The console links to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trace_url: Option<String>,
+    /// The mode of the test clock, which only `troupe dev` can have. It is not a setting.
+    #[serde(skip)]
+    pub test_clock: Option<cluster_raft::clock::test_clock::TestClockMode>,
     /// Whether the node serves the web console at `/console`.
     pub console: bool,
     /// The destination of scheduled backups, as `s3://BUCKET/PREFIX`. If unset, none are taken.
@@ -150,6 +153,7 @@ impl Default for Config {
             round_trip_ms: ROUND_TRIP_MS,
             otlp: None,
             trace_url: None,
+            test_clock: None,
             console: true,
             backup_to: None,
             backup_schedule: "1h".to_owned(),

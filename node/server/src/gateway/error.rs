@@ -206,6 +206,8 @@ impl GatewayError {
                 codes::RECOVER_SOURCE => (409, "cannot recover from this node"),
                 codes::MOVE_IMPOSSIBLE => (409, "invalid shard move"),
                 codes::SHARD_UNKNOWN => (404, "shard not found"),
+                RUN_GONE => (410, "the run is not retained"),
+                CLOCK_BUSY => (409, "workers or services are still busy"),
                 codes::RUNNING => (409, "the instance is already running"),
                 codes::SUPERSEDED => (409, "superseded by another deploy"),
                 codes::ENDED => (409, "the instance has ended"),
@@ -256,6 +258,11 @@ impl GatewayError {
     }
 }
 
+/// The code for a run that is unknown, or whose history has been pruned.
+pub(crate) const RUN_GONE: &str = "E-run-gone";
+/// The code for work that keeps a test clock from advancing.
+pub(crate) const CLOCK_BUSY: &str = "E-clock-busy";
+
 const UNKNOWN_WORKER_HINT: &str = "deploy a worker with `troupe deploy FILE`; list the deployed workers with `troupe list --deployed`";
 
 fn refused_hint(code: &str) -> Option<&'static str> {
@@ -263,6 +270,9 @@ fn refused_hint(code: &str) -> Option<&'static str> {
         codes::UNKNOWN_WORKER => UNKNOWN_WORKER_HINT,
         codes::BACKUP_FAILED => {
             "try again; `troupe cluster status` shows which shards have no leader"
+        }
+        CLOCK_BUSY => {
+            "let the handler return, or defer its request to simulate a service that does not answer"
         }
         codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
         codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",

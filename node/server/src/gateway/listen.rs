@@ -74,7 +74,7 @@ impl Listener {
 
     /// Returns the consistency needed for the first read. With a local replica a local read suffices, because anything
     /// that it has not applied yet will arrive as an event.
-    pub(super) fn initial_consistency(&self) -> Consistency {
+    pub(crate) fn initial_consistency(&self) -> Consistency {
         match self.events {
             Some(_) => Consistency::Local,
             None => Consistency::Linearisable,
@@ -82,7 +82,7 @@ impl Listener {
     }
 
     /// Returns an event that has already arrived, if any.
-    pub(super) fn try_next(&mut self) -> Option<ShardEvent> {
+    pub(crate) fn try_next(&mut self) -> Option<ShardEvent> {
         // Ignore the error for missed events, because the caller reads the shard's state next.
         self.events.as_mut()?.try_next().ok()
     }

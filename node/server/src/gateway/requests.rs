@@ -64,6 +64,8 @@ pub struct WebhookCall {
 /// A request to start a run.
 #[derive(Clone, Debug)]
 pub struct StartCall {
+    /// Whether a run that has ended rejects the start as well, while it is retained.
+    pub once: bool,
     /// The instance to start, or a worker name if the key is to be derived or generated.
     pub to: Address,
     /// The run's configuration.

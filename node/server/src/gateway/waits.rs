@@ -19,7 +19,7 @@ use super::queries::{DeadLetters, DefersMailbox, Instance, Message};
 use super::{Admitted, Consistency, Gateway, GatewayError, MessageInfo, Wait, outcomes};
 
 /// The maximum time that a request waits for its message to be processed, for a reply or for the run to end.
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// How long a `?start=never` request waits to learn whether the instance's shard rejected the message.
 const ARRIVAL_MAX: Duration = Duration::from_secs(5);
@@ -240,7 +240,7 @@ impl Gateway {
     }
 
     /// Waits until the run has ended or has been replaced by a later run.
-    async fn wait_for_end(
+    pub(crate) async fn wait_for_end(
         &self,
         instance: &Address,
         mut run: Option<RunId>,

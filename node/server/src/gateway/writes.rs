@@ -115,18 +115,29 @@ impl Gateway {
     /// # Errors
     /// As for [`Gateway::send`]; `E-running` if the instance is already running.
     pub async fn start(&self, call: &StartCall) -> Result<Admitted, GatewayError> {
-        let program = self.require_worker(&call.to).await?;
-        let first = call.message.as_ref();
-        let to = self.start_target(&call.to, program, first).await?;
+        if call.once && !self.supports(vm::semantics::attaches_starts) {
+            return Err(self.upgrade_in_progress());
+        }
+        let to = self.instance_to_start(call).await?;
         let order = self.order();
-        let started = self.start_once(call, &to, order).await;
+        let started = self.propose_start(call, &to, order).await;
         match is_reused(&started) {
-            true => self.start_once(call, &to, order.other()).await,
+            true => self.propose_start(call, &to, order.other()).await,
             false => started,
         }
     }
 
-    async fn start_once(
+    /// Returns the instance that a start addresses, or the worker's name if the shard generates the key.
+    pub(crate) async fn instance_to_start(
+        &self,
+        call: &StartCall,
+    ) -> Result<Address, GatewayError> {
+        let program = self.require_worker(&call.to).await?;
+        self.start_target(&call.to, program, call.message.as_ref())
+            .await
+    }
+
+    async fn propose_start(
         &self,
         call: &StartCall,
         to: &Address,
@@ -136,16 +147,21 @@ impl Gateway {
         let message = call.message.clone().map(|message| self.body(message));
         let (config, message) = (config.transpose()?, message.transpose()?);
         let values = [call.config.as_ref(), call.message.as_ref()];
-        let key = idempotency(&call.delivery, order, b"start", to, &values);
+        let kind: &[u8] = if call.once { b"attach" } else { b"start" };
+        let key = idempotency(&call.delivery, order, kind, to, &values);
         let gateway = self.header(call.delivery.trace.as_ref(), key)?;
         let stamp = gateway.stamp.clone();
         let has_message = message.is_some();
-        let command = Command::Start(StartRequest {
+        let request = StartRequest {
             gateway,
             to: to.clone(),
             config,
             message,
-        });
+        };
+        let command = match call.once {
+            true => Command::StartOnce(request),
+            false => Command::Start(request),
+        };
         let admitted = self.admit(to, &call.delivery, stamp, command).await?;
         let first = has_message.then(|| MessageId::first_of(admitted.receipt.message));
         Ok(Admitted { first, ..admitted })

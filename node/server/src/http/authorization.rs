@@ -17,6 +17,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use futures::future::{BoxFuture, FutureExt, Shared};
 
 use super::problems;
 use crate::access::{Access, AccessRequest, Client, Permission};
@@ -28,6 +29,10 @@ use session::{Session, guard_body};
 /// How much of a rejected request's body is read, and for how long, to keep its connection open.
 const DISCARD_BYTES_MAX: usize = 64 * 1024;
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Resolves with the reason once the client of a socket loses its permission.
+#[derive(Clone)]
+pub(super) struct Revocation(pub(super) Shared<BoxFuture<'static, Problem>>);
 
 /// Runs the handler if the client has the required permission. An unsecured node allows everything.
 pub(super) async fn check(need: Permission, request: Request, next: Next) -> Response {
@@ -47,7 +52,11 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
     let wanted = AccessRequest {
         need,
         namespace: parameter("namespace").unwrap_or("default"),
-        name: parameter("name"),
+        name: parameter(if need == Permission::Serve {
+            "service"
+        } else {
+            "name"
+        }),
     };
     let changes = access.watch();
     let rules = access.rules();
@@ -67,7 +76,7 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
     let Some(client) = client else {
         return next.run(Request::from_parts(parts, body)).await;
     };
-    if parts.method != Method::GET {
+    if parts.method != Method::GET || need == Permission::Serve {
         log_allowed(&client, &parts, &wanted);
     }
     let known = Arc::new(Authenticated {
@@ -84,6 +93,13 @@ pub(super) async fn check(need: Permission, request: Request, next: Next) -> Res
         namespace: wanted.namespace.to_owned(),
         name: wanted.name.map(str::to_owned),
     };
+    if need == Permission::Serve && parts.method == Method::GET {
+        // A socket outlives its response, so the handler watches for revocation itself.
+        parts
+            .extensions
+            .insert(Revocation(session.revoked().boxed().shared()));
+        return next.run(Request::from_parts(parts, body)).await;
+    }
     run_until_revoked(session, Request::from_parts(parts, body), next).await
 }
 

@@ -1,5 +1,7 @@
 //! `/v1/cluster`: cluster status, draining and removing members, leadership transfer and rebalancing.
 
+pub(super) mod clock;
+
 use api::{
     ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
     RebalanceView, SemanticsRequest, ShardView, TransferRequest,

@@ -77,13 +77,16 @@ pub(super) async fn page_or_stream(
     };
     sse::check_retained(cursor.unwrap_or(0), first, reader.incarnation)?;
     if is_stream {
-        let until_end_of = parameters.until.map(|Until::End| address);
+        let ends = match parameters.until {
+            Some(Until::End) => sse::Ends::Close(address, None),
+            None => sse::Ends::Ignore,
+        };
         return Ok(sse::respond(
             context,
             reader,
             listener,
             cursor.unwrap_or(0),
-            until_end_of,
+            ends,
         ));
     }
     let range = match parameters.order {

@@ -1,20 +1,20 @@
-//! `…/instances`: starts, reads, pauses, resumes, restarts and kills instances.
+//! `…/instances`: reads, pauses, resumes, restarts and kills instances.
 
 pub(super) mod erasure;
+pub(super) mod results;
 pub(super) mod runs;
+pub(super) mod start;
 
-use api::{Accepted, InstanceView, JsonText, StartRequest, TerminationView};
+use api::{Accepted, InstanceView, TerminationView};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use transport::{Address, NodeId, ShardId};
 
-use super::request::{
-    Body, Parameters, PathParameters, WaitName, WaitParameter, delivery, message,
-};
+use super::request::{Parameters, PathParameters, WaitName, delivery};
 use super::{Context, messages, views};
-use crate::gateway::{Consistency, GatewayError, KillCall, StartCall};
+use crate::gateway::{Consistency, GatewayError, KillCall};
 
 /// `?consistency=&details=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -120,7 +120,7 @@ pub(super) async fn restart(
     headers: HeaderMap,
 ) -> Result<Json<InstanceView>, GatewayError> {
     let target = instance_address(&context, &path).await?;
-    let delivery = delivery(&headers, WaitParameter::default().wait)?;
+    let delivery = delivery(&headers, WaitName::Commit)?;
     let gateway = context.gateway()?;
     let leftovers = gateway.leftovers(&target).await;
     gateway.restart(&target, &delivery).await?;
@@ -137,40 +137,9 @@ async fn set_paused(
     paused: bool,
 ) -> Result<Json<InstanceView>, GatewayError> {
     let target = instance_address(context, path).await?;
-    let delivery = delivery(headers, WaitParameter::default().wait)?;
+    let delivery = delivery(headers, WaitName::Commit)?;
     context.gateway()?.pause(&target, paused, &delivery).await?;
     show(context, &target, Consistency::Linearisable).await
-}
-
-/// `POST /v1/workers/{name}/instances`
-pub(super) async fn start(
-    State(context): State<Context>,
-    path: PathParameters,
-    Parameters(wait): Parameters<WaitParameter>,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<(StatusCode, Json<Accepted>), GatewayError> {
-    let request: StartRequest = if body.is_empty() {
-        StartRequest::default()
-    } else {
-        body.json()?
-    };
-    let to =
-        context
-            .gateway()?
-            .address(path.namespace(), path.get("name"), request.key.as_deref())?;
-    let data = |value: Option<&JsonText>| {
-        let value = value.map(|value| message(value.as_str(), &context));
-        value.transpose()
-    };
-    let call = StartCall {
-        to,
-        config: data(request.config.as_ref())?,
-        message: data(request.message.as_ref())?,
-        delivery: delivery(&headers, wait.wait)?,
-    };
-    let admitted = context.gateway()?.start(&call).await?;
-    messages::respond(&context, &call.delivery, admitted).await
 }
 
 /// `DELETE /v1/workers/{name}/instances/{key}`

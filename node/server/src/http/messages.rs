@@ -159,6 +159,7 @@ pub(super) async fn respond(
         run,
         first: admitted.first.map(|first| first.to_string()),
         duplicate: admitted.is_duplicate(),
+        created: None,
         outcome,
         left: None,
     };

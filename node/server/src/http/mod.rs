@@ -52,10 +52,12 @@ use crate::administration::Administration;
 use crate::backups::ScheduledBackups;
 use crate::deployment::Deployment;
 use crate::gateway::{Gateway, GatewayError};
+use crate::hosts::ServiceHosts;
 use crate::inspection::Inspection;
 use crate::jobs::Jobs;
 use crate::subscriptions::Subscriptions;
 use crate::telemetry::SinkCounts;
+use crate::test_clock::StoredClock;
 pub use metrics::RequestLatencies;
 pub use origin::Hosts;
 pub use routes::specification;
@@ -75,6 +77,8 @@ pub struct Components {
     pub administration: Arc<Administration>,
     /// Runs migrations and bulk actions in the background.
     pub jobs: Arc<Jobs>,
+    /// Serves the services that connect to this node.
+    pub hosts: Arc<ServiceHosts>,
 }
 
 impl Components {
@@ -90,6 +94,7 @@ impl Components {
             gateway: Arc::clone(gateway),
             jobs: Arc::new(Jobs::new(Arc::clone(gateway), Arc::clone(&deployment))),
             deployment,
+            hosts: Arc::new(ServiceHosts::new(Arc::clone(gateway))),
             inspection: Arc::new(Inspection::new(Arc::clone(gateway))),
             administration,
         }
@@ -133,6 +138,8 @@ pub struct Context {
     pub data: Arc<Path>,
     /// The scheduled backups, if any.
     pub backups: Option<Arc<ScheduledBackups>>,
+    /// The test clock of a development node, if it has one.
+    pub test_clock: Option<Arc<StoredClock>>,
 }
 
 impl Context {

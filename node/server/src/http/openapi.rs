@@ -97,6 +97,7 @@ fn requirement(need: Permission) -> &'static str {
         Permission::Read => "Requires the `read` permission.",
         Permission::Send => "Requires the `send` permission.",
         Permission::Outcome => "Requires the `read` or `send` permission.",
+        Permission::Serve => "Requires the `serve` permission.",
         Permission::Operate => "Requires the `operate` permission.",
         Permission::Deploy => "Requires the `deploy` permission.",
         Permission::Admin => "Requires the `admin` permission.",
@@ -110,6 +111,7 @@ fn path_parameter(name: &str) -> Value {
         "key" => ("string", Some("The key of the instance.")),
         "id" => ("string", Some("The id of the message.")),
         "service" => ("string", Some("The name of the service.")),
+        "request" => ("string", Some("The id of the request.")),
         "job" => ("string", Some("The id of the job.")),
         "hash" => (
             "string",

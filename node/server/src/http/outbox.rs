@@ -3,6 +3,8 @@
 //! Ids are `INCARNATION-NUMBER`, and a stream resumes after `Last-Event-ID`. A request for pruned messages gets `410`
 //! with the oldest retained id.
 
+use std::time::Duration;
+
 use api::OutboxPage;
 use axum::Json;
 use axum::extract::State;
@@ -16,7 +18,7 @@ use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
-use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
+use super::request::{PAGE_MAX, Parameters, PathParameters, page_default, run_id};
 use super::sse::pages::{self, Items, Order, Until};
 use super::{Context, sse, views};
 use crate::gateway::queries::Output;
@@ -35,7 +37,7 @@ pub(super) struct OutboxParameters {
     #[serde(default)]
     #[param(inline)]
     order: Order,
-    /// Returns only the output of the run with this id. A filtered page can be short or empty and still have `next`.
+    /// Returns only the output of the run with this id, and closes a stream at its end. A filtered page can be short or empty and still have `next`.
     run: Option<String>,
     /// With `end`, a stream closes with an event named `end` once the instance's run has ended.
     #[param(inline)]
@@ -80,11 +82,20 @@ pub(super) async fn page_or_stream(
     let page = page?;
     sse::check_retained(from, page.first, incarnation)?;
     if sse::is_requested(&headers) {
-        let (context, until_end_of) = (
-            reader.context.clone(),
-            parameters.until.map(|Until::End| reader.address.clone()),
-        );
-        return Ok(sse::respond(context, reader, listener, from, until_end_of));
+        let (context, address) = (reader.context.clone(), reader.address.clone());
+        let run = reader.run.as_deref().map(run_id).transpose()?;
+        if run.is_some() {
+            // Reject an unknown run while the response can still be an error.
+            context
+                .inspection()?
+                .run_result(&address, run, Duration::ZERO)
+                .await?;
+        }
+        let ends = match run.is_some() || parameters.until.is_some() {
+            true => sse::Ends::Close(address, run),
+            false => sse::Ends::Announce(address),
+        };
+        return Ok(sse::respond(context, reader, listener, from, ends));
     }
     let range = match parameters.order {
         Order::Oldest => from.max(page.first)..page.next,

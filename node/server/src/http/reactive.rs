@@ -168,7 +168,13 @@ impl Function {
             reader,
             _held: held,
         };
-        Ok(sse::respond(context, results, listener, from, None))
+        Ok(sse::respond(
+            context,
+            results,
+            listener,
+            from,
+            sse::Ends::Ignore,
+        ))
     }
 }
 

@@ -290,6 +290,12 @@ pub(super) fn message(text: &str, context: &Context) -> Result<vm::Data, Gateway
     context.gateway()?.read_message(text.as_bytes())
 }
 
+/// Parses the value of `?run=`.
+pub(super) fn run_id(text: &str) -> Result<transport::RunId, GatewayError> {
+    text.parse()
+        .map_err(|error| GatewayError::BadRequest(format!("invalid `run`: {error}")))
+}
+
 /// `?wait=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -6,10 +6,10 @@
 use std::sync::{Arc, LazyLock};
 
 use api::{
-    BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest, HistoryPage,
-    JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest, QuotaLimits,
-    ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest, SemanticsRequest,
-    StartBatch, StartMigration, StartRequest, TransferRequest,
+    AdvanceClock, BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest,
+    HistoryPage, JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest,
+    QuotaLimits, ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest,
+    SemanticsRequest, ServiceFailure, StartBatch, StartMigration, StartRequest, TransferRequest,
 };
 use axum::http::header;
 use axum::middleware::{from_fn, from_fn_with_state};
@@ -20,7 +20,7 @@ use axum::{Extension, Router};
 use super::metrics::{RouteLatency, Timed};
 use super::openapi::describe::{
     Recording, also, binary, body, component, idempotent, message, optional_body, returns,
-    signature, status, streams, text, traced,
+    signature, status, streams, text, traced, upgrades,
 };
 use super::openapi::{self, Operation};
 use super::{
@@ -56,7 +56,10 @@ macro_rules! routes {
 /// Returns the routes that exist in each namespace, relative to `/v1` and `/v1/ns/{namespace}`.
 fn namespace_routes() -> impl Iterator<Item = Route> {
     let routes = instance_routes().into_iter().chain(inspection_routes());
-    routes.chain(worker_routes()).chain(job_routes())
+    routes
+        .chain(worker_routes())
+        .chain(service_routes())
+        .chain(job_routes())
 }
 
 fn instance_routes() -> Vec<Route> {
@@ -74,8 +77,8 @@ fn instance_routes() -> Vec<Route> {
                 getOutbox "Returns the output of an instance, as a page or a stream." [returns::<OutboxPage>, streams];
         }
         "Instances" {
-            post "/workers/{name}/instances" Send => instances::start,
-                startInstance "Starts a run. Fails with 409 if the instance is running."
+            post "/workers/{name}/instances" Send => instances::start::post,
+                startInstance "Starts a run. Without `if_exists`, fails with 409 if the instance is running."
                 [optional_body::<StartRequest>, idempotent, also::<202>];
             get "/workers/{name}/instances" Read => lists::list_of_name,
                 listWorkerInstances "Lists the instances of a worker.";
@@ -89,6 +92,8 @@ fn instance_routes() -> Vec<Route> {
                 getActivity "Returns the turns, starts and failures per minute, for the last day.";
             get "/workers/{name}/instances/{key}" Read => instances::get,
                 getInstance "Returns the status, state and result of an instance.";
+            get "/workers/{name}/instances/{key}/result" Outcome => instances::results::show,
+                getResult "Returns the result of a run, or 202 if it has not ended." [also::<202>];
             get "/workers/{name}/instances/{key}/mailbox" Read => instances::runs::mailbox,
                 getMailbox "Lists the messages that an instance has not processed yet.";
             get "/workers/{name}/instances/{key}/runs" Read => instances::runs::list,
@@ -181,10 +186,6 @@ fn worker_routes() -> Vec<Route> {
                 cancelWorker "Cancels all instances of a worker, and discards its queued work.";
             post "/workers/{name}/kill" Operate => workers::kill,
                 killWorker "Kills all instances of a worker, and discards its queued work.";
-            get "/services" Read => services::list,
-                listServices "Lists the services that scripts use, and whether each is available.";
-            get "/services/{service}/requests" Read => services::requests,
-                listServiceRequests "Lists the requests that a service has not answered yet.";
             get "/quota" Read => quotas::show,
                 getQuota "Returns the quota and usage of the namespace.";
             post "/quota" Admin => quotas::set,
@@ -219,6 +220,23 @@ fn worker_routes() -> Vec<Route> {
                 retryDeadLetter "Retries a dead letter." [traced, status::<202>];
             delete "/dead-letters/{shard}/{number}" Operate => dead_letters::discard,
                 discardDeadLetter "Discards a dead letter." [traced];
+        }
+    }
+}
+
+fn service_routes() -> Vec<Route> {
+    routes! {
+        "Services" {
+            get "/services" Read => services::list,
+                listServices "Lists the services that scripts use, and whether each is available.";
+            get "/services/{service}/requests" Read => services::requests,
+                listServiceRequests "Lists the requests that a service has not answered yet.";
+            get "/services/{service}/connect" Serve => services::socket::connect,
+                connectService "Opens the WebSocket over which a process provides a service." [upgrades];
+            post "/services/{service}/requests/{request}/answer" Serve => services::deferred::answer,
+                answerRequest "Answers a request that a service has deferred." [body::<JsonText>];
+            post "/services/{service}/requests/{request}/fail" Serve => services::deferred::fail,
+                failRequest "Fails a request that a service has deferred." [body::<ServiceFailure>];
         }
     }
 }
@@ -292,6 +310,10 @@ fn cluster_routes() -> Vec<Route> {
                 getInfo "Returns the node's name and version, and the URL of the trace viewer.";
             get "/v1/namespaces" Authenticated => console::namespaces,
                 listNamespaces "Lists the namespaces in which the client has a permission.";
+            get "/v1/dev/clock" Status => cluster::clock::show,
+                getClock "Returns the time of a development node's test clock.";
+            post "/v1/dev/clock" Admin => cluster::clock::advance,
+                advanceClock "Advances the test clock, and fires the timers on the way." [body::<AdvanceClock>];
             post "/v1/answers/{answer}" Nothing => webhooks::callbacks::post,
                 completeWebhook "Completes a call that waits for a webhook. The address itself authorizes it."
                 [body::<JsonText>];

@@ -19,7 +19,7 @@ use hyper_util::service::TowerToHyperService;
 use rustix::process::{Resource, getrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::tls::{self, Encryption};
@@ -31,6 +31,12 @@ const IDLE: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(2);
 /// The delay after a failed `accept`, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// Counts a connection towards the limit. The handler of an upgrade keeps it while its socket is open.
+#[derive(Clone)]
+pub(super) struct ConnectionPermit {
+    _permit: Arc<Option<OwnedSemaphorePermit>>,
+}
 
 /// A running HTTP server.
 pub struct Server {
@@ -93,11 +99,7 @@ async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Rec
         while connections.try_join_next().is_some() {}
         match accepted {
             Ok((stream, _)) => {
-                let served = serve(stream, service.clone(), stopped.clone());
-                connections.spawn(async move {
-                    served.await;
-                    drop(permit);
-                });
+                connections.spawn(serve(stream, permit.ok(), service.clone(), stopped.clone()));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection; retrying");
@@ -124,17 +126,21 @@ fn connections_max() -> usize {
 
 async fn serve(
     stream: TcpStream,
+    permit: Option<OwnedSemaphorePermit>,
     (router, encryption, responses): Service,
     stopped: watch::Receiver<bool>,
 ) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
+    let permit = ConnectionPermit {
+        _permit: Arc::new(permit),
+    };
     let acceptor = encryption
         .as_ref()
         .and_then(|encryption| encryption.acceptor());
     let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
-        return serve_requests(stream, router, &responses, stopped).await;
+        return serve_requests(stream, router, (&responses, permit), stopped).await;
     };
     match tls::encrypt(&acceptor, stream).await {
         Ok(stream) => {
@@ -142,7 +148,7 @@ async fn serve(
                 Some(certified) => router.layer(Extension(certified)),
                 None => router,
             };
-            serve_requests(stream, router, &responses, stopped).await;
+            serve_requests(stream, router, (&responses, permit), stopped).await;
         }
         Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
@@ -151,11 +157,14 @@ async fn serve(
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     router: Router,
-    responses: &ResponseCounts,
+    (responses, permit): (&ResponseCounts, ConnectionPermit),
     mut stopped: watch::Receiver<bool>,
 ) {
     let router = TowerToHyperService::new(router);
-    let counted = service_fn(|request: hyper::Request<hyper::body::Incoming>| {
+    let counted = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
+        if request.headers().contains_key(hyper::header::UPGRADE) {
+            request.extensions_mut().insert(permit.clone());
+        }
         let responses = Some(responses).filter(|_| ResponseCounts::includes(request.uri().path()));
         router.call(request).inspect_ok(move |response| {
             if let Some(responses) = responses {
@@ -166,7 +175,8 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE)
-        .serve_connection(TokioIo::new(stream), counted);
+        .serve_connection(TokioIo::new(stream), counted)
+        .with_upgrades();
     let mut connection = pin!(connection);
     let served = tokio::select! {
         served = connection.as_mut() => served,

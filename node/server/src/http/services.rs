@@ -1,5 +1,8 @@
 //! `/v1/services`: lists the services that scripts use, and their open requests.
 
+pub(super) mod deferred;
+pub(super) mod socket;
+
 use api::{ServicePage, ServiceRequestPage, ServiceRequestView};
 use axum::Json;
 use axum::extract::State;
@@ -53,7 +56,7 @@ pub(super) async fn requests(
     path: PathParameters,
     Parameters(parameters): Parameters<RequestParameters>,
 ) -> Result<Json<ServiceRequestPage>, GatewayError> {
-    let service = Address::bare(Namespace::new(path.namespace())?, path.get("service"))?;
+    let service = service_address(&path)?;
     let (cursor, limit) = (
         parameters.cursor.as_deref(),
         parameters.limit.clamp(1, PAGE_MAX),
@@ -64,6 +67,13 @@ pub(super) async fn requests(
         .await?;
     let requests = requests.into_iter().map(view).collect::<Result<_, _>>()?;
     Ok(Json(ServiceRequestPage { requests, next }))
+}
+
+fn service_address(path: &PathParameters) -> Result<Address, GatewayError> {
+    Ok(Address::bare(
+        Namespace::new(path.namespace())?,
+        path.get("service"),
+    )?)
 }
 
 fn view(OpenRequest { message, status }: OpenRequest) -> Result<ServiceRequestView, GatewayError> {

@@ -1,23 +1,25 @@
 //! Streams numbered items as server-sent events: first the stored ones, then new ones as they appear.
 //!
 //! Each item is sent exactly once and in order. Failed reads are retried, since the leader may be changing. A stream
-//! ends when the client disconnects or the node shuts down or, on request, when the instance's run has ended.
+//! ends when the client disconnects or falls behind retention, when the node shuts down or, on request, when a run has
+//! ended.
 
 pub(super) mod pages;
 
 use std::convert::Infallible;
 use std::time::Duration;
 
+use api::RunResult;
 use axum::http::{HeaderMap, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
-use cluster::record::InstanceStatus;
+use cluster_raft::state_machine::events::Topic;
 use futures::Stream;
 use tokio::time::Instant;
-use transport::{Address, Incarnation, ShardId};
+use transport::{Address, Incarnation, RunId, ShardId};
 
-use super::{Context, views};
-use crate::gateway::{Consistency, GatewayError, Listener};
+use super::Context;
+use crate::gateway::{GatewayError, Listener, Wakeup};
 
 /// The deadline of one wait for events. The stream waits again afterwards.
 const LISTEN_MAX: Duration = Duration::from_secs(3600);
@@ -34,23 +36,41 @@ pub(super) trait Source: Send + 'static {
     ) -> impl Future<Output = Result<Vec<(u64, Option<Event>)>, GatewayError>> + Send;
 }
 
+/// What a stream reports about the end of an instance's runs.
+pub(super) enum Ends {
+    /// Nothing.
+    Ignore,
+    /// An `end` event for each run that ends. The stream stays open.
+    Announce(Address),
+    /// An `end` event with the result of this run (by default the latest), after which the stream closes.
+    Close(Address, Option<RunId>),
+}
+
 /// Streams the events of `source`, starting at number `from`. `listener` must have been created before the first read.
-///
-/// With `until_end_of`, the stream closes with an `end` event once that instance's run has ended.
 pub(super) fn respond<S: Source + Sync>(
     context: Context,
     source: S,
     listener: Listener,
     from: u64,
-    until_end_of: Option<Address>,
+    ends: Ends,
 ) -> Response {
+    let end_listener = match (&ends, context.gateway()) {
+        (Ends::Announce(address) | Ends::Close(address, _), Ok(gateway)) => {
+            let shard = gateway.shard_of(address).ok();
+            shard.map(|shard| gateway.listen(shard, Topic::Ends(address.clone())))
+        }
+        _ => None,
+    };
     let state = Live {
         context,
         source,
         listener,
         from,
         ready: Vec::new().into_iter(),
-        until_end_of,
+        ends,
+        end_listener,
+        may_have_ended: true,
+        announced: None,
         is_closed: false,
     };
     Sse::new(stream(state))
@@ -64,7 +84,12 @@ struct Live<S> {
     listener: Listener,
     from: u64,
     ready: std::vec::IntoIter<(u64, Option<Event>)>,
-    until_end_of: Option<Address>,
+    ends: Ends,
+    end_listener: Option<Listener>,
+    /// Whether the run's status must be read. A new item alone is no reason to.
+    may_have_ended: bool,
+    /// The latest run whose end was sent.
+    announced: Option<String>,
     is_closed: bool,
 }
 
@@ -72,6 +97,10 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, I
     futures::stream::unfold(live, |mut live| async move {
         loop {
             while let Some((number, event)) = live.ready.next() {
+                // The client fell behind retention. When it resumes, it gets an error instead of a silent gap.
+                if live.from > 0 && number > live.from {
+                    return None;
+                }
                 live.from = number + 1;
                 if let Some(event) = event {
                     return Some((Ok(event), live));
@@ -81,13 +110,12 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, I
                 return None;
             }
             // Check the status first, so that the read includes the run's last items.
-            let end = live.end_event().await;
+            let end = Box::pin(live.ended_run()).await;
             match (live.source.events(live.from).await, end) {
                 (Ok(events), _) if !events.is_empty() => live.ready = events.into_iter(),
-                (Ok(_), Some(end)) => {
-                    live.is_closed = true;
-                    return Some((Ok(end), live));
-                }
+                (Ok(_), Ok(Some(end))) => return Some((Ok(live.end_event(end)), live)),
+                // Retrying cannot help. The client learns the reason when it resumes.
+                (_, Err(error)) if matches!(error.problem().status, 404 | 410) => return None,
                 _ => live.await_events().await,
             }
         }
@@ -95,24 +123,52 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, I
 }
 
 impl<S> Live<S> {
-    async fn end_event(&mut self) -> Option<Event> {
-        let (gateway, address) = (self.context.gateway().ok()?, self.until_end_of.as_ref()?);
-        let view = gateway
-            .instance(address, Consistency::Linearisable)
+    /// Returns the run whose end must be sent next, if any.
+    async fn ended_run(&mut self) -> Result<Option<RunResult>, GatewayError> {
+        let (address, run) = match &self.ends {
+            Ends::Announce(address) if self.may_have_ended => (address, None),
+            Ends::Close(address, run) if self.may_have_ended => (address, *run),
+            _ => return Ok(None),
+        };
+        let result = match self
+            .context
+            .inspection()?
+            .run_result(address, run, Duration::ZERO)
             .await
-            .ok()??
-            .view;
-        let end =
-            serde_json::json!({ "status": views::status(&view), "run": view.run.to_string() });
-        (view.status != InstanceStatus::Running)
-            .then(|| Event::default().event("end").data(end.to_string()))
+        {
+            // An open-ended stream outlasts the instance.
+            Err(_) if matches!(self.ends, Ends::Announce(_)) => None,
+            result => Some(result?),
+        };
+        let ended = result
+            .filter(|result| result.has_ended() && self.announced.as_ref() != Some(&result.run));
+        self.may_have_ended = ended.is_some();
+        Ok(ended)
+    }
+
+    fn end_event(&mut self, end: RunResult) -> Event {
+        self.is_closed = matches!(self.ends, Ends::Close(..));
+        // Clients of an open-ended stream may parse all data as items, whatever the event's name. They skip blank data,
+        // whereas a browser would skip an event with none.
+        let data = serde_json::to_string(&end).ok().filter(|_| self.is_closed);
+        self.announced = Some(end.run);
+        Event::default()
+            .event("end")
+            .data(data.as_deref().unwrap_or(" "))
     }
 
     /// Waits for an event, the next poll, or shutdown.
     async fn await_events(&mut self) {
         let deadline = Instant::now() + LISTEN_MAX;
+        let end = async {
+            match &mut self.end_listener {
+                Some(listener) => listener.next(deadline).await,
+                None => std::future::pending().await,
+            }
+        };
         tokio::select! {
-            _ = self.listener.next(deadline) => {}
+            wakeup = self.listener.next(deadline) => self.may_have_ended |= !matches!(wakeup, Wakeup::Event(_)),
+            _ = end => self.may_have_ended = true,
             _ = self.context.leaving.changed() => {}
         }
     }

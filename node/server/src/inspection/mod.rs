@@ -10,6 +10,7 @@ mod history_point;
 mod past_states;
 mod recordings;
 mod relations;
+mod results;
 mod runs;
 mod stories;
 
@@ -26,6 +27,7 @@ pub use history_point::HistoryPoint;
 pub use past_states::{PastStates, PastStep, StepRange, Verified};
 pub use recordings::RecordingOptions;
 pub use relations::Relations;
+pub use runs::ending;
 pub use stories::Story;
 
 /// Reads instances and replays their history.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cluster::BuiltIn;
 use cluster::query::InstanceView;
-use cluster::record::{HistoryRecord, TurnInput};
+use cluster::record::{Failure, HistoryRecord, TurnInput, TurnOutcome};
 use futures::future::join_all;
 use transport::{Address, MessageId, ShardId};
 
@@ -19,7 +19,22 @@ use crate::gateway::{Consistency, GatewayError};
 const CALL_TIMES_DEADLINE: Duration = Duration::from_millis(500);
 
 /// A history step with its number.
-type Step = (u64, HistoryRecord);
+pub(super) type Step = (u64, HistoryRecord);
+
+/// Returns the status and error of a run that a later one has replaced, from its last step.
+#[must_use]
+pub fn ending(last: &HistoryRecord) -> (&'static str, Option<&Failure>) {
+    match (&last.outcome, &last.input) {
+        (TurnOutcome::Failed(error), _) if error.code == vm::CANCELLED => {
+            ("cancelled", Some(error))
+        }
+        (TurnOutcome::Failed(error) | TurnOutcome::Trapped(error), _) => ("failed", Some(error)),
+        (TurnOutcome::Completed, _) => ("completed", None),
+        (TurnOutcome::Killed, TurnInput::Cancel { .. }) => ("cancelled", None),
+        (TurnOutcome::Killed, _) => ("killed", None),
+        _ => ("restarted", None),
+    }
+}
 
 impl Inspection {
     /// Returns the first and last retained step of up to `limit` runs, backwards from step `last`.
@@ -45,7 +60,11 @@ impl Inspection {
     }
 
     /// Searches backwards with doubling strides, because most runs are short, and then bisects.
-    async fn start_of_run(&self, view: &InstanceView, end: &Step) -> Result<Step, GatewayError> {
+    pub(super) async fn start_of_run(
+        &self,
+        view: &InstanceView,
+        end: &Step,
+    ) -> Result<Step, GatewayError> {
         let (mut start, mut lowest, mut stride) = (end.clone(), view.history_first.max(1), 1);
         while lowest < start.0 {
             let probe = start.0 - stride.min((start.0 - lowest).div_ceil(2));
@@ -58,7 +77,11 @@ impl Inspection {
         Ok(start)
     }
 
-    async fn step(&self, address: &Address, number: u64) -> Result<Option<Step>, GatewayError> {
+    pub(super) async fn step(
+        &self,
+        address: &Address,
+        number: u64,
+    ) -> Result<Option<Step>, GatewayError> {
         let query = History {
             address: address.clone(),
             from: number,

@@ -1,7 +1,8 @@
 //! Runs one attempt of a request to a service on the bus.
 //!
 //! The request carries the idempotency key, the attempt number, the deadline and a reply subject. While the service has
-//! no subscribers, the request is republished every second within the same attempt.
+//! no subscribers, the request is republished every second within the same attempt. A request that a node
+//! returns is republished at once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,16 +10,10 @@ use std::time::Duration;
 use cluster::codes;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use tokio::sync::mpsc;
-use transport::{BusError, HeaderError, Headers};
+use transport::headers::{ATTEMPT, DEADLINE, IDEMPOTENCY_KEY};
+use transport::{BusError, HeaderError, Headers, Subject};
 
 use super::{DriverParts, Notification, PendingRequests, admission, note_attempt, record, replies};
-
-/// The header with the idempotency key, which is the same for all attempts. It has the same name as in HTTP.
-const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
-/// The header with the attempt number, starting at 1.
-const ATTEMPT: &str = "Troupe-Attempt";
-/// The header with the attempt's deadline, in Unix milliseconds.
-const DEADLINE: &str = "Troupe-Deadline";
 
 /// Publishes the request, again if it finds no subscriber, until the service responds or the attempt times out.
 pub(super) async fn run(
@@ -32,7 +27,8 @@ pub(super) async fn run(
         return;
     }
     let start = parts.clock.unix_nanos();
-    let Some((report, error)) = attempt(&parts, &mut notifications, &request).await else {
+    let Some((report, error)) = attempt(&parts, &pending, &mut notifications, &request).await
+    else {
         return;
     };
     note_attempt(&parts, &request, start, error);
@@ -45,15 +41,21 @@ pub(super) async fn run(
 /// span. Returns `None` altogether if the attempt was abandoned.
 async fn attempt(
     parts: &DriverParts,
+    pending: &PendingRequests,
     notifications: &mut mpsc::UnboundedReceiver<Notification>,
     request: &Dispatch,
 ) -> Option<(Option<RequestEvent>, Option<String>)> {
     let limits = &parts.limits;
+    let subject = parts.router.endpoint.subjects.service(&request.service);
     loop {
         if let Err(rejection) = admission::admit(parts, request).await {
             return rejection.report(request).map(|report| (Some(report), None));
         }
-        let unsent = match publish(parts, request).await {
+        if let Some(end) = pending.pauses.end(subject.as_str()) {
+            tokio::time::sleep_until(end).await;
+            continue;
+        }
+        let unsent = match publish(parts, subject.clone(), request).await {
             Ok(()) => None,
             Err(PublishError::Permanent(error)) => {
                 let span_error = error.message.clone();
@@ -78,6 +80,9 @@ async fn attempt(
         match wait_result {
             WaitResult::Abandoned => return None,
             WaitResult::Reported(error) => return Some((None, error)),
+            WaitResult::Returned => {
+                reason = Some("no process of the service has capacity".to_owned())
+            }
             WaitResult::NoSubscribers | WaitResult::TimedOut => {}
         }
         if reason.is_none() || parts.time.now_ms() >= request.until_ms {
@@ -94,6 +99,7 @@ async fn attempt(
 enum WaitResult {
     Reported(Option<String>),
     NoSubscribers,
+    Returned,
     TimedOut,
     Abandoned,
 }
@@ -106,6 +112,7 @@ async fn wait_for_notification(
     match tokio::time::timeout(wait, notifications.recv()).await {
         Ok(Some(Notification::Reported(error))) => WaitResult::Reported(error),
         Ok(Some(Notification::NoSubscribers)) => WaitResult::NoSubscribers,
+        Ok(Some(Notification::Returned)) => WaitResult::Returned,
         Ok(None) => WaitResult::Abandoned,
         Err(_) => WaitResult::TimedOut,
     }
@@ -119,7 +126,11 @@ enum PublishError {
     Transient(String),
 }
 
-async fn publish(parts: &DriverParts, request: &Dispatch) -> Result<(), PublishError> {
+async fn publish(
+    parts: &DriverParts,
+    subject: Subject,
+    request: &Dispatch,
+) -> Result<(), PublishError> {
     let never = |code: &str, message: String| {
         PublishError::Permanent(ServiceError::new(code, message, false))
     };
@@ -127,7 +138,6 @@ async fn publish(parts: &DriverParts, request: &Dispatch) -> Result<(), PublishE
         replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;
     let headers = headers(request).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
     let endpoint = &parts.router.endpoint;
-    let subject = endpoint.subjects.service(&request.service);
     let reply = endpoint
         .subjects
         .answer(parts.shard, &request.stamp.id.to_string());

@@ -36,8 +36,10 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
     // order.
     let mut records = FuturesUnordered::new();
     let mut pace = Pace::default();
+    // Not shard time, which a test clock can stop.
+    let elapsed_ms = || parts.clock.monotonic_nanos() / 1_000_000;
     loop {
-        let now_ms = parts.time.now_ms();
+        let now_ms = elapsed_ms();
         for (request, note) in pace.take_due(now_ms) {
             records.push(record_and_confirm(&parts, request, note, None));
         }
@@ -50,6 +52,13 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
             () = async { tokio::time::sleep(wait).await }, if due_ms.is_some() => continue,
         };
         let Some(message) = message else { return };
+        if let Some(subject) = message.headers.get(transport::headers::LEAVING) {
+            pending.pauses.start(subject);
+            // Without a confirmation, the node unsubscribes after a timeout.
+            let bus = &parts.router.endpoint.buses.traffic;
+            let _ = bus.respond(&message, Headers::new(), Bytes::new()).await;
+            continue;
+        }
         let Some(request) = request_of(&parts, &message) else {
             continue;
         };
@@ -57,8 +66,12 @@ pub(super) async fn run(parts: Arc<DriverParts>, pending: Arc<PendingRequests>) 
             pending.notify(request, Notification::NoSubscribers);
             continue;
         }
-        let now_ms = parts.time.now_ms();
-        let (held, report) = pace.admit(request, replies::parse_report(&message, now_ms), now_ms);
+        if message.headers.get(transport::headers::RETURNED).is_some() {
+            pending.notify(request, Notification::Returned);
+            continue;
+        }
+        let report = replies::parse_report(&message, parts.time.now_ms());
+        let (held, report) = pace.admit(request, report, elapsed_ms());
         let error = match &report {
             RequestEvent::Error(error) => Some(error.message.clone()),
             _ => None,

@@ -4,11 +4,12 @@
 //! intervals, so that a long outage does not fill a history.
 
 use crate::shard::{Outbox, Records, Workers};
+use transport::MessageId;
 use vm::{Data, Intent};
 
 use super::ShardError;
 use crate::codes;
-use crate::entries::dispatch::ServiceError;
+use crate::entries::dispatch::{CHUNKS_TYPE, ServiceError};
 use crate::keys;
 use crate::message::{Body, Message, Parcel};
 use crate::record::{
@@ -18,6 +19,10 @@ use crate::shard::turns::turn::TurnTrigger;
 
 /// The first this many failed attempts are all reported; later ones only if their number is a power of two.
 const ATTEMPTS_REPORTED: u32 = 4;
+
+/// The number of reports that a suspended instance holds for one call. A host sends a batch of chunks only after the
+/// previous one was processed, so only the batches of abandoned executions can reach this limit.
+const REPORTS_HELD_MAX: usize = 64;
 
 impl Records {
     /// Stores the error of a call's latest attempt, for operators.
@@ -50,10 +55,10 @@ impl Outbox {
         request: &Message,
         body: Body,
     ) -> Result<(), ShardError> {
-        match request.intent.call_id() {
-            Some(call) => self.notify_sender(request, body, Intent::Progress(call)),
-            None => Ok(()),
+        if let Some(call) = request.intent.call_id() {
+            self.notify_sender(request, body, Intent::Progress(call))?;
         }
+        Ok(())
     }
 
     /// Reports a failed attempt, and the delay before the next one, to the request's sender.
@@ -75,17 +80,20 @@ impl Outbox {
         let line = self.records.wording().attempt_note(note, delay.as_deref());
         let line = Body::from_data(Data::text(line));
         self.notify_sender(&request.message, line, Intent::Report)
+            .map(drop)
     }
 
+    /// Sends a message to the instance that made a request, if there is one, and returns its id.
     pub(super) fn notify_sender(
         &mut self,
         request: &Message,
         body: Body,
         intent: Intent,
-    ) -> Result<(), ShardError> {
+    ) -> Result<Option<MessageId>, ShardError> {
         let to = request.from.clone().filter(|sender| sender.key().is_some());
-        let Some(to) = to else { return Ok(()) };
+        let Some(to) = to else { return Ok(None) };
         let stamp = self.records.own_stamp(Some(&request.stamp));
+        let id = stamp.id;
         self.send(Parcel::Message(Message {
             stamp,
             from: Some(request.to.without_key()),
@@ -94,7 +102,8 @@ impl Outbox {
             hops: 0,
             body,
             intent,
-        }))
+        }))?;
+        Ok(Some(id))
     }
 }
 
@@ -117,11 +126,9 @@ impl Workers {
                 return self.turn(handle, instance, &TurnTrigger::message(message));
             }
             if awaits {
-                // Only the newest report is held until the instance continues.
                 let kept = &mut instance.record.retry_replies;
-                let older = kept.iter().position(|kept| kept.intent == message.intent);
                 let records = &mut self.outbox.records;
-                if let Some(older) = older {
+                if let Some(older) = replaced_report(kept, &message, records.semantics) {
                     records.note_message(&kept.remove(older), MessageFate::Late);
                 }
                 records.note_message(&message, MessageFate::Waiting);
@@ -162,4 +169,18 @@ impl Workers {
         self.cache.put(handle, instance);
         Ok(())
     }
+}
+
+/// Returns the position of the held report that `report` replaces. A suspended instance holds only the newest progress
+/// of a call, but all of its chunks.
+fn replaced_report(held: &[Message], report: &Message, semantics: u32) -> Option<usize> {
+    let of_call = || (0..held.len()).filter(|at| held[*at].intent == report.intent);
+    if !vm::semantics::streams_chunks(semantics) || of_call().count() >= REPORTS_HELD_MAX {
+        return of_call().next();
+    }
+    let has_chunks = |body: Data| body.property("type") == Some(&Data::text(CHUNKS_TYPE));
+    let is_progress = |message: &Message| !message.body.data().is_ok_and(has_chunks);
+    of_call()
+        .find(|at| is_progress(&held[*at]))
+        .filter(|_| is_progress(report))
 }

@@ -156,6 +156,9 @@ impl Records {
             if self.tracks_calls() {
                 self.store.delete(&keys::call_error(&call));
             }
+            if vm::semantics::streams_chunks(self.semantics) {
+                self.store.delete(&keys::call_stream(&call));
+            }
         }
     }
 

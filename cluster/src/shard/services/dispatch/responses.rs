@@ -48,7 +48,11 @@ impl Workers {
     }
 
     /// Suspends retries for `for_ms` while the service works on a request, and unblocks the sender's next message.
-    fn mark_accepted(&mut self, request: RequestRecord, for_ms: u64) -> Result<(), ShardError> {
+    pub(super) fn mark_accepted(
+        &mut self,
+        request: RequestRecord,
+        for_ms: u64,
+    ) -> Result<(), ShardError> {
         let until_ms = self.outbox.records.now_ms.saturating_add(for_ms);
         // Accepted work extends the request's expiry, unless the call has its own timeout.
         let expires_ms = match has_own_timeout(&request.message) {

@@ -4,7 +4,7 @@ use api::{MailboxMessage, MailboxPage, RunPage, RunView};
 use axum::Json;
 use axum::extract::State;
 use cluster::query::{InstanceView, QueuedMessage};
-use cluster::record::{HistoryRecord, TurnInput, TurnOutcome};
+use cluster::record::HistoryRecord;
 use serde::Deserialize;
 
 use super::instance_address;
@@ -71,18 +71,7 @@ fn run_view(
             instance.error.as_ref(),
         ),
         false => {
-            let (status, error) = match (&last.outcome, &last.input) {
-                (TurnOutcome::Failed(error), _) if error.code == vm::CANCELLED => {
-                    ("cancelled", Some(error))
-                }
-                (TurnOutcome::Failed(error) | TurnOutcome::Trapped(error), _) => {
-                    ("failed", Some(error))
-                }
-                (TurnOutcome::Completed, _) => ("completed", None),
-                (TurnOutcome::Killed, TurnInput::Cancel { .. }) => ("cancelled", None),
-                (TurnOutcome::Killed, _) => ("killed", None),
-                _ => ("restarted", None),
-            };
+            let (status, error) = crate::inspection::ending(last);
             (status.to_owned(), Some(last.time_ms), error)
         }
     };

@@ -159,6 +159,11 @@ pub(in crate::http) fn streams(description: &mut Description<'_>) {
     description.success("text/event-stream", json!({ "type": "string" }));
 }
 
+/// Documents that a successful request becomes a WebSocket.
+pub(in crate::http) fn upgrades(description: &mut Description<'_>) {
+    description.object["responses"]["101"] = json!({ "description": "Switching Protocols" });
+}
+
 /// Documents that the body of the 200 response can also be returned with `STATUS`.
 pub(in crate::http) fn also<const STATUS: u16>(description: &mut Description<'_>) {
     let responses = &mut description.object["responses"];

@@ -1,0 +1,76 @@
+//! Reads the work that a shard has left, so that a test clock can wait for it before it moves on.
+
+use bytes::Bytes;
+use transport::{Address, Namespace, ShardId};
+
+use super::{channels, isolation, services};
+use crate::keys::{self, QueryError, RequestSection};
+use crate::record::{ControlRecord, LaneRecord};
+use crate::store::StateRead;
+
+/// The work that a shard has left.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingWork {
+    /// The [`state_version`]. It is read first, so the other fields are consistent if
+    /// a later read has the same version.
+    pub version: Option<Bytes>,
+    /// The due time of the earliest timer, in milliseconds of shard time.
+    pub next_timer_ms: Option<u64>,
+    /// Whether jobs are queued that neither a pause nor a quota can hold back.
+    pub has_jobs: bool,
+    /// The number of parcels sent to each other shard.
+    pub sent: Vec<(ShardId, u64)>,
+    /// The services with requests that are in flight or ready to be sent.
+    pub requested: Vec<Address>,
+}
+
+/// Returns a value that changes whenever the shard's state does.
+pub fn state_version(reader: &dyn StateRead) -> Result<Option<Bytes>, QueryError> {
+    Ok(reader.get(&[keys::META])?)
+}
+
+/// Returns the work that a shard has left.
+pub fn pending_work(reader: &dyn StateRead) -> Result<PendingWork, QueryError> {
+    let version = state_version(reader)?;
+    let first =
+        |from: &[u8], until: &[u8]| Ok::<_, QueryError>(reader.scan(from, Some(until), 1)?.pop());
+    let timer = first(&[keys::TIMER], &[keys::TIMER + 1])?;
+    let due_ms = timer.and_then(|(key, _)| Some(u64::from_be_bytes(*key.get(1..)?.first_chunk()?)));
+    let mut requested = Vec::new();
+    for (service, _) in services::requests_waiting(reader)? {
+        let slot = services::dispatcher(reader, &service)?.map_or(0, |dispatcher| dispatcher.slot);
+        let section = RequestSection::Ready;
+        if first(
+            &keys::requests(slot, section),
+            &keys::requests_end(slot, section),
+        )?
+        .is_some()
+        {
+            requested.push(service);
+        }
+    }
+    let channels = channels::channels(reader)?.into_iter();
+    Ok(PendingWork {
+        version,
+        next_timer_ms: due_ms,
+        has_jobs: first(&[keys::QUEUE], &[keys::QUEUE + 1])?.is_some() || has_free_lane(reader)?,
+        sent: channels.map(|head| (head.target, head.next - 1)).collect(),
+        requested,
+    })
+}
+
+fn has_free_lane(reader: &dyn StateRead) -> Result<bool, QueryError> {
+    let controls = isolation::rows::<Address, ControlRecord>(reader, keys::CONTROLS)?;
+    let quotas = isolation::quotas(reader)?;
+    let has_quota = |namespace: &Namespace| quotas.iter().any(|(limited, _)| limited == namespace);
+    let is_paused = |name: &Address| {
+        controls
+            .iter()
+            .any(|(worker, control)| worker == name && control.is_paused)
+    };
+    let lanes = isolation::rows::<Option<Address>, LaneRecord>(reader, keys::LANES)?;
+    Ok(lanes.iter().any(|(name, _)| {
+        name.as_ref()
+            .is_none_or(|name| !is_paused(name) && !has_quota(name.namespace()))
+    }))
+}

@@ -1,0 +1,160 @@
+//! Receives a service's requests from the bus for one host, and queues them until the host has room.
+//!
+//! The subscription stays while the host is busy, because the leader checks only once a second for a service without
+//! subscribers. A request that waits too long is returned to the leader, which publishes it again within the same
+//! attempt, so that an idle host gets its chance. The leader's limit of outstanding requests bounds the queue.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use tokio::time::Instant;
+use transport::headers::{LEAVING, RETURNED};
+use transport::{
+    Address, BusError, BusMessage, Headers, HybridTime, MessageId, ShardId, SubscribeOptions,
+    Subscription,
+};
+
+use crate::gateway::Gateway;
+
+/// How long a request waits for each request in the queue. This bounds the rate at which a busy host returns requests.
+const HOLD_PER_REQUEST: Duration = Duration::from_millis(20);
+/// The longest wait in the queue, well below the time after which the leader considers a service silent.
+const HOLD_MAX: Duration = Duration::from_secs(5);
+/// How long to wait for the leader's confirmation before unsubscribing.
+const LEAVE_DEADLINE: Duration = Duration::from_millis(500);
+/// The time for messages that preceded the confirmation to pass through the bus adapter.
+const LEAVE_SETTLE: Duration = Duration::from_millis(10);
+
+pub(super) struct Intake {
+    gateway: Arc<Gateway>,
+    service: Address,
+    shard: ShardId,
+    subscription: Option<Subscription>,
+    /// The requests and their times of arrival, ordered by the time at which workers made them.
+    queue: BTreeMap<(HybridTime, MessageId), (Instant, BusMessage)>,
+}
+
+impl Intake {
+    pub(super) fn new(gateway: Arc<Gateway>, service: Address, shard: ShardId) -> Intake {
+        Intake {
+            gateway,
+            service,
+            shard,
+            subscription: None,
+            queue: BTreeMap::new(),
+        }
+    }
+
+    /// Joins the service's queue group.
+    pub(super) async fn join(&mut self) -> Result<(), BusError> {
+        let subject = self.gateway.groups().subjects().service(&self.service);
+        // The last token is the name, escaped for the bus.
+        let group = subject.as_str().rsplit('.').next().unwrap_or_default();
+        let options = SubscribeOptions::default().queue_group(group);
+        self.subscription = Some(
+            self.gateway
+                .bus()
+                .subscribe(subject.pattern(), options)
+                .await?,
+        );
+        Ok(())
+    }
+
+    /// Waits for requests and queues them. It can be cancelled without losing one.
+    pub(super) async fn receive(&mut self) {
+        let Some(subscription) = &mut self.subscription else {
+            return std::future::pending().await;
+        };
+        match subscription.receive().await {
+            Some(message) => self.push(message),
+            None => self.subscription = None,
+        }
+        self.receive_buffered();
+    }
+
+    fn receive_buffered(&mut self) {
+        while let Some(message) = self
+            .subscription
+            .as_mut()
+            .and_then(|from| tokio::task::unconstrained(from.receive()).now_or_never()?)
+        {
+            self.push(message);
+        }
+    }
+
+    fn push(&mut self, message: BusMessage) {
+        // Other publishers on the subject send no stamp, and could not be answered.
+        if let Ok(stamp) = message.headers.stamp() {
+            self.queue
+                .insert((stamp.time, stamp.id), (Instant::now(), message));
+        }
+    }
+
+    /// Removes and returns the oldest request.
+    pub(super) fn pop(&mut self) -> Option<(MessageId, BusMessage)> {
+        self.queue
+            .pop_first()
+            .map(|((_, id), (_, message))| (id, message))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    pub(super) fn withdraw(&mut self, request: MessageId) {
+        self.queue.retain(|(_, id), _| *id != request);
+    }
+
+    /// Returns the requests that have waited too long to the leader.
+    pub(super) async fn return_overdue(&mut self) {
+        let hold = HOLD_PER_REQUEST
+            .saturating_mul(self.queue.len() as u32)
+            .min(HOLD_MAX);
+        self.return_older_than(hold).await;
+    }
+
+    async fn return_older_than(&mut self, age: Duration) {
+        let overdue: Vec<_> = self
+            .queue
+            .extract_if(.., |_, (arrived, _)| arrived.elapsed() >= age)
+            .collect();
+        for (_, (_, request)) in overdue {
+            // If this fails, the leader retries the request after its timeout.
+            let _ = self
+                .gateway
+                .bus()
+                .respond(&request, header(RETURNED, "true"), Bytes::new())
+                .await;
+        }
+    }
+
+    /// Leaves the queue group and returns all queued requests. The leader pauses meanwhile, so none is in transit.
+    pub(super) async fn leave(&mut self) {
+        if self.subscription.is_some() {
+            let subjects = self.gateway.groups().subjects();
+            let notice = header(LEAVING, subjects.service(&self.service).as_str());
+            let leader = subjects.answer(self.shard, "leaving");
+            // Without a leader, nothing is being published either.
+            let _ = self
+                .gateway
+                .bus()
+                .request(leader, notice, Bytes::new(), LEAVE_DEADLINE)
+                .await;
+            tokio::time::sleep(LEAVE_SETTLE).await;
+        }
+        self.receive_buffered();
+        self.subscription = None;
+        self.return_older_than(Duration::ZERO).await;
+    }
+}
+
+fn header(name: &'static str, value: &str) -> Headers {
+    let mut headers = Headers::new();
+    headers
+        .set(name, value.to_owned())
+        .expect("constants and subjects are valid in headers");
+    headers
+}

@@ -1,0 +1,143 @@
+//! `POST …/instances`: starts a run, or attaches to the existing one.
+
+use std::time::Duration;
+
+use api::{Accepted, JsonText, Outcome, StartRequest};
+use axum::Json;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use cluster::codes;
+use serde::Deserialize;
+
+use crate::gateway::{GatewayError, StartCall, WAIT_MAX, Wait};
+use crate::http::request::{Body, Parameters, PathParameters, WaitName, delivery, message};
+use crate::http::{Context, messages};
+
+/// `?wait=&if_exists=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct StartParameters {
+    /// The event to wait for before responding (default `commit`). After 60 seconds the response is 202.
+    #[serde(default)]
+    #[param(inline)]
+    wait: WaitName,
+    /// With `attach`, returns the instance's retained run, whether it is running or has ended, instead of starting one.
+    #[param(inline)]
+    if_exists: Option<IfExists>,
+}
+
+/// What a start does if the instance exists.
+#[derive(Clone, Copy, Debug, Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum IfExists {
+    Attach,
+}
+
+type AcceptedResult = Result<(StatusCode, Json<Accepted>), GatewayError>;
+
+pub(in crate::http) async fn post(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<StartParameters>,
+    headers: HeaderMap,
+    body: Body,
+) -> AcceptedResult {
+    let request = match body.is_empty() {
+        true => StartRequest::default(),
+        false => body.json()?,
+    };
+    let gateway = context.gateway()?;
+    let data = |value: Option<&JsonText>| {
+        value
+            .map(|value| message(value.as_str(), &context))
+            .transpose()
+    };
+    let call = StartCall {
+        to: gateway.address(path.namespace(), path.get("name"), request.key.as_deref())?,
+        config: data(request.config.as_ref())?,
+        message: data(request.message.as_ref())?,
+        delivery: delivery(&headers, parameters.wait)?,
+        once: parameters.if_exists.is_some(),
+    };
+    let admitted = match gateway.start(&call).await {
+        Err(error) if call.once && error.code() == codes::RUNNING => {
+            return Box::pin(attach(&context, &call)).await;
+        }
+        started => started?,
+    };
+    let named = Some(admitted.to.clone()).filter(|to| call.once && to.key().is_some());
+    let (status, Json(mut accepted)) =
+        messages::respond(&context, &call.delivery, admitted).await?;
+    accepted.created = call.once.then_some(true);
+    if let (None, Some(instance)) = (&accepted.run, named) {
+        // The first turn is still queued. The start is committed, so a failed read must not fail the request.
+        let view = context.inspection()?.latest_run(&instance).await;
+        accepted.run = view.ok().map(|view| view.run.to_string());
+    }
+    Ok((status, Json(accepted)))
+}
+
+/// Responds with the run that the instance already has.
+async fn attach(context: &Context, call: &StartCall) -> AcceptedResult {
+    let (instance, inspection) = (
+        context.gateway()?.instance_to_start(call).await?,
+        context.inspection()?,
+    );
+    let view = inspection
+        .latest_run(&instance)
+        .await
+        .map_err(|error| match error {
+            GatewayError::UnknownInstance { .. } => GatewayError::Unavailable {
+                detail: format!("the retention of {instance} has just ended"),
+                unknown: false,
+            },
+            other => other,
+        })?;
+    let start = inspection.start_stamp(&view).await?;
+    let mut outcome = None;
+    if call.delivery.wait != Wait::Commit {
+        let wait = if call.delivery.wait == Wait::Turn {
+            Duration::ZERO
+        } else {
+            WAIT_MAX
+        };
+        let run = inspection
+            .run_result(&instance, Some(view.run), wait)
+            .await?;
+        let has_ended = run.has_ended();
+        let status = if has_ended {
+            run.status
+        } else {
+            "waiting".to_owned()
+        };
+        let found = Outcome {
+            status,
+            result: run.result,
+            error: run.error,
+            dead_letter: None,
+        };
+        outcome = (has_ended || wait.is_zero()).then_some(found);
+    }
+    let status = if outcome.is_some() {
+        StatusCode::OK
+    } else {
+        StatusCode::ACCEPTED
+    };
+    let accepted = Accepted {
+        message: start
+            .as_ref()
+            .map(|start| start.id.to_string())
+            .unwrap_or_default(),
+        trace: start
+            .map(|start| transport::hex(&start.trace.trace_id))
+            .unwrap_or_default(),
+        instance: Some(instance.to_string()),
+        run: Some(view.run.to_string()),
+        first: None,
+        duplicate: false,
+        created: Some(false),
+        outcome,
+        left: None,
+    };
+    Ok((status, Json(accepted)))
+}

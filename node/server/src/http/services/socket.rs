@@ -1,0 +1,188 @@
+//! `GET /v1/services/{service}/connect`: the WebSocket over which a host provides a service.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::socket::NodeFrame;
+use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
+use axum::extract::{FromRequestParts, Request, State};
+use axum::response::Response;
+use futures::FutureExt;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::service_address;
+use crate::gateway::GatewayError;
+use crate::hosts::{Connection, Fault};
+use crate::http::Context;
+use crate::http::authorization::Revocation;
+use crate::http::request::PathParameters;
+use crate::http::server::ConnectionPermit;
+
+/// The interval between pings.
+const PING: Duration = Duration::from_secs(10);
+/// How long a host may send nothing, or accept nothing, before its connection counts as lost.
+const SILENCE: Duration = Duration::from_secs(30);
+/// The size limit of a WebSocket message: twice that of a value, so that a large one can share it with other frames.
+const MESSAGE_BYTES_MAX: usize = 16 << 20;
+/// The library clears its read buffer before each read, so a large one slows small messages down.
+const READ_BUFFER_BYTES: usize = 16 << 10;
+/// How long to wait for the host to confirm a close.
+const CLOSE_WAIT: Duration = Duration::from_secs(1);
+
+/// The way in which a connection ended.
+enum End {
+    /// The host closed it, or it broke.
+    Closed,
+    Silent,
+    /// The node is shutting down.
+    Leaving,
+    Fault(Fault),
+}
+
+pub(in crate::http) async fn connect(
+    State(context): State<Context>,
+    path: PathParameters,
+    request: Request,
+) -> Result<Response, GatewayError> {
+    let service = service_address(&path)?;
+    if cluster::BuiltIn::of(service.name()).is_some() {
+        return Err(GatewayError::BadRequest(format!(
+            "`{}` is a built-in service; choose another name",
+            service.name()
+        )));
+    }
+    let (mut parts, _) = request.into_parts();
+    let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
+    let upgrade = upgrade.map_err(|error| {
+        GatewayError::BadRequest(format!(
+            "expected a WebSocket upgrade: {}",
+            error.body_text()
+        ))
+    })?;
+    if *context.leaving.borrow() {
+        return Err(GatewayError::Starting("it is shutting down".to_owned()));
+    }
+    let mut connection =
+        Connection::open(Arc::clone(&context.components()?.hosts), service).await?;
+    let (revocation, permit) = (
+        parts.extensions.remove::<Revocation>(),
+        parts.extensions.remove::<ConnectionPermit>(),
+    );
+    let upgrade = upgrade
+        .max_message_size(MESSAGE_BYTES_MAX)
+        .max_frame_size(MESSAGE_BYTES_MAX)
+        .read_buffer_size(READ_BUFFER_BYTES);
+    Ok(upgrade.on_upgrade(move |mut socket| async move {
+        let end = serve(&mut socket, &mut connection, revocation, context.leaving).await;
+        // A silent host may have reconnected long ago, and otherwise its heartbeats are about to expire anyway.
+        let reclaim = !matches!(end, End::Silent);
+        tokio::join!(
+            timeout(CLOSE_WAIT, close(socket, end)).map(drop),
+            connection.close(reclaim)
+        );
+        drop(permit);
+    }))
+}
+
+async fn serve(
+    socket: &mut WebSocket,
+    connection: &mut Connection,
+    revocation: Option<Revocation>,
+    mut leaving: watch::Receiver<bool>,
+) -> End {
+    let mut ended = std::pin::pin!(async {
+        let revoked = async {
+            match revocation {
+                Some(Revocation(revoked)) => revoked.await,
+                None => pending().await,
+            }
+        };
+        tokio::select! {
+            problem = revoked => End::Fault(Fault { code: problem.code, detail: problem.detail }),
+            _ = leaving.wait_for(|leaving| *leaving) => End::Leaving,
+        }
+    });
+    let (mut heard, mut pings) = (
+        Instant::now(),
+        tokio::time::interval_at(Instant::now() + PING, PING),
+    );
+    loop {
+        let (mut ping, is_reading) = (None, connection.accepts_frames());
+        tokio::select! {
+            end = &mut ended => return end,
+            message = socket.recv(), if is_reading => {
+                heard = Instant::now();
+                if let Err(end) = receive(connection, message).await {
+                    return end;
+                }
+            }
+            is_overdue = connection.wait() => if is_overdue {
+                connection.return_overdue().await;
+            },
+            _ = pings.tick() => match (is_reading, heard.elapsed() > SILENCE) {
+                (true, true) => return End::Silent,
+                (true, false) => ping = Some(Message::Ping(bytes::Bytes::new())),
+                (false, _) => (heard, ping) = (Instant::now(), Some(Message::Ping(bytes::Bytes::new()))),
+            },
+        }
+        for message in ping
+            .into_iter()
+            .chain(connection.take_output().map(Message::text))
+        {
+            match timeout(SILENCE, socket.send(message)).await {
+                Ok(Ok(())) => {}
+                Ok(Err(_)) => return End::Closed,
+                Err(_) => return End::Silent,
+            }
+        }
+    }
+}
+
+async fn receive(
+    connection: &mut Connection,
+    message: Option<Result<Message, axum::Error>>,
+) -> Result<(), End> {
+    match message {
+        Some(Ok(Message::Text(text))) => connection.receive(&text).await.map_err(End::Fault),
+        Some(Ok(Message::Ping(_) | Message::Pong(_))) => Ok(()),
+        Some(Ok(Message::Binary(_))) => {
+            Err(End::Fault(Fault::bad_frame("expected a text message")))
+        }
+        // If the connection is broken, sending the fault fails harmlessly.
+        Some(Err(error)) => Err(End::Fault(Fault::bad_frame(format!(
+            "invalid WebSocket message: {error}"
+        )))),
+        Some(Ok(Message::Close(_))) | None => Err(End::Closed),
+    }
+}
+
+/// Tells the host why the connection ends, and completes the closing handshake.
+async fn close(mut socket: WebSocket, end: End) -> Result<(), axum::Error> {
+    let code = match end {
+        End::Silent => return Ok(()),
+        End::Closed => None,
+        End::Leaving => Some(close_code::AWAY),
+        End::Fault(Fault { code, detail }) => {
+            let fault = serde_json::to_string(&NodeFrame::Fault {
+                code: &code,
+                detail: &detail,
+            });
+            socket
+                .send(Message::text(fault.map_err(axum::Error::new)?))
+                .await?;
+            Some(close_code::POLICY)
+        }
+    };
+    if let Some(code) = code {
+        socket
+            .send(Message::Close(Some(CloseFrame {
+                code,
+                reason: "".into(),
+            })))
+            .await?;
+    }
+    while socket.recv().await.transpose()?.is_some() {}
+    Ok(())
+}
