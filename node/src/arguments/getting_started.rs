@@ -38,4 +38,10 @@ pub struct NewArguments {
     /// Write the worker and its test in TypeScript
     #[arg(long, visible_alias = "ts")]
     pub typescript: bool,
+    /// Create an application with the SDK: a worker, a service, a web backend and a test
+    #[arg(long)]
+    pub app: bool,
+    /// Write the application's service, backend and test in Python instead of TypeScript
+    #[arg(long, requires = "app", conflicts_with = "typescript")]
+    pub python: bool,
 }

@@ -1,4 +1,6 @@
-//! `troupe new`: creates a JavaScript or TypeScript project with a worker, a test and type declarations.
+//! `troupe new`: creates a project with a worker, a test and type declarations, or a whole application.
+
+mod app;
 
 use std::path::Path;
 
@@ -49,46 +51,60 @@ pub(super) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         bail!("`{shown}` already exists and is not empty; choose another directory");
     }
     std::fs::create_dir_all(directory).with_context(|| format!("cannot create `{shown}`"))?;
-    let (files, extension) = match arguments.typescript {
-        true => (TYPESCRIPT, "ts"),
-        false => (JAVASCRIPT, "js"),
-    };
-    let write = |file: &str, text: &str| {
-        let path = directory.join(file);
-        std::fs::write(&path, text).with_context(|| format!("cannot write `{}`", path.display()))
-    };
-    for (file, text) in FILES.iter().chain(files) {
-        write(file, text)?;
-    }
     let name = std::path::absolute(directory)?;
     let name = name.file_name().unwrap_or_default().to_string_lossy();
-    write("README.md", &readme(&name, arguments.typescript))?;
-    output::line(&format!(
-        "created {shown} with a worker, a test and type declarations. Next steps:\n"
-    ));
-    for (command, description) in next_steps(&shown.to_string(), extension) {
-        output::line(format!("  {command:<50}{description}").trim_end());
+    let application = arguments.app.then_some(match arguments.python {
+        true => app::Language::Python,
+        false => app::Language::Typescript,
+    });
+    let files = match application {
+        Some(language) => app::files(language, &name),
+        None => worker_files(&name, arguments.typescript),
+    };
+    for (file, text) in files {
+        let path = directory.join(file);
+        let written = std::fs::create_dir_all(path.parent().unwrap_or(directory))
+            .and_then(|()| std::fs::write(&path, text));
+        written.with_context(|| format!("cannot write `{}`", path.display()))?;
     }
+    let contents = match application {
+        Some(_) => "a worker, a service, a web backend and a test",
+        None => "a worker, a test and type declarations",
+    };
+    output::line(&format!("created {shown} with {contents}. Next steps:\n"));
+    output::line(&format!("  cd {}", quoted(&shown.to_string())));
+    let print = |command: &str, description: &str| {
+        output::line(format!("  {command:<50}{description}").trim_end())
+    };
+    if let Some(language) = application {
+        app::next_steps(language)
+            .iter()
+            .for_each(|(command, description)| print(command, description));
+        output::line("\nREADME.md explains how to run the application.");
+        return Ok(());
+    }
+    let extension = if arguments.typescript { "ts" } else { "js" };
+    print("troupe test", &format!("run counter.test.{extension}"));
+    print(
+        &format!("troupe run counter.{extension} --messages messages.jsonl"),
+        "run one instance locally",
+    );
+    print(
+        &format!("troupe dev counter.{extension}"),
+        "start a node on port 7070",
+    );
     Ok(())
 }
 
-/// Returns the suggested commands and their descriptions.
-fn next_steps(directory: &str, extension: &str) -> [(String, String); 4] {
-    [
-        (format!("cd {}", quoted(directory)), String::new()),
-        (
-            "troupe test".to_owned(),
-            format!("run counter.test.{extension}"),
-        ),
-        (
-            format!("troupe run counter.{extension} --messages messages.jsonl"),
-            "run one instance locally".to_owned(),
-        ),
-        (
-            format!("troupe dev counter.{extension}"),
-            "start a node on port 7070".to_owned(),
-        ),
-    ]
+/// Returns the paths and contents of a project with only a worker.
+fn worker_files(name: &str, typescript: bool) -> Vec<(&'static str, String)> {
+    let files = FILES
+        .iter()
+        .chain(if typescript { TYPESCRIPT } else { JAVASCRIPT });
+    let files = files.map(|(path, text)| (*path, (*text).to_owned()));
+    files
+        .chain([("README.md", readme(name, typescript))])
+        .collect()
 }
 
 fn readme(name: &str, typescript: bool) -> String {

@@ -1,0 +1,83 @@
+//! The files of `troupe new --app`: a worker, a service, a web backend, a test, and a copy of the SDK.
+//!
+//! The SDK is copied into the project because it is not published, and so that it matches this binary.
+
+use super::Files;
+
+/// A language that has an SDK.
+#[derive(Clone, Copy)]
+pub(super) enum Language {
+    Typescript,
+    Python,
+}
+
+// `build.rs` generates `TYPESCRIPT` and `PYTHON`.
+include!(concat!(env!("OUT_DIR"), "/app_files.rs"));
+
+/// Returns the paths and contents of an application's files.
+pub(super) fn files(language: Language, name: &str) -> Vec<(&'static str, String)> {
+    let embedded = match language {
+        Language::Typescript => TYPESCRIPT,
+        Language::Python => PYTHON,
+    };
+    let name = package_name(name);
+    let mut files = vec![
+        ("workers/troupe.d.ts", compiler::TYPES.to_owned()),
+        (
+            "workers/troupe-testing.d.ts",
+            compiler::TESTING_TYPES.to_owned(),
+        ),
+    ];
+    files.extend(embedded.iter().map(|(path, text)| match *path {
+        "gitignore" => (".gitignore", (*text).to_owned()),
+        path if path.starts_with("vendor/") => (path, (*text).to_owned()),
+        path => (path, text.replace("{{name}}", &name)),
+    }));
+    files
+}
+
+/// Returns the commands that install and test an application, and their descriptions.
+pub(super) fn next_steps(language: Language) -> &'static [(&'static str, &'static str)] {
+    match language {
+        Language::Typescript => &[
+            ("npm install", "install the SDK from vendor/"),
+            ("npm test", "test it on a real node"),
+        ],
+        Language::Python => &[
+            ("python3 -m venv .venv && . .venv/bin/activate", ""),
+            (
+                "pip install -r requirements.txt",
+                "install the SDK from vendor/",
+            ),
+            ("pytest", "test it on a real node"),
+        ],
+    }
+}
+
+/// Converts a directory's name to one that both npm and pip accept.
+fn package_name(directory: &str) -> String {
+    let words: Vec<&str> = directory
+        .split(|it: char| !it.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
+    match words.is_empty() {
+        true => "app".to_owned(),
+        false => words.join("-").to_ascii_lowercase(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn directory_names_become_package_names() {
+        for (directory, name) in [
+            ("shop", "shop"),
+            ("My \"Shop\" 2", "my-shop-2"),
+            ("店", "app"),
+        ] {
+            assert_eq!(package_name(directory), name);
+        }
+    }
+}
