@@ -1,0 +1,161 @@
+// The client, the host and the fixture together, on one real node.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { connect } from "@troupe/sdk";
+import { startTroupe } from "@troupe/sdk/testing";
+import { Payment, Probe, probe } from "./services.js";
+import { SHOP, collect, deadUrl, eventually, gate } from "./support.js";
+import type * as shop from "./workers/shop.js";
+
+const env = await startTroupe<typeof shop>({ scripts: [SHOP], services: [Payment, Probe] });
+const troupe = env.client;
+after(() => env.close());
+
+const startCall = (type: string, ...args: unknown[]) => troupe.worker("Caller").start({ type, args });
+const call = async (type: string, ...args: unknown[]) => (await startCall(type, ...args)).result();
+const upTo = (count: number) => Array.from({ length: count }, (_, n) => n);
+
+test("an order runs from start to result, and a repeated start attaches", async () => {
+  const order = connect<typeof shop>({ urls: [await deadUrl(), env.url] }).worker("Order", "a/1 é");
+  const run = await order.start({ cents: 5 });
+  const steps = [];
+  for await (const { value } of run.output()) {
+    steps.push(value.step);
+    if (value.step !== "paid") continue;
+    assert.equal(await order.query("isIn", "paid"), true);
+    assert.deepEqual(await order.handlers.ship({ tracking: "T" }), { accepted: true });
+  }
+  assert.deepEqual(steps, ["paid", "shipped"]);
+  const result = await run.result();
+  assert.deepEqual([result.tracking, typeof result.at], ["T", "string"]);
+  assert.deepEqual(env.requests(Payment).map(({ args, key }) => [args, key]), [[[{ cents: 5 }], result.receipt]]);
+
+  const repeated = await order.start({ cents: 5 });
+  assert.deepEqual([run.created, repeated.created, repeated.id, (await order.attach()).id], [true, false, run.id, run.id]);
+  const next = await order.start({ cents: 6 }, { again: true });
+  assert.notEqual(next.id, run.id);
+  await assert.rejects(order.start({ cents: 6 }, { again: true }), { name: "TroupeError", code: "E-running" });
+  await order.kill();
+  await assert.rejects(next.result(), { name: "WorkerFailed", outcome: "killed" });
+});
+
+test("a class has handlers, queries and idempotency keys", async () => {
+  const counter = troupe.worker("Counter", 1);
+  const once = counter.with({ idempotencyKey: "add-5" });
+  assert.deepEqual([await once.handlers.add(5), await once.handlers.add(5), await counter.handlers.add(undefined)], [5, 5, 6]);
+  await assert.rejects(once.handlers.add(7), { name: "TroupeError", code: "E-idempotency-reused" });
+  assert.equal(await counter.query("doubled"), 12);
+  assert.deepEqual((await counter.describe()).state, [{ total: 6 }]);
+  await assert.rejects(counter.handlers.reject(), (error: any) => error.name === "WorkerFailed" && error.value.reason === "closed");
+});
+
+test("a call that was aborted gets its reply when it is repeated with the key", async () => {
+  const counter = troupe.worker("Counter", "slow");
+  const stop = new AbortController();
+  const aborted = counter.with({ signal: stop.signal }).handlers.slowly().catch(error => error);
+  await eventually(() => counter.describe().then(({ step }) => step > 1, () => false));
+  stop.abort();
+  const { name, idempotencyKey } = await aborted;
+  assert.equal(name, "OutcomeUnknown");
+  await env.advance("1h");
+  assert.equal(await counter.with({ idempotencyKey }).handlers.slowly(), 0);
+});
+
+test("list pages through the matching instances", async () => {
+  for (const key of upTo(5)) await troupe.worker("Counter", `list-${key}`).handlers.add(key ? 77 : 1);
+  const listed = await collect(troupe.list({ worker: "Counter", labels: { tag: "a&b=77" }, pageSize: 2 }));
+  assert.deepEqual(listed.map(({ key }) => key).sort(), ["list-1", "list-2", "list-3", "list-4"]);
+});
+
+test("mistakes of a caller name their cause", async () => {
+  const untyped = connect({ url: env.url });
+  await assert.rejects(untyped.worker("Ordre").start(), { code: "E-unknown-worker", status: 404, hint: /Order/ });
+  await assert.rejects(untyped.worker("Counter", 1).handlers.ad(), { code: "E0351", message: /no handler `ad`/ });
+  await assert.rejects(untyped.worker("Order", "none").attach(), { code: "E-unknown-instance" });
+  await assert.rejects(untyped.worker("Counter", "none").send({}, { existing: true }), { code: "E-ended" });
+  for (const mebibytes of [9, 40]) {
+    await assert.rejects(untyped.worker("Counter", 1).send("x".repeat(mebibytes << 20)), { name: "TroupeError", code: "E-too-large" });
+  }
+});
+
+test("a dropped message and a dead letter are NotDelivered, and cancel undoes the saga", async () => {
+  const order = connect({ url: env.url }).worker("Order", "dropping");
+  const run = await order.start({ cents: 1 });
+  await env.advance(0);
+  await assert.rejects(order.call({ type: "other" }), { name: "NotDelivered", outcome: "dropped" });
+  await assert.rejects(order.send({ type: "other" }, { wait: "turn" }), { name: "NotDelivered", outcome: "dropped" });
+  await order.cancel();
+  await assert.rejects(run.result(), { name: "WorkerFailed", outcome: "cancelled" });
+  assert.equal(env.requests(Payment).at(-1)?.type, "refund");
+  await assert.rejects(order.call({}), { name: "NotDelivered", outcome: "dead-letter", code: "E-ended" });
+});
+
+test("a final error of a service fails the run, and advance expires a wait", async () => {
+  const declined = await troupe.worker("Order", "declined").start({ cents: 2000 });
+  await assert.rejects(declined.result(), (error: any) => error.value.status === 402 && error.value.body.limit === 1000);
+  const before = await env.now();
+  const forgotten = await troupe.worker("Order", "forgotten").start({ cents: 1 });
+  assert.ok(Number(await env.advance("2d")) - Number(before) >= 2 * 86_400_000);
+  await assert.rejects(forgotten.result(), { name: "WorkerFailed", code: "E0317" });
+  assert.deepEqual(env.requests("Payment").slice(-3).map(({ type }) => type), ["charge", "charge", "refund"]);
+});
+
+test("exceptions are retried with one key, and bad values and input are final", async t => {
+  t.mock.method(console, "error", () => {});
+  assert.equal((await call("flaky")).reply, 3);
+  assert.equal(new Set(env.requests(Probe).filter(({ type }) => type === "flaky").map(({ key }) => key)).size, 1);
+  for (const [kind, cause] of Object.entries({ bigint: /BigInt/, nan: /NaN/, map: /Map/, cycle: /circular/, large: /too large/ })) {
+    assert.match((await call("bad", kind)).error?.message, cause);
+  }
+  assert.match((await call("missing")).error?.message, /`Probe` has no handler `missing`/);
+  assert.equal((await call("checked", { n: "1" })).reply, 2);
+  assert.equal((await call("checked", { n: 1 })).error?.body.issues[0].path, "n");
+});
+
+test("the last progress report arrives, and a withdrawn call aborts its handler", async () => {
+  assert.deepEqual((await call("report")).reports.at(-1), { percent: 100 });
+  const run = await startCall("hang");
+  await eventually(() => probe.started === 1);
+  await troupe.worker("Caller", run.key).kill();
+  await eventually(() => probe.aborted === 1);
+});
+
+test("a deferred request is answered or failed by its address", async () => {
+  const [answered, failed] = [await startCall("later"), await env.advance(0).then(() => startCall("later"))];
+  await env.advance("1h");
+  const [first = "", second = "", ...repeats] = probe.addresses;
+  assert.deepEqual(repeats, []);
+  await troupe.answer(first, { approved: true });
+  await troupe.fail(second, "rejected", { status: 403 });
+  assert.deepEqual((await answered.result()).reply, { approved: true });
+  assert.equal((await failed.result()).error?.status, 403);
+  await assert.rejects(troupe.answer(first, { approved: false }), { name: "TroupeError", code: "E-late-answer" });
+});
+
+test("toResponse relays output from an id to the end", async () => {
+  const run = await troupe.worker("Numbers", "relay").start({ count: 2 }, { message: {} });
+  const [first, second, third] = await collect(run.output());
+  const response = await run.output({ after: first?.id }).toResponse();
+  assert.equal(response.headers.get("content-type"), "text/event-stream");
+  const expected = `id: ${second?.id}\ndata: 1\n\nid: ${third?.id}\ndata: 2\n\nevent: end\ndata: {"status":"completed"}\n\n`;
+  assert.equal((await response.text()).replace(/^:\n\n/gm, ""), expected);
+  assert.equal((await run.output({ after: "nonsense" }).toResponse()).status, 400);
+});
+
+test("chunks, output and a waiting result survive a crash of the node", async () => {
+  const { promise, open } = gate();
+  probe.gate = promise;
+  const result = call("stream", 1000);
+  const numbers = troupe.worker("Numbers", "crash");
+  const output = collect((await numbers.start({ count: 50 })).output());
+  await eventually(() => env.requests(Probe).some(({ type }) => type === "stream"));
+  const crashed = env.crash();
+  open();
+  await crashed;
+  await numbers.send({});
+  assert.deepEqual((await output).map(({ value }) => value), upTo(51));
+  const { reply, reports } = await result;
+  const last = reports.filter(({ attempt }) => attempt === reports.at(-1).attempt);
+  assert.deepEqual([reply, last.flatMap(({ chunks }) => chunks)], [1000, upTo(1000)]);
+});
