@@ -96,6 +96,8 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     wait: float = 0
     """The seconds for which the node may hold the request."""
+    timeout_min: float = 0.001
+    """The seconds that an attempt gets even if the deadline is nearer."""
     requires: str | None = None
     """A field that a successful response has if it comes from a node."""
 
@@ -167,8 +169,11 @@ class Exchange:
 
     def _attempt(self, url: str) -> Send:
         request = self._request
-        remaining = max(self._deadline - time.monotonic(), 0.001)
-        if not request.wait and not self._errors and len(self._cluster.urls) > 1:
+        remaining = self._deadline - time.monotonic()
+        if self._errors:
+            # A last attempt that is cut short would turn a series of clear rejections into an unknown outcome.
+            remaining = max(remaining, 1)
+        elif not request.wait and len(self._cluster.urls) > 1:
             # Leave time for another node in case this one hangs.
             remaining /= 2
         query = urlencode({name: value for name, value in request.query.items() if value is not None}, quote_via=quote)
@@ -176,7 +181,7 @@ class Exchange:
         if request.body is not None:
             headers["Content-Type"] = "application/json"
         target = url + self._cluster.prefix + request.path + (query and f"?{query}")
-        timeout = min(request.wait + _RESPONSE_SECONDS, remaining)
+        timeout = min(request.wait + _RESPONSE_SECONDS, max(remaining, request.timeout_min))
         return Send(request.method, target, headers, request.body, timeout, self._is_stream)
 
     def _failed(self, url: str, failure: Failure) -> TroupeError:

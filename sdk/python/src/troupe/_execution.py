@@ -148,7 +148,9 @@ class Execution(Context):
                     ending = self._success(await (started or handler.invoke(self._message, self)))
             else:
                 ending = self._success(await (started or handler.invoke(self._message, self)))
-        except (Exception, asyncio.CancelledError) as error:
+        except (GeneratorExit, KeyboardInterrupt):
+            raise
+        except BaseException as error:
             ending = self._failure(error)
         self._returned(ending)
 

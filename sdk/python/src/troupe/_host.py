@@ -130,6 +130,8 @@ class Host:
             if failed and all(connection.has_connected.is_set() for connection in connections):
                 # An embedding application might not look at the host again until it shuts down.
                 logger.error("the host is stopping: %s", failed[0].exception())
+            elif not failed:
+                logger.info("stopping; running handlers have %g s to finish", self._grace)
             healthy = [session for session, task in zip(sessions, running, strict=True) if not task.done()]
             waits = [asyncio.create_task(_drain(healthy)), asyncio.create_task(self._aborting.wait())]
             await asyncio.wait(waits, timeout=self._grace, return_when=asyncio.FIRST_COMPLETED)

@@ -175,8 +175,9 @@ class Operations:
             wait = max(min(deadline - time.monotonic(), _POLL_SECONDS), 0)
             query = {"run": run.run, "wait": round(wait * 1000)}
             request = Request("GET", f"{run.instance_path()}/result", query, wait=wait, requires="status")
-            # The extra second lets the node's response to the last poll arrive.
-            response = yield from self._exchange(request, deadline + 1)
+            # The node ends the last poll at the deadline, so its response arrives a little later.
+            request.timeout_min = wait + 5
+            response = yield from self._exchange(request, deadline)
             if response.status == 200:
                 break
             if time.monotonic() >= deadline:

@@ -54,7 +54,8 @@ class Session:
         hello = {"type": "hello", "version": 1, "concurrency": concurrency, "running": list(self._by_id)}
         self.send(json.dumps(hello).encode())
         for execution in self._by_id.values():
-            execution.heartbeat(repeat_progress=True)
+            if not execution.cancelled:
+                execution.heartbeat(repeat_progress=True)
         for _, _, frame in self._unacknowledged.values():
             self.send(frame)
         if self._is_draining:

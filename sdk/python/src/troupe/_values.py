@@ -100,10 +100,14 @@ def decode(data: bytes) -> Any:
 def validate(adapter: TypeAdapter[T], value: object) -> T:
     """Validates parsed JSON by pydantic's rules for JSON, under which even a strict model reads dates from strings."""
     try:
-        data = pydantic_core.to_json(value)
+        return adapter.validate_json(pydantic_core.to_json(value))
     except pydantic_core.PydanticSerializationError:
-        return adapter.validate_python(value)
-    return adapter.validate_json(data)
+        pass
+    except ValidationError as error:
+        if error.errors()[0]["type"] != "json_invalid":
+            raise
+    # As in `decode`: the value is deeply nested or has an unpaired surrogate.
+    return adapter.validate_python(value)
 
 
 def describe(error: ValidationError, name: str) -> str:

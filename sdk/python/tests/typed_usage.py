@@ -1,0 +1,62 @@
+"""Input for type checkers. Exactly the lines that end in `# error` must be rejected."""
+
+from typing import Any, Protocol
+
+from pydantic import BaseModel, TypeAdapter
+from typing_extensions import assert_type
+
+import troupe
+
+
+class Receipt(BaseModel):
+    total: int
+
+
+class Till(Protocol):
+    def pay(self, cents: int) -> Receipt: ...
+
+
+def synchronous(client: troupe.Client) -> None:
+    order = client.worker("Order", "1")
+    run = order.start()
+    assert_type(run.result(), Any)
+    assert_type(run.result(result_type=Receipt).total, int)
+    assert_type(order.query("all", result_type=list[Receipt]), list[Receipt])
+    assert_type(order.call({}, result_type=TypeAdapter[int | None](int | None)), int | None)
+    assert_type(order.stub(Till).pay(5), Receipt)
+    print(run.result(result_type=Receipt).totl)  # error
+    print(order.call({}, result_type=Receipt).totl)  # error
+    print(order.handlers.pay(5, result_type=Receipt).totl)  # error
+    print(order.stub(Till).pay("5"))  # error
+    print(order.describe()["statis"])  # error
+    print(client.list(status="runing"))  # error
+    print(troupe.Client(tokn="x"))  # error
+    for event in run.output(result_type=Receipt):
+        assert_type(event.value, Receipt)
+
+
+async def asynchronous(client: troupe.AsyncClient) -> None:
+    run = await client.worker("Order", "1").start()
+    assert_type(await run.worker.handlers.pay(5, result_type=Receipt), Receipt)
+    print((await run.result(result_type=Receipt)).totl)  # error
+    async for event in run.output(result_type=Receipt):
+        print(event.value.totl)  # error
+
+
+service = troupe.Service("Till")
+
+
+@service.handler
+def pay(cents: int, ctx: troupe.Context) -> Receipt:
+    ctx.emit("paying")
+    return Receipt(total=cents)
+
+
+@service.handler(name="payLater")
+async def pay_later(ctx: troupe.Context) -> str:
+    await ctx.emit("deferring")
+    return ctx.defer("1d")
+
+
+def direct(ctx: troupe.Context) -> None:
+    print(pay(5, ctx).totl)  # error
