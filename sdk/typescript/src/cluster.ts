@@ -78,13 +78,13 @@ export function backoffMs(failures: number): number {
 function parseUrl(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.username || url?.password) {
-    throw new TroupeError("E-setting", `the URL of ${url.host} has credentials; use \`token\` or \`tokenFile\` instead`);
+    throw new TroupeError("E-setting", `the URL of ${url.host} has credentials; use \`token\` or \`tokenFile\``);
   }
   if (url && /^https?:$/.test(url.protocol)) return url;
   throw new TroupeError("E-setting", `invalid URL ${JSON.stringify(text)}; expected one like http://127.0.0.1:7070`);
 }
 
-function secureContext(authority: string | undefined, own: ConnectOptions["certificate"]): tls.SecureContext | undefined {
+function secureContext(authority: string | undefined, own: ConnectOptions["certificate"]) {
   if (!authority && !own) return undefined;
   const pem = authority ? readText(authority, "CA file") : undefined;
   if (pem?.includes("-----BEGIN CERTIFICATE-----") === false) {

@@ -4,7 +4,9 @@ export { Client, connect, type FailOptions, type InstanceSummary, type ListOptio
 export type { Output, OutputEvent, OutputOptions } from "./client/output.js";
 export type { Run } from "./client/run.js";
 export type { ReadOptions, WriteOptions } from "./client/transport.js";
-export type { CallOptions, InstanceDetails, Receipt, SendOptions, StartOptions, WorkerHandle } from "./client/worker.js";
+export type {
+  CallOptions, InstanceDetails, Receipt, SendOptions, StartOptions, WorkerHandle,
+} from "./client/worker.js";
 export type { ConnectOptions } from "./cluster.js";
 export { FinalError, NotDelivered, OutcomeUnknown, RetryableError, TroupeError, WorkerFailed } from "./errors.js";
 export { serve, startHost, type Host, type HostOptions } from "./host/host.js";

@@ -1,7 +1,8 @@
 // Carries W3C trace context through the OpenTelemetry API. Does nothing unless the application has set up tracing.
 
-import { ROOT_CONTEXT, SpanKind, SpanStatusCode, context, createTraceState, isSpanContextValid, trace } from "@opentelemetry/api";
-import type { Attributes } from "@opentelemetry/api";
+import {
+  ROOT_CONTEXT, SpanKind, SpanStatusCode, context, createTraceState, isSpanContextValid, trace, type Attributes,
+} from "@opentelemetry/api";
 import { messageOf } from "./errors.js";
 
 const SCOPE = "@troupe/sdk";
@@ -27,11 +28,12 @@ export function isTracing(): boolean {
 }
 
 /** Runs a handler in a span that is a child of its request's span. */
-export function inSpan(name: string, attributes: Attributes, headers: TraceHeaders, run: () => unknown): Promise<unknown> {
+export function inSpan(name: string, attributes: Attributes, headers: TraceHeaders, run: () => unknown): unknown {
   const [, traceId, spanId, flags = ""] = headers.traceparent?.split("-") ?? [];
   const traceState = headers.tracestate ? createTraceState(headers.tracestate) : undefined;
+  const traceFlags = parseInt(flags, 16);
   const parent = traceId && spanId
-    ? trace.setSpanContext(ROOT_CONTEXT, { traceId, spanId, traceFlags: parseInt(flags, 16), traceState, isRemote: true })
+    ? trace.setSpanContext(ROOT_CONTEXT, { traceId, spanId, traceFlags, traceState, isRemote: true })
     : ROOT_CONTEXT;
   return trace.getTracer(SCOPE).startActiveSpan(name, { kind: SpanKind.SERVER, attributes }, parent, async span => {
     try {

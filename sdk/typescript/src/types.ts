@@ -12,7 +12,9 @@ export type Json<Value> = unknown extends Value
         ? Value
         : { [Key in keyof Value as DataKey<Key, Value[Key]>]: Json<Value[Key]> };
 
-type DataKey<Key, Value> = Key extends symbol ? never : 0 extends 1 & Value ? Key : [Value] extends [Function] ? never : Key;
+type DataKey<Key, Value> = Key extends symbol
+  ? never
+  : 0 extends 1 & Value ? Key : [Value] extends [Function] ? never : Key;
 
 /** The type in which a whole value or an array item arrives: like `Json`, but `undefined` is `null`. */
 export type Sent<Value> = unknown extends Value ? Value : Value extends void ? null : Json<Value>;
@@ -50,7 +52,9 @@ export type ReplyOf<Types extends WorkerTypes, Message> = unknown extends Types[
     ? Returned<Types["handlers"][Name]>
     : Sent<Types["reply"]>;
 
-export type Arguments<Method> = unknown extends Method ? any[] : Method extends (...args: infer Args) => any ? Args : never;
+export type Arguments<Method> = unknown extends Method
+  ? any[]
+  : Method extends (...args: infer Args) => any ? Args : never;
 export type Returned<Method> = unknown extends Method
   ? any
   : Method extends (...args: any[]) => infer Value

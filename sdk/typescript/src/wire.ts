@@ -2,6 +2,7 @@
 
 export interface Wire {
   Accepted: {
+    created?: boolean | null;
     duplicate?: boolean;
     first?: string | null;
     instance?: string | null;
@@ -145,6 +146,13 @@ export interface Wire {
     name: string;
     sources: Wire["SourceView"][];
     value?: Wire["JsonText"] | null;
+  };
+  RunResult: {
+    error?: Wire["ErrorView"] | null;
+    instance: string;
+    result?: Wire["JsonText"] | null;
+    run: string;
+    status: string;
   };
   SizeView: {
     modules?: {

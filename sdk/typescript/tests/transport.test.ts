@@ -97,6 +97,12 @@ test("a call continues by message id after a 202", async t => {
   await assert.rejects(worker((await mockHttp(t, accepted, hangUp)).url).call({}), OutcomeUnknown);
 });
 
+test("a long wait that is cut off does not use up the time for retries", async t => {
+  const late: Responder = response => void setTimeout(() => response.destroy(), 1200);
+  const { url } = await mockHttp(t, hangUp, late, json(200, 7));
+  assert.equal(await connect({ url, retryForMs: 1000 }).worker("A").call({}), 7);
+});
+
 test("a Retry-After beyond the retry time fails at once, and close fails requests in progress", async t => {
   const quota = await mockHttp(t, problem(429, "E-quota", { "retry-after": "3600" }));
   await assert.rejects(patient(quota.url).send({}), { code: "E-quota" });

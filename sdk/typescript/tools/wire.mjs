@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { startTroupe } from "../dist/testing/index.js";
 
 const USED = [
-  "Accepted", "InstancePage", "InstanceView", "MessageView", "OutboxMessage", "Problem", "QueryResultView",
+  "Accepted", "InstancePage", "InstanceView", "MessageView", "OutboxMessage", "Problem", "QueryResultView", "RunResult",
 ];
 
 const [binary, generator] = process.argv.slice(2);
@@ -19,7 +19,9 @@ for (const name of names) {
   const schema = description.components.schemas[name];
   if (!schema) throw new Error(`the OpenAPI description has no schema ${name}`);
   // Without descriptions, rewording the server's comments does not make the file stale.
-  const text = JSON.stringify(schema, (key, value) => (key === "description" && typeof value === "string" ? undefined : value));
+  const text = JSON.stringify(schema, (key, value) => {
+    return key === "description" && typeof value === "string" ? undefined : value;
+  });
   schemas[name] = JSON.parse(text);
   for (const [, referenced] of text.matchAll(/#\/components\/schemas\/(\w+)/g)) names.add(referenced);
 }

@@ -72,15 +72,19 @@ export class Client<Module = any> {
   }
 
   /** Answers a request that a service deferred. Throws `E-late-answer` if the caller no longer waits. */
-  async answer<Reply = unknown>(address: Deferred<Reply> | string, value: NoInfer<Reply>, options: ReadOptions = {}): Promise<void> {
+  async answer<Reply = unknown>(
+    address: Deferred<Reply> | string,
+    value: NoInfer<Reply>,
+    { signal }: ReadOptions = {},
+  ): Promise<void> {
     const body = encode(value, "the answer");
-    await this.#transport.json({ method: "POST", route: `${deferredRoute(address)}/answer`, body, signal: options.signal });
+    await this.#transport.json({ method: "POST", route: `${deferredRoute(address)}/answer`, body, signal });
   }
 
   /** Fails a request that a service deferred. The error is final. */
-  async fail(address: string, message: string, options: FailOptions = {}): Promise<void> {
-    const body = encode({ message, status: options.status, body: options.body }, "the error");
-    await this.#transport.json({ method: "POST", route: `${deferredRoute(address)}/fail`, body, signal: options.signal });
+  async fail(address: string, message: string, { signal, ...error }: FailOptions = {}): Promise<void> {
+    const body = encode({ message, status: error.status, body: error.body }, "the error");
+    await this.#transport.json({ method: "POST", route: `${deferredRoute(address)}/fail`, body, signal });
   }
 
   /** Closes the connections, and fails the requests in progress. Idle connections do not keep the process alive. */
@@ -97,5 +101,5 @@ export function connect<Module = any>(options: ConnectOptions = {}): Client<Modu
 function deferredRoute(address: string): string {
   const [, service, id] = /^([^/]+)\/(.+)$/.exec(address) ?? [];
   if (service && id) return `/services/${segment(service, "the service")}/requests/${segment(id, "the request")}`;
-  throw new TroupeError("E-bad-address", `invalid address ${JSON.stringify(address)}; pass the result of \`ctx.defer()\``);
+  throw new TroupeError("E-bad-address", `invalid address ${JSON.stringify(address)}; pass the result of \`defer\``);
 }

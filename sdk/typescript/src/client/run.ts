@@ -38,9 +38,9 @@ export class Run<Result = any, Value = any> {
   /** Waits for the run to end, however long that takes. Throws `WorkerFailed` unless it completed. */
   async result({ signal }: ReadOptions = {}): Promise<Result> {
     const route = `${this.#route}/result`;
-    const query = { run: this.id, wait: POLL_MS };
+    const poll = { method: "GET", route, query: { run: this.id, wait: POLL_MS }, waitMs: POLL_MS, signal } as const;
     for (;;) {
-      const { status, body } = await this.#transport.json<Wire["Outcome"]>({ method: "GET", route, query, waitMs: POLL_MS, signal });
+      const { status, body } = await this.#transport.json<Wire["RunResult"]>(poll);
       if (status === 202) continue;
       if (body.status === "completed") return (body.result ?? null) as Result;
       throw outcomeError(this.instance, body);
@@ -50,9 +50,8 @@ export class Run<Result = any, Value = any> {
   /** Returns the values that the run sends to its outbox, from its start or from `after`. */
   output(options: OutputOptions = {}): Output<Value> {
     const route = `${this.#route}/outbox`;
-    return new Output(
-      (after, signal) => this.#transport.events({ method: "GET", route, query: { run: this.id, until: "end", after }, signal }),
-      options,
-    );
+    return new Output((after, signal) => {
+      return this.#transport.events({ method: "GET", route, query: { run: this.id, until: "end", after }, signal });
+    }, options);
   }
 }

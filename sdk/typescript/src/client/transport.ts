@@ -110,6 +110,7 @@ export class Transport {
       for (let count = 0; ; count++) {
         this.#throwIfStopped(request);
         const index = (first + count) % urls.length;
+        const started = performance.now();
         const outcome = await this.#attempt(urls[index] as URL, request, headers, accept);
         if (!(outcome instanceof Failure)) {
           this.#preferred = index;
@@ -120,6 +121,7 @@ export class Transport {
         if (outcome.retry === "never" || (request.once && maybeApplied)) throw outcome.error;
         this.#throwIfStopped(request);
         if (this.#preferred === index) this.#preferred = (index + 1) % urls.length;
+        if (wasWaiting(request, outcome, performance.now() - started)) deadline = undefined;
         deadline ??= performance.now() + retryForMs;
         if (round.push(outcome) < urls.length) continue;
 
@@ -130,7 +132,8 @@ export class Transport {
         round = [];
       }
     } catch (error) {
-      throw maybeApplied ? new OutcomeUnknown(`${request.method} ${request.route}`, request.idempotencyKey, error) : error;
+      if (!maybeApplied) throw error;
+      throw new OutcomeUnknown(`${request.method} ${request.route}`, request.idempotencyKey, error);
     }
   }
 
@@ -174,9 +177,17 @@ function rejection(url: URL, response: IncomingMessage, text: string): Failure {
   const error = responseError(url, status, text);
   // A proxy's 502, 503 or 504 does not say whether it forwarded the request.
   const fromNode = response.headers["content-type"]?.includes("json") === true && text.includes(`"${error.code}"`);
-  const maybeApplied = error.code === "E-outcome-unknown" || (status >= 500 && !(fromNode && NOT_APPLIED.has(error.code)));
+  const notApplied = status < 500 ? error.code !== "E-outcome-unknown" : fromNode && NOT_APPLIED.has(error.code);
   const retry = TRANSIENT.has(status) ? "later" : error.code === "E-setting" ? "elsewhere" : "never";
-  return new Failure(error, retry, maybeApplied, Number(response.headers["retry-after"]) * 1000 || 0);
+  return new Failure(error, retry, !notApplied, Number(response.headers["retry-after"]) * 1000 || 0);
+}
+
+/**
+ * Tests whether a long poll was cut off by a lost node or an impatient proxy. The cluster was working until then, so
+ * the time for retries starts again.
+ */
+function wasWaiting({ waitMs = 0 }: Request, { error, maybeApplied }: Failure, elapsedMs: number): boolean {
+  return maybeApplied && (error.status ?? 504) === 504 && elapsedMs > 1000 && elapsedMs < waitMs + 1000 && waitMs > 0;
 }
 
 function notTroupe(url: URL, status: number): Failure {
@@ -200,8 +211,11 @@ function summarize(round: Failure[]): TroupeError {
 }
 
 function queryString(query: Request["query"] = {}): string {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null);
-  return given.length > 0 ? `?${new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]))}` : "";
+  const given = new URLSearchParams();
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined && value !== null) given.set(name, String(value));
+  }
+  return given.size > 0 ? `?${given}` : "";
 }
 
 async function readAll(response: IncomingMessage): Promise<string> {

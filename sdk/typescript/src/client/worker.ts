@@ -71,7 +71,7 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   /** Starts a run. If the key already has a run, running or ended, returns that one with `created: false`. */
   start(...args: StartArguments<ConfigOf<Types>, StartOptions<MessageOf<Types>>>): Promise<RunOf<Types>>;
   async start(config?: unknown, options: StartOptions = {}): Promise<RunOf<Types>> {
-    const { body } = await this.#transport.json<Receipt & { created?: boolean }>({
+    const { body } = await this.#transport.json<Receipt>({
       method: "POST",
       route: `/workers/${segment(this.name, "the worker's name")}/instances`,
       query: { if_exists: options.again ? undefined : "attach" },
@@ -84,7 +84,7 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   /** Returns the current or last run, or the one with the id `run`. Starts nothing. */
   async attach(options: ReadOptions & { run?: string | undefined } = {}): Promise<RunOf<Types>> {
     const route = `${this.#instanceRoute("attach")}/result`;
-    const { run } = await this.#read<{ run: string }>(route, { run: options.run }, options);
+    const { run } = await this.#read<Wire["RunResult"]>(route, { run: options.run }, options);
     return new Run(this.#transport, this.#address, run, false);
   }
 
@@ -92,7 +92,7 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   async send(message: MessageOf<Types>, options: SendOptions = {}): Promise<Receipt> {
     const request = this.#message(message, options.wait ?? "commit", options);
     const { body } = await this.#transport.json<Receipt>(request);
-    const outcome = body.outcome ?? (options.wait === "turn" ? (await this.#follow(body, request)).outcome : undefined);
+    const { outcome } = options.wait === "turn" && !body.outcome ? await this.#follow(body, request) : body;
     if (outcome && ["dropped", "dead-letter", "failed", "undone"].includes(outcome.status)) {
       throw outcomeError(body.instance ?? this.#address, outcome);
     }
@@ -100,7 +100,10 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   }
 
   /** Sends a message and waits for the reply, or for the result if the run completes without replying. */
-  async call<const Message extends MessageOf<Types>>(message: Message, options: CallOptions = {}): Promise<ReplyOf<Types, Message>> {
+  async call<const Message extends MessageOf<Types>>(
+    message: Message,
+    options: CallOptions = {},
+  ): Promise<ReplyOf<Types, Message>> {
     const request = this.#message(message, "reply", options);
     const { status, body } = await this.#transport.json<unknown>(request);
     if (status !== 202) return body as ReplyOf<Types, Message>;
@@ -116,7 +119,8 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   ): Promise<Returned<Types["queries"][Name]>> {
     const instance = this.#instanceRoute("query").replace(/^(\/workers\/[^/]+)\/instances/, "$1");
     const query = { args: encode(withoutOmitted(args), `an argument of the query \`${name}\``) };
-    const view = await this.#read<Wire["QueryResultView"]>(`${instance}/query/${segment(name, "the query")}`, query, {});
+    const route = `${instance}/query/${segment(name, "the query")}`;
+    const view = await this.#read<Wire["QueryResultView"]>(route, query, {});
     return (view.value ?? null) as Returned<Types["queries"][Name]>;
   }
 
@@ -150,7 +154,8 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   }
 
   #stop(route: string, undo: true | undefined, options: WriteOptions): Promise<unknown> {
-    return this.#transport.json({ method: "DELETE", route, query: { undo }, ...keyed({ ...this.#defaults, ...options }) });
+    const write = keyed({ ...this.#defaults, ...options });
+    return this.#transport.json({ method: "DELETE", route, query: { undo }, ...write });
   }
 
   #message(message: unknown, wait: "commit" | "turn" | "reply", given: CallOptions): Request {
@@ -168,12 +173,13 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   /** Continues to wait for a message that the node accepted, after the wait of its request has expired. */
   async #follow(receipt: Receipt, request: Request): Promise<Wire["MessageView"]> {
     const route = `/messages/${receipt.message}`;
-    const poll: Request = { method: "GET", route, query: { wait: request.query?.wait }, waitMs: WAIT_MS, signal: request.signal };
+    const wait = request.query?.wait;
+    const poll: Request = { method: "GET", route, query: { wait }, waitMs: WAIT_MS, signal: request.signal };
     try {
       for (;;) {
         const { body } = await this.#transport.json<Wire["MessageView"]>(poll);
         if (body.status === "unknown") throw new Error(`the message ${receipt.message} is no longer retained`);
-        if (body.reply !== undefined || isSettled(body.outcome, poll.query?.wait)) return body;
+        if (body.reply !== undefined || isSettled(body.outcome, wait)) return body;
       }
     } catch (error) {
       throw new OutcomeUnknown(`the message to ${this.#address}`, request.idempotencyKey, error);

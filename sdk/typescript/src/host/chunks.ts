@@ -52,7 +52,8 @@ export class ChunkBuffer {
       if (available < 0 && this.#inFlight > 0) break;
       this.#inFlight++;
     }
-    return `"stream":${this.stream},"offset":${this.#offset},"chunks":[${this.#chunks.slice(0, this.#inFlight).join()}]`;
+    const batch = this.#chunks.slice(0, this.#inFlight);
+    return `"stream":${this.stream},"offset":${this.#offset},"chunks":[${batch.join()}]`;
   }
 
   /** Removes the batch in flight. */

@@ -60,7 +60,8 @@ export class Dispatcher implements Owner, Peer {
     const running = [...this.#byId.values()].filter(execution => execution.phase !== "ended");
     const concurrency = this.#draining ? 0 : this.#concurrency;
     this.#drained = this.#draining;
-    this.link.send(JSON.stringify({ type: "hello", version: 1, concurrency, running: running.map(one => one.request.id) }));
+    const ids = running.map(execution => execution.request.id);
+    this.link.send(JSON.stringify({ type: "hello", version: 1, concurrency, running: ids }));
     for (const execution of running) execution.heartbeat();
     for (const { frame } of this.#unacknowledged.values()) this.link.send(frame);
   }

@@ -129,7 +129,8 @@ export class Execution {
 
   emit(chunk: unknown): Promise<void> {
     if (this.phase !== "running" || this.cancellation) {
-      const rejected = Promise.reject(this.cancellation ?? new TroupeError("E-late-answer", "the handler has returned"));
+      const reason = this.cancellation ?? new TroupeError("E-late-answer", "the handler has returned");
+      const rejected = Promise.reject(reason);
       // A callback that outlives its handler must not crash the process.
       rejected.catch(() => {});
       return rejected;
@@ -190,7 +191,8 @@ export class Execution {
     const limit = this.#owner.maxBytes - overheadBytes;
     // A UTF-16 code unit needs at most three bytes.
     if (json.length * 3 <= limit || Buffer.byteLength(json) <= limit) return json;
-    throw new BadValue(`${subject} is too large: ${Buffer.byteLength(json)} bytes, and the limit is ${limit}`, { status: 413 });
+    const message = `${subject} is too large: ${Buffer.byteLength(json)} bytes, and the limit is ${limit}`;
+    throw new BadValue(message, { status: 413 });
   }
 
   #errorFields(error: unknown): string {

@@ -70,6 +70,7 @@ export class Link {
   }
 
   close(): void {
+    if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     this.#flush();
     const socket = this.#socket;
@@ -99,8 +100,8 @@ export class Link {
         failures.push(error);
       }
       const exhausted = failures.length === urls.length;
-      const hopeless = isDenial(error) || (exhausted && (failures.every(isPermanent) || performance.now() >= deadline));
-      if (hopeless && !this.#everWelcomed) throw error;
+      const hopeless = exhausted && (failures.every(isPermanent) || performance.now() >= deadline);
+      if (!this.#everWelcomed && (hopeless || isDenial(error))) throw error;
       if (!reported.has(error.message)) this.#log(`${this.#service}: ${error.message}; reconnecting`);
       reported.add(error.message);
       if (!exhausted) continue;
@@ -170,6 +171,7 @@ export class Link {
   }
 
   #receive(frame: Frame): void {
+    if (this.#closing.signal.aborted) return;
     if (frame.type === "fault") throw new TroupeError(frame.code, frame.detail);
     this.#peer.received(frame);
     if (frame.type !== "welcome") return;

@@ -75,10 +75,11 @@ export function service(name: string, handlers: Service["handle"] | Record<strin
     throw new TroupeError("E-setting", `\`${name}\` has no handlers; pass a function, or a plain object of functions`);
   }
   const handle: Service["handle"] = (message, ctx) => {
-    const handler = byType.get(message?.type);
+    const type = message?.type;
+    const handler = byType.get(type);
     if (!handler) {
-      const problem = typeof message?.type === "string" ? `has no handler \`${message.type}\`` : "got a message without `type`";
-      const known = [...byType.keys()].map(type => `\`${type}\``).join(", ");
+      const problem = typeof type === "string" ? `has no handler \`${type}\`` : "got a message without `type`";
+      const known = [...byType.keys()].map(key => `\`${key}\``).join(", ");
       throw new FinalError(`\`${name}\` ${problem}; its handlers are ${known}`, { status: 404 });
     }
     const args: unknown[] = Array.isArray(message.args) ? [...message.args] : [message];
@@ -97,7 +98,9 @@ export interface Schema<Input, Output> {
   };
 }
 
-type Validated<Output> = { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+type Validated<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly Issue[] };
 
 interface Issue {
   readonly message: string;

@@ -1,4 +1,4 @@
-// A test fixture for any runner: a real node with temporary data, the test's services, and a clock that can be advanced.
+// A test fixture for any runner: a real node with temporary data, the test's services, and an adjustable clock.
 
 import { fileURLToPath } from "node:url";
 import { Client } from "../client/client.js";
@@ -63,7 +63,7 @@ export class TestEnvironment<Module = any> implements AsyncDisposable {
 
   /** @internal */
   static async start<Module>(options: TestOptions): Promise<TestEnvironment<Module>> {
-    const scripts = (options.scripts ?? []).map(script => (typeof script === "string" ? script : fileURLToPath(script)));
+    const scripts = (options.scripts ?? []).map(path => (typeof path === "string" ? path : fileURLToPath(path)));
     const args = ["--clock", options.clock ?? "skipping", ...(options.args ?? []), "--", ...scripts];
     const node = new DevNode(options.binary ?? (process.env.TROUPE_BINARY || "troupe"), args);
     try {
@@ -89,7 +89,8 @@ export class TestEnvironment<Module = any> implements AsyncDisposable {
 
   /** Returns the node's time. */
   async now(): Promise<Date> {
-    return new Date((await this.#transport.json<{ now_ms: number }>({ method: "GET", route: "/dev/clock" })).body.now_ms);
+    const { body } = await this.#transport.json<{ now_ms: number }>({ method: "GET", route: "/dev/clock" });
+    return new Date(body.now_ms);
   }
 
   /** Kills the node, starts it again with the same data and URL, and waits for the services to reconnect. */

@@ -23,7 +23,10 @@ export class DevNode {
   readonly #binary: string;
   readonly #args: readonly string[];
   readonly #data = mkdtempSync(join(tmpdir(), "troupe-test-"));
-  readonly #guard = spawn("/bin/sh", ["-c", GUARD, "sh", this.#data], { detached: true, stdio: ["pipe", "ignore", "ignore"] });
+  readonly #guard = spawn("/bin/sh", ["-c", GUARD, "sh", this.#data], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
   #process: { child: ChildProcess; exited: Promise<void> } | undefined;
 
   constructor(binary: string, args: readonly string[]) {
@@ -51,7 +54,7 @@ export class DevNode {
     const outcome = await new Promise<{ url: string } | { code: string; problem: string }>(resolve => {
       const fail = (code: string, problem: string) => resolve({ code, problem });
       timer = setTimeout(fail, START_MS, "E-not-ready", `the node was not ready after ${START_MS} ms`);
-      child.on("error", error => fail("E-setting", `cannot run Troupe (${messageOf(error)}); set TROUPE_BINARY or PATH`));
+      child.on("error", error => fail("E-setting", `cannot run Troupe (${messageOf(error)}); set TROUPE_BINARY`));
       void exited.then(() => fail("E-not-ready", "the node exited during its start"));
       createInterface(child.stdout).on("line", line => {
         const { event, url = "" } = parseEvent(line);

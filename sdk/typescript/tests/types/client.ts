@@ -11,7 +11,7 @@ const expect = <_Condition extends true>() => {};
 // The globals keep the types of Node.js.
 setTimeout(() => {}, 1).unref();
 clearInterval(setInterval(() => {}, 1).unref());
-(await fetch("http://127.0.0.1", { keepalive: true, body: new FormData() })).body?.getReader();
+(await fetch("http://127.0.0.1", { method: "POST", keepalive: true, body: new FormData() })).body?.getReader();
 await crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, true, ["encrypt"]);
 console.table(structuredClone({}, { transfer: [] }));
 
