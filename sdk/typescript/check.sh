@@ -37,10 +37,12 @@ cd "$(dirname "$0")"
 for tool in node npm openssl; do
   command -v $tool >/dev/null || unavailable "$tool is not installed"
 done
-if ! cmp -s package-lock.json node_modules/.installed-lock; then
-  npm ci --ignore-scripts --no-audit --no-fund >&2 || unavailable "npm could not install the dependencies"
-  cp package-lock.json node_modules/.installed-lock
-fi
+for package in . tests; do
+  if ! cmp -s $package/package-lock.json $package/node_modules/.installed-lock; then
+    (cd $package && npm ci --ignore-scripts --no-audit --no-fund >&2) || unavailable "npm could not install the packages"
+    cp $package/package-lock.json $package/node_modules/.installed-lock
+  fi
+done
 ../../tests/services/typescript.sh --print-path >/dev/null
 generator=${TROUPE_TEST_CACHE:-../../tests/.cache}/typescript/node_modules/openapi-typescript/bin/cli.js
 [ -f "$generator" ] || unavailable "npm could not install openapi-typescript"
@@ -55,15 +57,15 @@ check() {
     wire=$(node tools/wire.mjs "$TROUPE_BINARY" "$generator") || return
     echo "$wire" >src/wire.ts
   fi
-  rm -rf build
+  rm -rf tests/build
   tsc -p . && tsc -p tests || return
   wire=$(node tools/wire.mjs "$TROUPE_BINARY" "$generator") || return
   if ! diff -u src/wire.ts - <<<"$wire"; then
     echo "sdk/typescript/src/wire.ts is stale; run: sdk/typescript/check.sh --update $TROUPE_BINARY" >&2
     return 1
   fi
-  tests=(build/*.test.js)
-  [ $long = 0 ] || tests+=(build/long/*.test.js)
+  tests=(tests/build/*.test.js)
+  [ $long = 0 ] || tests+=(tests/build/long/*.test.js)
   node --test --test-concurrency=2 --test-timeout=600000 --test-reporter=spec "${tests[@]}"
 }
 

@@ -31,7 +31,7 @@ export class WorkerFailed extends TroupeError {
   override name = "WorkerFailed";
   /** `failed`, `killed`, `cancelled` or `restarted`. */
   readonly outcome: string;
-  /** The value passed to `fail`, or the `message` and own properties of the error that the worker threw. */
+  /** The value passed to `fail`, or the thrown error with its own properties. Can be absent for a plain `Error`. */
   readonly value: unknown;
 
   constructor(code: string, message: string, details: ErrorDetails & { outcome: string; value?: unknown }) {
@@ -142,6 +142,10 @@ export function responseError(url: URL, status: number, text: string): TroupeErr
     return new TroupeError(status >= 500 || status === 429 ? "E-unavailable" : "E-setting", message, { status, hint });
   }
   const { code, detail, hint, value } = problem;
+  if (code === "E-no-path" || code === "E-method") {
+    const advice = "check that the URL has no path such as /v1, and that the node is as new as the SDK";
+    return new TroupeError(code, `${url.origin} has no such route: ${detail}`, { status, hint: advice });
+  }
   if (code === "E-handler-failed") {
     const own = (value as { code?: unknown } | null | undefined)?.code;
     return new WorkerFailed(typeof own === "string" ? own : code, detail, { status, hint, outcome: "failed", value });

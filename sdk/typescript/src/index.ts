@@ -2,7 +2,7 @@
 
 export { Client, connect, type FailOptions, type InstanceSummary, type ListOptions } from "./client/client.js";
 export type { Output, OutputEvent, OutputOptions } from "./client/output.js";
-export type { Run } from "./client/run.js";
+export type { Run, RunStatus } from "./client/run.js";
 export type { ReadOptions, WriteOptions } from "./client/transport.js";
 export type {
   CallOptions, InstanceDetails, Receipt, SendOptions, StartOptions, WorkerHandle,

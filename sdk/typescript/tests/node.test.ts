@@ -36,6 +36,8 @@ test("an order runs from start to result, and a repeated start attaches", async 
   const next = await order.start({ cents: 6 }, { again: true });
   assert.notEqual(next.id, run.id);
   await assert.rejects(order.start({ cents: 6 }, { again: true }), { name: "TroupeError", code: "E-running" });
+  assert.deepEqual([await run.status(), await next.status()], ["completed", "waiting"]);
+  assert.deepEqual(await run.result(), result);
   await order.kill();
   await assert.rejects(next.result(), { name: "WorkerFailed", outcome: "killed" });
 });
@@ -74,6 +76,7 @@ test("mistakes of a caller name their cause", async () => {
   await assert.rejects(untyped.worker("Counter", 1).handlers.ad(), { code: "E0351", message: /no handler `ad`/ });
   await assert.rejects(untyped.worker("Order", "none").attach(), { code: "E-unknown-instance" });
   await assert.rejects(untyped.worker("Counter", "none").send({}, { existing: true }), { code: "E-ended" });
+  await assert.rejects(connect({ url: `${env.url}/v1` }).worker("Order").start(), /no such route: \/v1\/v1\//);
   for (const mebibytes of [9, 40]) {
     await assert.rejects(untyped.worker("Counter", 1).send("x".repeat(mebibytes << 20)), { name: "TroupeError", code: "E-too-large" });
   }

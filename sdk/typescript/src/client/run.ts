@@ -9,6 +9,11 @@ import type { ReadOptions, Transport } from "./transport.js";
 /** The length of one long poll. A node that hangs is noticed only after this time. */
 const POLL_MS = 20_000;
 
+/** A run with one of the first three statuses has not ended. */
+export type RunStatus =
+  | "waiting" | "paused" | "backing-off"
+  | "completed" | "failed" | "killed" | "cancelled" | "restarted";
+
 export function instanceRoute(worker: string, key: string | number): string {
   return `/workers/${segment(worker, "the worker's name")}/instances/${segment(key, "the instance's key")}`;
 }
@@ -33,6 +38,12 @@ export class Run<Result = any, Value = any> {
     this.created = created;
     this.#transport = transport;
     this.#route = instanceRoute(instance.slice(0, slash), this.key);
+  }
+
+  /** Returns the current status, without waiting for the run to end. */
+  async status({ signal }: ReadOptions = {}): Promise<RunStatus> {
+    const request = { method: "GET", route: `${this.#route}/result`, query: { run: this.id }, signal } as const;
+    return (await this.#transport.json<Wire["RunResult"]>(request)).body.status as RunStatus;
   }
 
   /** Waits for the run to end, however long that takes. Throws `WorkerFailed` unless it completed. */
