@@ -7,6 +7,8 @@
 #
 # Default sections: one-node three-nodes secured start idle failover overload curves million.
 # Other sections: `machine` benchmarks the VM (`cargo bench -p troupe-compiler`); `peer` requires TROUPE_BENCH_PEER and root.
+# `services` compares the service socket with NATS, and `services-restate` (root) a workflow of service calls with
+# Restate; both require wrk, Node.js and access to the npm and Python package registries.
 # Tables go to standard output, progress to standard error.
 # Variables: SECONDS_EACH (3), ROUNDS (3), KILLS (20), TROUPE (the binary; default: a new release build).
 
@@ -121,9 +123,20 @@ peer() {
   "$here/side_by_side.sh" "${TROUPE_BENCH_PEER:?must name the directory of the Restate harness}"
 }
 
+services() {
+  printf '\n### Services on the socket and on NATS\n'
+  "$here/service_calls.py" socket --troupe "$TROUPE" "${load[@]}"
+}
+
+services_restate() {
+  printf '\n### A workflow of service calls, side by side\n'
+  "$here/service_calls.py" restate --troupe "$TROUPE" "${load[@]}"
+}
+
 for section in "${sections[@]}"; do
   case $section in
-    one-node | three-nodes | secured | start | idle | failover | overload | curves | million | machine | peer)
+    one-node | three-nodes | secured | start | idle | failover | overload | curves | million | machine | peer | \
+      services | services-restate)
       echo "== $section" >&2
       "${section/-/_}"
       ;;

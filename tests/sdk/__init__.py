@@ -1,0 +1,1 @@
+"""The suite that both SDKs must pass. `run.py` runs it."""
