@@ -97,7 +97,7 @@ def test_unknown_names_are_reported(client):
         client.worker("Acount", "1").send({})
     with pytest.raises(troupe.TroupeError, match="E-unknown-instance"):
         client.worker("Echo", unique()).attach()
-    with pytest.raises(troupe.TroupeError, match="requires a running instance"):
+    with pytest.raises(troupe.NotDelivered, match="requires a running instance"):
         client.worker("Account", unique()).send({}, start=False)
 
 

@@ -109,9 +109,10 @@ def test_output_resumes_after_the_last_complete_event(connect, mock):
 
 def test_output_reports_gaps_and_malformed_events(connect, mock):
     run = connect(mock(RUN, (200, event(0), STREAM), problem(410, "E-gone")).url).worker("W", "k").attach()
-    with pytest.raises(troupe.TroupeError, match="E-gone"):
-        list(run.output())
-    assert list(run.sse()) == [b'event: error\ndata: {"code":"E-gone","message":"the detail of E-gone"}\n\n']
+    assert list(run.sse())[1:] == [b'event: error\ndata: {"code":"E-gone","message":"the detail of E-gone"}\n\n']
+    for operation in (run.sse, lambda: list(run.output())):
+        with pytest.raises(troupe.TroupeError, match="E-gone"):
+            operation()
     run = connect(mock(RUN, (200, b"data: {\n\n", STREAM)).url).worker("W", "k").attach()
     with pytest.raises(troupe.TroupeError, match="malformed event"):
         list(run.output())

@@ -23,7 +23,8 @@ async def browser(env):
 
     async def on_loop(request):
         run = await request.state.client.worker("Ticker", request.path_params["key"]).attach()
-        return StreamingResponse(run.sse(after=request.headers.get("Last-Event-ID")), headers=troupe.SSE_HEADERS)
+        body = await run.sse(after=request.headers.get("Last-Event-ID"))
+        return StreamingResponse(body, headers=troupe.SSE_HEADERS)
 
     def threaded(request):
         run = env.client.worker("Ticker", request.path_params["key"]).attach()

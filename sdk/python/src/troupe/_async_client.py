@@ -189,6 +189,11 @@ class AsyncRun:
         """
         return self._transport.iterate(self._operations.output(self._address, after, result_type, timeout))
 
-    def sse(self, *, after: str | None = None) -> AsyncGenerator[bytes, None]:
-        """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`."""
-        return self._transport.iterate(self._operations.relay(self._address, after))
+    async def sse(self, *, after: str | None = None) -> AsyncGenerator[bytes, None]:
+        """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`.
+
+        It opens the stream first, so that an error such as `E-gone` is raised while it can still set the status.
+        """
+        body = self._transport.iterate(self._operations.relay(self._address, after))
+        await anext(body)
+        return body

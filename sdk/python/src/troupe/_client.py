@@ -188,5 +188,10 @@ class Run:
         return self._transport.iterate(self._operations.output(self._address, after, result_type, timeout))
 
     def sse(self, *, after: str | None = None) -> Generator[bytes, None, None]:
-        """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`."""
-        return self._transport.iterate(self._operations.relay(self._address, after))
+        """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`.
+
+        It opens the stream first, so that an error such as `E-gone` is raised while it can still set the status.
+        """
+        body = self._transport.iterate(self._operations.relay(self._address, after))
+        next(body)
+        return body

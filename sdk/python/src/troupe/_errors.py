@@ -51,8 +51,9 @@ class OutcomeUnknown(TroupeError):
 
 
 class WorkerFailed(TroupeError):
-    """The run or handler failed, or ended without a reply. `value` is what it threw or passed to `fail`.
+    """The run or handler failed, or ended without a reply.
 
+    `value` is what it passed to `fail` or threw; it is `None` for a run that threw an `Error` without own properties.
     `outcome` is `failed`, `killed`, `cancelled`, `restarted` or another status of the run or turn.
     """
 
@@ -62,9 +63,10 @@ class WorkerFailed(TroupeError):
 
 
 class NotDelivered(TroupeError):
-    """The message was accepted, but the worker dropped it or it became a dead letter.
+    """The worker did not take the message.
 
-    `outcome` says which. `dead_letter` is the id to pass to `troupe dead-letters retry`.
+    `outcome` is `dropped`, `dead-letter`, or `rejected` if `start=False` found no run.
+    `dead_letter` is the id to pass to `troupe dead-letters retry`.
     """
 
     outcome: str = "dropped"
@@ -104,7 +106,7 @@ def parse_problem(body: bytes) -> dict[str, Any] | None:
     return problem if is_problem else None
 
 
-def response_error(url: str, status: int, body: bytes) -> TroupeError:
+def response_error(url: str, status: int, body: bytes, method: str = "GET") -> TroupeError:
     """Converts a response with an unexpected status or content to an error."""
     problem = parse_problem(body)
     if problem is None:
@@ -123,4 +125,8 @@ def response_error(url: str, status: int, body: bytes) -> TroupeError:
         failed = WorkerFailed(problem["detail"], code=code, hint=hint, status=status)
         failed.value = problem.get("value")
         return failed
+    if code == "E-ended" and method == "POST":
+        rejected = NotDelivered(problem["detail"], code=code, hint=hint, status=status)
+        rejected.outcome = "rejected"
+        return rejected
     return TroupeError(problem["detail"], code=code, hint=hint, status=status)

@@ -196,7 +196,7 @@ class Exchange:
         if response.status in (200, 202) and self._parse(response):
             response.url = url
             return response
-        error = response_error(url, response.status, response.body)
+        error = response_error(url, response.status, response.body, self._request.method)
         if response.status >= 500 and self._request.method != "GET":
             certain = ["E-not-ready", "E-disk-full"]
             if self._request.query.get("wait") != "reply":

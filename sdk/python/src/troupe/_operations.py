@@ -239,9 +239,15 @@ class Operations:
         return self._stream(run, after, timeout, present)
 
     def relay(self, run: Address, after: str | None) -> Operation[None]:
+        """Emits a comment once the stream is open, and then its events."""
+        is_open = False
+
         def present(name: str, data: Any) -> bytes:
             if name == "message":
                 return format_event(data["message"], field=f"id: {data['id']}")
+            if name == "open":
+                nonlocal is_open
+                is_open = True
             if name == "end":
                 # The reader is typically a browser, to which the result and the stack trace should not leak.
                 return format_event({"status": data["status"]}, field="event: end")
@@ -249,10 +255,10 @@ class Operations:
 
         try:
             yield from self._stream(run, after, None, present)
-        except Unavailable:
-            raise
         except TroupeError as error:
-            # The response has begun, so an event is the only way to tell the reader that reconnecting is futile.
+            if not is_open or isinstance(error, Unavailable):
+                raise
+            # The response has begun, so only an event can tell the reader why it ends.
             yield Emit(format_event({"code": error.code, "message": error.message}, field="event: error"))
 
     def _stream(
@@ -265,6 +271,8 @@ class Operations:
             headers = {"Accept": "text/event-stream"}
             request = Request("GET", f"{run.instance_path()}/outbox", query, headers=headers, wait=_POLL_SECONDS)
             response = yield from self._exchange(request, deadline)
+            if (item := present("open", None)) is not None:
+                yield Emit(item)
             parser = Parser()
             while time.monotonic() < deadline and (chunk := (yield Read())) is not None:
                 for event in parser.feed(chunk):
