@@ -3,8 +3,8 @@
 #
 #   tests/checks/lint.sh shellcheck|ruff|mypy|oxlint|tsc
 #
-# The type checkers (mypy, tsc) skip tests and their fixtures. ./test type-checks the console separately, after the
-# build, because its API types are generated from the binary.
+# The type checkers (mypy, tsc) skip tests and their fixtures. They also skip the console, the SDKs and the applications
+# that use them, which need their own dependencies; ./test type-checks those after the build.
 # Exit code: 0 if the files pass, 1 if not, 2 for invalid usage, 3 if the tool is not available.
 
 set -euo pipefail
@@ -12,7 +12,8 @@ cd "$(dirname "$0")/../.."
 
 linter=${1:-}
 scripts='\.[cm]?[jt]s$'
-tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/formats/'
+tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/(formats|sdk/programs|bench/programs)/'
+packages='^(node/console|sdk|node/src/templates/app|examples/agent)/'
 runtime=vm/compiler/runtime
 case $linter in
   shellcheck | ruff | mypy | oxlint) tool=$(tests/services/tool.sh "$linter") ;;
@@ -39,7 +40,7 @@ select_files() { # paths, one per line
 }
 
 matching() { grep -E "$1" <<<"$all"; }
-sources() { matching "$1" | grep -vE "$tests"; }
+sources() { matching "$1" | grep -vE "$tests|$packages"; }
 
 # Shell scripts are recognized by their extension or their first line.
 shell_scripts() {
@@ -65,7 +66,7 @@ check() {
       ;;
     oxlint) ! select_files "$(matching "$scripts")" || "$tool" --deny-warnings --format unix "${files[@]}" ;;
     tsc)
-      ! select_files "$(sources '\.[cm]?ts$' | grep -vE "^($runtime|node/console)/")" || tsc || return
+      ! select_files "$(sources '\.[cm]?ts$' | grep -vE "^$runtime/")" || tsc || return
       # The runtime's files implement the globals that scripts see, and have globals of their own.
       "$tool" --pretty false --project "$runtime" || return
       # JavaScript has no syntax for parameter types, so they may be left out.

@@ -98,6 +98,8 @@ pub enum HostEvent {
         /// The time until the next attempt, in milliseconds.
         for_ms: u64,
     },
+    /// An error that ends the request, even if its status is retryable.
+    FinalError(ServiceError),
 }
 
 impl HostEvent {
@@ -106,6 +108,7 @@ impl HostEvent {
     pub fn bytes(&self) -> usize {
         match self {
             HostEvent::Request(event) => event.bytes(),
+            HostEvent::FinalError(error) => error.bytes(),
             HostEvent::Chunks { chunks, .. } => chunks.bytes().len(),
         }
     }
@@ -158,16 +161,17 @@ impl RequestEvent {
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let length = |body: &Option<Body>| body.as_ref().map_or(0, |body| body.bytes().len());
         match self {
-            RequestEvent::Answer(body) => length(body),
-            RequestEvent::Error(error) => {
-                error.message.len() + length(&error.details) + length(&error.answer)
-            }
+            RequestEvent::Answer(body) => length(body.as_ref()),
+            RequestEvent::Error(error) => error.bytes(),
             RequestEvent::Progress { body, .. } => body.bytes().len(),
             RequestEvent::Working { .. } | RequestEvent::NoResponse { .. } => 0,
         }
     }
+}
+
+fn length(body: Option<&Body>) -> usize {
+    body.map_or(0, |body| body.bytes().len())
 }
 
 /// An error of a service.
@@ -201,6 +205,10 @@ impl ServiceError {
             details: None,
             answer: None,
         }
+    }
+
+    fn bytes(&self) -> usize {
+        self.message.len() + length(self.details.as_ref()) + length(self.answer.as_ref())
     }
 
     /// Returns the message and the start of the body, truncated to 500 characters.

@@ -207,7 +207,7 @@ pub struct QueryResultView {
 }
 
 /// A script error.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ErrorView {
     /// The stable error code.
     pub code: String,
@@ -222,7 +222,7 @@ pub struct ErrorView {
 }
 
 /// A frame of a script stack trace.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct StackFrame {
     /// The function's name, or its kind if it is anonymous.
     pub function: String,

@@ -58,7 +58,7 @@ pub struct TerminationView {
 }
 
 /// The outcome of a run, or of a turn (the processing of one message).
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Outcome {
     /// The status: `waiting` (processed, and the run continues), `completed`, `failed`, `killed`, `cancelled`, `ended`
     /// (a later run has started), `dropped`, `kept` (left in the mailbox), `late` (its call had ended), `dead-letter`,

@@ -29,6 +29,9 @@ pub struct Problem {
     /// properties of the error that a handler threw.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
+    /// For `E-no-reply`, what became of the message or its run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<Box<crate::Outcome>>,
 }
 
 impl Problem {
@@ -49,6 +52,7 @@ impl Problem {
             hint: None,
             diagnostics: Vec::new(),
             value: None,
+            outcome: None,
         }
     }
 

@@ -62,6 +62,9 @@ pub struct HostFrame {
     pub status: Option<u16>,
     /// The error message. It is raw JSON, because the text of an exception can contain unpaired surrogates.
     pub message: Option<JsonText>,
+    /// Whether the error ends the call, whatever its status.
+    #[serde(default)]
+    pub r#final: bool,
     /// The details of the error.
     pub body: Option<JsonText>,
     /// The delay before the next attempt, in milliseconds.

@@ -8,6 +8,7 @@ mod overview;
 mod partial_results;
 mod rebalance;
 mod restarts;
+mod results;
 mod schedules;
 mod status_notes;
 mod zones;

@@ -2,6 +2,7 @@
 
 mod charges;
 mod open_calls;
+pub(crate) mod socket;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};

@@ -31,6 +31,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, mut due: watch::Receiver<Option
                         return due.changed().await;
                     };
                     tokio::select! {
+                        biased;
                         changed = due.changed() => changed,
                         advanced = advances.changed() => advanced,
                     }

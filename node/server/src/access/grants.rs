@@ -185,10 +185,7 @@ impl Verb {
                     Permission::Read | Permission::Send | Permission::Outcome | Permission::Operate
                 )
             }
-            Verb::Deploy => !matches!(
-                need,
-                Permission::Status | Permission::Admin | Permission::Serve
-            ),
+            Verb::Deploy => !matches!(need, Permission::Status | Permission::Admin),
         }
     }
 }

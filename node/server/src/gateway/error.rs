@@ -54,7 +54,7 @@ pub enum GatewayError {
     },
     /// The worker processed the message without replying. Holds the reason and the value passed to `fail`.
     #[error("{0}")]
-    NoReply(String, Option<api::JsonText>),
+    NoReply(String, Box<api::Outcome>),
     /// The handler of a class worker threw. Holds the message, and the error's `name`, `message` and own properties.
     #[error("{0}")]
     HandlerFailed(String, Option<api::JsonText>),
@@ -149,8 +149,12 @@ impl GatewayError {
         if let GatewayError::Script(diagnostics) = self {
             problem.diagnostics.clone_from(diagnostics);
         }
-        if let GatewayError::NoReply(_, value) | GatewayError::HandlerFailed(_, value) = self {
+        if let GatewayError::HandlerFailed(_, value) = self {
             problem.value.clone_from(value);
+        }
+        if let GatewayError::NoReply(_, outcome) = self {
+            problem.value = outcome.error.as_ref().and_then(|error| error.value.clone());
+            problem.outcome = Some(outcome.clone());
         }
         if let Some(hint) = self.hint() {
             problem = problem.with_hint(hint);

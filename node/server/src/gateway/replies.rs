@@ -54,13 +54,12 @@ impl Replied {
             }
             Replied::Never(outcome) => outcome,
         };
-        let error = outcome.error;
-        let value = error.as_ref().and_then(|error| error.value.clone());
+        let error = outcome.error.as_ref();
         let error = error.map(|error| format!(": [{}] {}", error.code, error.message));
         let (to, id) = (&admitted.to, admitted.receipt.message);
-        let (status, error) = (outcome.status, error.unwrap_or_default());
+        let (status, error) = (&outcome.status, error.unwrap_or_default());
         let detail = format!("{to} did not reply to {id}: {status}{error}");
-        Err(GatewayError::NoReply(detail, value))
+        Err(GatewayError::NoReply(detail, Box::new(outcome)))
     }
 }
 

@@ -317,6 +317,9 @@ impl Connection {
         }
         if !matches!(frame.r#type, HostFrameType::Working | HostFrameType::Chunks) {
             self.running.remove(&request);
+        } else if self.running.len() < CONCURRENCY_MAX && !self.running.contains_key(&request) {
+            // A retry that waited for its cancelled predecessor, whose `release` has freed the slot.
+            self.occupy(request);
         }
         Ok(())
     }

@@ -60,9 +60,13 @@ pub(super) fn event_of(frame: &HostFrame) -> Result<HostEvent, Invalid> {
             let status = frame.status.unwrap_or(500);
             let message =
                 message.unwrap_or_else(|| format!("the service returned status {status}"));
+            let error = service_error(status, &message, frame.body.as_ref());
+            if frame.r#final {
+                return Ok(HostEvent::FinalError(error));
+            }
             RequestEvent::Error(ServiceError {
                 retry_after_ms: frame.retry_after_ms,
-                ..service_error(status, &message, frame.body.as_ref())
+                ..error
             })
         }
         HostFrameType::Chunks => {
@@ -164,11 +168,12 @@ impl ServiceHosts {
         let event = match result {
             Ok(json) => {
                 let reply = parse("reply", json).map_err(GatewayError::BadBody)?;
-                RequestEvent::Answer(Some(self.gateway.reply_body(reply)?))
+                HostEvent::Request(RequestEvent::Answer(Some(self.gateway.reply_body(reply)?)))
             }
-            Err(error) => RequestEvent::Error(error),
+            // Unlike a service's immediate 409, this one cannot mean that an earlier attempt is still in progress.
+            Err(error) if error.status == Some(409) => HostEvent::FinalError(error),
+            Err(error) => HostEvent::Request(RequestEvent::Error(error)),
         };
-        let event = HostEvent::Request(event);
         match self
             .commit(HostReport {
                 service,

@@ -63,12 +63,21 @@ pub(super) async fn get(
     .await
 }
 
+/// Reads an instance after a committed write. An error must then not suggest that nothing was applied.
 pub(super) async fn show(
     context: &Context,
     address: &Address,
     consistency: Consistency,
 ) -> Result<Json<InstanceView>, GatewayError> {
-    read(context, address, consistency, false).await
+    read(context, address, consistency, false)
+        .await
+        .map_err(|error| match error {
+            GatewayError::Unavailable { detail, .. } => GatewayError::Unavailable {
+                detail,
+                unknown: true,
+            },
+            other => other,
+        })
 }
 
 async fn read(

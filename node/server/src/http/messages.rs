@@ -88,16 +88,24 @@ async fn send(
     let mut admitted = gateway.send(&call).await?;
     let mut delivery = call.delivery;
     if delivery.wait == Wait::Reply {
-        if let Some(replied) = gateway.wait_for_reply(&mut admitted).await? {
+        let replied = gateway.wait_for_reply(&mut admitted).await;
+        if let Some(replied) = replied.unwrap_or_else(abandon) {
             let id = admitted.receipt.message.to_string();
             let value = replied.value(&admitted)?;
             return Ok(([(MESSAGE, id)], Json(value)).into_response());
         }
-        // The wait timed out; report the message as accepted.
+        // The wait timed out or failed; report the message as accepted.
         delivery.wait = Wait::Commit;
     }
     let response = respond(context, &delivery, admitted).await?;
     Ok(response.into_response())
+}
+
+/// Gives up a wait. The request is committed, so the error must not look like a rejection.
+#[expect(clippy::needless_pass_by_value, reason = "passed to `unwrap_or_else`")]
+fn abandon<T>(error: GatewayError) -> Option<T> {
+    tracing::debug!(%error, "cannot wait for the outcome of a committed request");
+    None
 }
 
 /// Returns whether the client has announced that it will fetch the reply in a later request.
@@ -119,11 +127,6 @@ pub(super) async fn respond(
     mut admitted: Admitted,
 ) -> AcceptedResult {
     let gateway = context.gateway()?;
-    // The message is committed, so a later error must not look like a rejection.
-    let abandon = |error: GatewayError| {
-        tracing::debug!(%error, "cannot wait for the outcome of a committed request");
-        None
-    };
     let waited = gateway.wait(delivery.wait, &mut admitted).await;
     let mut outcome = waited.unwrap_or_else(abandon);
     let receipt = &admitted.receipt;

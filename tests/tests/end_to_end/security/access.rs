@@ -9,6 +9,7 @@ use tests::cluster::{Cluster, HttpClient, Options, run, troupe_binary};
 use tests::wait;
 
 use crate::scripts::COUNTER;
+use crate::services::socket::Host;
 use crate::share_machine;
 
 /// Routes that need no authentication.
@@ -175,4 +176,34 @@ fn a_node_without_rules_is_not_open_to_others() {
         "{}",
         rejected.stderr
     );
+}
+
+#[test]
+fn a_service_socket_needs_the_serve_permission_for_as_long_as_it_is_open() {
+    let _guard = share_machine();
+    let (cluster, directory, _) = start_secured();
+    let path = directory.path().join("access.toml");
+    let operator = token(directory.path(), "ops", &["operate default"]);
+    let without_model = std::fs::read_to_string(&path).unwrap();
+    let model = token(directory.path(), "model", &["serve default/Model"]);
+    let open = |service: &str, token: &str| {
+        Host::open(
+            &cluster.any().url(),
+            service,
+            &[("authorization", &format!("Bearer {token}"))],
+        )
+    };
+    let mut host = wait::until("the new client", wait::TIMEOUT, || {
+        open("Model", &model).ok()
+    })
+    .hello(1, &[]);
+    assert_eq!(open("Bank", &model).err(), Some(403));
+    assert_eq!(open("Model", &operator).err(), Some(403));
+    assert_eq!(
+        call(&cluster.any().http(), "GET", "/v1/instances", Some(&model)).0,
+        403
+    );
+
+    std::fs::write(&path, without_model).unwrap();
+    assert_eq!(host.expect("fault")["code"], "E-unknown-client");
 }

@@ -1,5 +1,6 @@
 //! Tests of service requests: idempotency keys, ordering, retries, work in progress, errors and load.
 
+mod host_reports;
 mod operator;
 mod withdrawals;
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::codes;
 use crate::entries::command::PauseRequest;
 
-fn pause(bench: &mut Bench, target: &str, paused: bool) -> Outcome {
+pub(super) fn pause(bench: &mut Bench, target: &str, paused: bool) -> Outcome {
     let gateway = bench.gateway();
     let target = address(target);
     bench.one(Command::Pause(PauseRequest {

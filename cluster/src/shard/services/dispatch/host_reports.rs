@@ -50,11 +50,17 @@ impl Workers {
             }
             records.end_attempt(request, &report.event);
         }
-        match (&report.event, request.zip(report.stream)) {
-            (HostEvent::Request(event), _) => {
+        match (&report.event, request, report.stream) {
+            (HostEvent::Request(event), ..) => {
                 let (request, event) = (report.request, event.clone());
                 self.apply_report(&ServiceReport { request, event })
                     .map(Outcome::Wanted)
+            }
+            (HostEvent::FinalError(error), Some(request), _) => {
+                self.widen(&report.service);
+                self.remove_request(&request)?;
+                self.outbox.reject_request(&request.message, error)?;
+                Ok(Outcome::Wanted(true))
             }
             (
                 HostEvent::Chunks {
@@ -62,13 +68,14 @@ impl Workers {
                     chunks,
                     for_ms,
                 },
-                Some((request, stream)),
+                Some(request),
+                Some(stream),
             ) => {
                 let outcome = self.forward_chunks(&request, current, (stream, *offset), chunks)?;
                 self.mark_accepted(request, *for_ms)?;
                 Ok(outcome)
             }
-            (HostEvent::Chunks { .. }, None) => Ok(Outcome::Wanted(false)),
+            (HostEvent::FinalError(_) | HostEvent::Chunks { .. }, ..) => Ok(Outcome::Wanted(false)),
         }
     }
 
@@ -144,7 +151,9 @@ impl Records {
     fn end_attempt(&mut self, request: &RequestRecord, event: &HostEvent) {
         if request.state == RequestState::Ready {
             let error = match event {
-                HostEvent::Request(RequestEvent::Error(error)) => Some(error.message.clone()),
+                HostEvent::Request(RequestEvent::Error(error)) | HostEvent::FinalError(error) => {
+                    Some(error.message.clone())
+                }
                 _ => None,
             };
             self.actions.push(Action::Reported {
