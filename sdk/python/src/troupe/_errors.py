@@ -4,6 +4,10 @@ import asyncio
 import json
 from typing import Any
 
+from troupe import wire
+
+UNDELIVERED = ("dropped", "dead-letter", "undone", "late")
+
 
 class TroupeError(Exception):
     """The base of all errors of the SDK. A write that raises exactly this class was rejected and had no effect.
@@ -121,6 +125,10 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
         hint = f"check that {url} is the base URL of a node, and that the node is not older than this SDK"
     elif status == 401:
         hint = "pass a valid `token` or `token_file`, or set TROUPE_TOKEN_FILE"
+    if outcome := problem.get("outcome"):
+        error = outcome_error("the call", outcome)
+        error.status = status
+        return error
     if code in ("E-handler-failed", "E-no-reply"):
         failed = WorkerFailed(problem["detail"], code=code, hint=hint, status=status)
         failed.value = problem.get("value")
@@ -130,3 +138,22 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
         rejected.outcome = "rejected"
         return rejected
     return TroupeError(problem["detail"], code=code, hint=hint, status=status)
+
+
+def outcome_error(subject: str, outcome: wire.Outcome) -> TroupeError:
+    """Converts the outcome of a message or run that produced no value."""
+    status, cause = outcome["status"], outcome.get("error")
+    code = cause["code"] if cause else {"killed": "E-killed", "cancelled": "E-cancelled"}.get(status, "E-no-reply")
+    detail = f": {cause['message']}" if cause else ""
+    error: NotDelivered | WorkerFailed
+    if status in UNDELIVERED:
+        hint = "the worker was waiting for a different message" if status == "dropped" else None
+        error = NotDelivered(f"{subject} was not delivered ({status}){detail}", code=code, hint=hint)
+        error.dead_letter = outcome.get("dead_letter")
+    else:
+        verbs = {"failed": "failed", "killed": "was killed", "cancelled": "was cancelled", "restarted": "was restarted"}
+        error = WorkerFailed(f"{subject} {verbs.get(status, f'got no reply ({status})')}{detail}", code=code)
+        frames = cause.get("stack", []) if cause else []
+        error.stack = tuple(f"{at['function']} ({at['file']}:{at['line']}:{at['column']})" for at in frames)
+    error.outcome, error.value = status, cause.get("value") if cause else None
+    return error

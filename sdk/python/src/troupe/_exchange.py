@@ -14,7 +14,7 @@ from urllib.parse import quote, urlencode
 
 from troupe import _tracing
 from troupe._cluster import Cluster, tls_error
-from troupe._errors import OutcomeUnknown, TroupeError, Unavailable, WorkerFailed, response_error
+from troupe._errors import NotDelivered, OutcomeUnknown, TroupeError, Unavailable, WorkerFailed, response_error
 from troupe._values import decode
 
 R = TypeVar("R")
@@ -26,6 +26,7 @@ _RESPONSE_SECONDS = 15.0
 # A wrong URL should be visible long before the timeout, but a brief failover is not worth a warning.
 _WARNING_SECONDS = 2.0
 _RETRYABLE = {408, 429, 502, 503, 504}
+_NOT_APPLIED = {"E-disk-full", "E-not-ready", "E-unavailable"}
 # Rejections that precede the check for duplicates, and so reveal nothing about an earlier attempt.
 _INCONCLUSIVE = {
     "E-bad-response",
@@ -129,7 +130,7 @@ class Exchange:
     def run(self) -> Operation[Response]:
         try:
             return (yield from self._retry())
-        except WorkerFailed:
+        except (WorkerFailed, NotDelivered):
             raise
         except TroupeError as error:
             is_open = isinstance(error, Unavailable) or error.code in _INCONCLUSIVE or (error.status or 0) >= 500
@@ -198,11 +199,7 @@ class Exchange:
             return response
         error = response_error(url, response.status, response.body, self._request.method)
         if response.status >= 500 and self._request.method != "GET":
-            certain = ["E-not-ready", "E-disk-full"]
-            if self._request.query.get("wait") != "reply":
-                # With `wait=reply`, the node also reports this code if the shard fails after the commit.
-                certain.append("E-unavailable")
-            self._may_be_applied |= error.code not in certain
+            self._may_be_applied |= error.code not in _NOT_APPLIED
         if response.status not in _RETRYABLE:
             raise error
         after = response.headers.get("retry-after", "")

@@ -13,7 +13,7 @@ from typing_extensions import TypedDict
 
 from troupe import wire
 from troupe._cluster import Cluster, segment
-from troupe._errors import InvalidValue, NotDelivered, TroupeError, Unavailable, WaitTimeout, WorkerFailed
+from troupe._errors import UNDELIVERED, InvalidValue, TroupeError, Unavailable, WaitTimeout, outcome_error
 from troupe._events import Event, Parser, RawEvent, format_event
 from troupe._exchange import Emit, Exchange, Operation, Read, Request, Response, Sleep, deadline_after, outcome_unknown
 from troupe._values import adapter_for, convert, decode, encode
@@ -21,7 +21,6 @@ from troupe._values import adapter_for, convert, decode, encode
 # The node holds a wait for a message this long; the other waits are shorter, to notice a hung node sooner.
 _MESSAGE_WAIT_SECONDS = 60.0
 _POLL_SECONDS = 20.0
-_UNDELIVERED = ("dropped", "dead-letter", "undone", "late")
 
 
 class Filter(TypedDict, total=False):
@@ -93,7 +92,7 @@ class Operations:
         accepted: wire.Accepted = yield from self._fetch(request, timeout)
         outcome = accepted.get("outcome")
         if outcome and outcome["status"] == "dead-letter":
-            raise _outcome_error(f"the start of {to}", outcome)
+            raise outcome_error(f"the start of {to}", outcome)
         instance_key = (accepted.get("instance") or "").partition("/")[2] or to.key
         return Address(to.name, instance_key, accepted.get("run")), accepted.get("created") is not False
 
@@ -115,8 +114,8 @@ class Operations:
         if wait != "commit" and not accepted.get("outcome"):
             accepted["outcome"] = (yield from self._follow(request, accepted["message"], deadline)).get("outcome")
         outcome = accepted.get("outcome")
-        if outcome and (outcome["status"] in _UNDELIVERED or (wait != "commit" and outcome["status"] == "failed")):
-            raise _outcome_error(f"the message to {to}", outcome)
+        if outcome and (outcome["status"] in UNDELIVERED or (wait != "commit" and outcome["status"] == "failed")):
+            raise outcome_error(f"the message to {to}", outcome)
         return accepted
 
     def call(
@@ -126,15 +125,12 @@ class Operations:
         query = {"wait": "reply", "start": None if start else "never"}
         request = _write("POST", to.messages_path(), query, encode(message, "message"), key)
         request.wait = _MESSAGE_WAIT_SECONDS
-        try:
-            response = yield from self._exchange(request, deadline)
-        except WorkerFailed as error:
-            raise (yield from self._explain(to, request, error)) from None
+        response = yield from self._exchange(request, deadline)
         if response.status == 200:
             return convert(response.value, adapter, "reply")
         view = yield from self._follow(request, response.value["message"], deadline)
         if outcome := view.get("outcome"):
-            raise _outcome_error(f"the call to {to}", outcome)
+            raise outcome_error("the call", outcome)
         return convert(view.get("reply"), adapter, "reply")
 
     def _follow(self, write: Request, message_id: str, deadline: float) -> Operation[wire.MessageView]:
@@ -156,19 +152,6 @@ class Operations:
         reason = f"message {message_id} was accepted, but its outcome is unknown: {reason}"
         raise outcome_unknown(reason, write.headers["Idempotency-Key"], message_id)
 
-    def _explain(self, to: Address, write: Request, error: WorkerFailed) -> Operation[TroupeError]:
-        """Finds out why there was no reply, which the node's error reports only as text."""
-        if error.code == "E-no-reply":
-            with contextlib.suppress(TroupeError):
-                # The key makes this a duplicate, whose acknowledgement has the message's id.
-                headers = {**write.headers, "Troupe-Expect-Reply": "true"}
-                repeat = replace(write, query={**write.query, "wait": "commit"}, headers=headers, wait=0)
-                accepted = yield from self._fetch(repeat, None)
-                view = yield from self._follow(write, accepted["message"], deadline_after(self._timeout))
-                if outcome := view.get("outcome"):
-                    return _outcome_error(f"the call to {to}", outcome)
-        return error
-
     def result(self, run: Address, result_type: object, timeout: float | None) -> Operation[Any]:
         adapter, deadline = adapter_for(result_type), deadline_after(timeout)
         while True:
@@ -184,7 +167,7 @@ class Operations:
                 raise WaitTimeout(f"{run} has not ended after {timeout} s", code="E-timeout")
             run = replace(run, run=response.value.get("run"))
         if response.value["status"] != "completed":
-            raise _outcome_error(str(run), response.value)
+            raise outcome_error(str(run), response.value)
         return convert(response.value.get("result"), adapter, "result")
 
     def query(
@@ -309,21 +292,3 @@ def _parse_event(event: RawEvent) -> tuple[str, Any]:
         if isinstance(data, dict) and all(name in data for name in required):
             return event.name, data
     raise TroupeError(f"malformed event in the output stream: {event.data[:120]!r}", code="E-bad-response")
-
-
-def _outcome_error(subject: str, outcome: wire.Outcome) -> TroupeError:
-    status, cause = outcome["status"], outcome.get("error")
-    code = cause["code"] if cause else {"killed": "E-killed", "cancelled": "E-cancelled"}.get(status, "E-no-reply")
-    detail = f": {cause['message']}" if cause else ""
-    error: NotDelivered | WorkerFailed
-    if status in _UNDELIVERED:
-        hint = "the worker was waiting for a different message" if status == "dropped" else None
-        error = NotDelivered(f"{subject} was not delivered ({status}){detail}", code=code, hint=hint)
-        error.dead_letter = outcome.get("dead_letter")
-    else:
-        verbs = {"failed": "failed", "killed": "was killed", "cancelled": "was cancelled", "restarted": "was restarted"}
-        error = WorkerFailed(f"{subject} {verbs.get(status, f'got no reply ({status})')}{detail}", code=code)
-        frames = cause.get("stack", []) if cause else []
-        error.stack = tuple(f"{at['function']} ({at['file']}:{at['line']}:{at['column']})" for at in frames)
-    error.outcome, error.value = status, cause.get("value") if cause else None
-    return error
