@@ -39,7 +39,7 @@ for tool in node npm openssl; do
 done
 for package in . tests; do
   if ! cmp -s $package/package-lock.json $package/node_modules/.installed-lock; then
-    (cd $package && npm ci --ignore-scripts --no-audit --no-fund >&2) || unavailable "npm could not install the packages"
+    (cd $package && npm ci --ignore-scripts --no-audit --no-fund >&2) || unavailable "npm ci failed"
     cp $package/package-lock.json $package/node_modules/.installed-lock
   fi
 done

@@ -41,10 +41,10 @@ export class WorkerFailed extends TroupeError {
   }
 }
 
-/** The cluster accepted a message, but the worker dropped it or it became a dead letter. */
+/** The worker did not process a message: it dropped it, it became a dead letter, or no run was there to take it. */
 export class NotDelivered extends TroupeError {
   override name = "NotDelivered";
-  /** `dropped` or `dead-letter`. */
+  /** `dropped`, `dead-letter`, or `rejected` if the message required an existing run. */
   readonly outcome: string;
 
   constructor(code: string, message: string, details: ErrorDetails & { outcome: string }) {
@@ -150,10 +150,10 @@ export function responseError(url: URL, status: number, text: string): TroupeErr
     const own = (value as { code?: unknown } | null | undefined)?.code;
     return new WorkerFailed(typeof own === "string" ? own : code, detail, { status, hint, outcome: "failed", value });
   }
-  const parts = code === "E-no-reply" && /^(.*) did not reply to \w+: ([\w-]+)(?:: \[(.*?)\] (.*))?$/s.exec(detail);
-  if (!parts) return new TroupeError(code, detail, { status, hint });
-  const [, subject = "", outcome = "", cause, message = ""] = parts;
-  return outcomeError(subject, { status: outcome, error: cause ? { code: cause, message, value } : null }, { status });
+  if (code === "E-no-reply" && problem.outcome) {
+    return outcomeError(/^(.+?) did not reply/.exec(detail)?.[1] ?? "the worker", problem.outcome, { status });
+  }
+  return new TroupeError(code, detail, { status, hint });
 }
 
 function parseProblem(text: string): Wire["Problem"] | undefined {

@@ -132,6 +132,7 @@ export interface Wire {
     detail: string;
     diagnostics?: string[];
     hint?: string | null;
+    outcome?: Wire["Outcome"] | null;
     status: number;
     title: string;
     type: string;

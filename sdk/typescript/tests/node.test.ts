@@ -75,7 +75,7 @@ test("mistakes of a caller name their cause", async () => {
   await assert.rejects(untyped.worker("Ordre").start(), { code: "E-unknown-worker", status: 404, hint: /Order/ });
   await assert.rejects(untyped.worker("Counter", 1).handlers.ad(), { code: "E0351", message: /no handler `ad`/ });
   await assert.rejects(untyped.worker("Order", "none").attach(), { code: "E-unknown-instance" });
-  await assert.rejects(untyped.worker("Counter", "none").send({}, { existing: true }), { code: "E-ended" });
+  await assert.rejects(untyped.worker("Counter", "none").send({}, { existing: true }), { name: "NotDelivered", code: "E-ended" });
   await assert.rejects(connect({ url: `${env.url}/v1` }).worker("Order").start(), /no such route: \/v1\/v1\//);
   for (const mebibytes of [9, 40]) {
     await assert.rejects(untyped.worker("Counter", 1).send("x".repeat(mebibytes << 20)), { name: "TroupeError", code: "E-too-large" });
@@ -111,6 +111,7 @@ test("exceptions are retried with one key, and bad values and input are final", 
   for (const [kind, cause] of Object.entries({ bigint: /BigInt/, nan: /NaN/, map: /Map/, cycle: /circular/, large: /too large/ })) {
     assert.match((await call("bad", kind)).error?.message, cause);
   }
+  assert.equal((await call("conflict")).error?.status, 409);
   assert.match((await call("missing")).error?.message, /`Probe` has no handler `missing`/);
   assert.equal((await call("checked", { n: "1" })).reply, 2);
   assert.equal((await call("checked", { n: 1 })).error?.body.issues[0].path, "n");

@@ -26,6 +26,10 @@ export const Probe = service("Probe", {
     if (attempt === 2) throw new Error("a bug that the test expects");
     return attempt;
   },
+  conflict(_: void, { attempt }) {
+    // Without the mark of a final error, a 409 in response to a retry would be retried.
+    throw attempt === 1 ? new RetryableError("busy") : new FinalError("taken", { status: attempt === 2 ? 409 : 400 });
+  },
   bad: (kind: keyof typeof unserializable) => unserializable[kind],
   checked: validate(z.object({ n: z.string().transform(Number) }), input => input.n + 1),
   async stream(count: number, { emit }) {

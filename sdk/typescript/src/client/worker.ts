@@ -1,7 +1,7 @@
 // The handle of a worker or of one of its instances.
 
 import { segment } from "../cluster.js";
-import { OutcomeUnknown, TroupeError, outcomeError } from "../errors.js";
+import { NotDelivered, OutcomeUnknown, TroupeError, outcomeError } from "../errors.js";
 import { encode } from "../json.js";
 import type { Arguments, ConfigOf, HandlerCalls, MessageOf, ReplyOf, Returned, Sent, WorkerTypes } from "../types.js";
 import type { Wire } from "../wire.js";
@@ -19,7 +19,7 @@ export interface StartOptions<Message = any> extends WriteOptions {
 }
 
 export interface CallOptions extends WriteOptions {
-  /** Fails with `E-ended` instead of starting a run. */
+  /** Throws `NotDelivered` with the code `E-ended` instead of starting a run. */
   existing?: boolean | undefined;
 }
 
@@ -91,7 +91,7 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   /** Sends a message without waiting for a reply. */
   async send(message: MessageOf<Types>, options: SendOptions = {}): Promise<Receipt> {
     const request = this.#message(message, options.wait ?? "commit", options);
-    const { body } = await this.#transport.json<Receipt>(request);
+    const { body } = await this.#transport.json<Receipt>(request).catch(rethrowRejected);
     const { outcome } = options.wait === "turn" && !body.outcome ? await this.#follow(body, request) : body;
     if (outcome && ["dropped", "dead-letter", "failed", "undone"].includes(outcome.status)) {
       throw outcomeError(body.instance ?? this.#address, outcome);
@@ -105,7 +105,7 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
     options: CallOptions = {},
   ): Promise<ReplyOf<Types, Message>> {
     const request = this.#message(message, "reply", options);
-    const { status, body } = await this.#transport.json<unknown>(request);
+    const { status, body } = await this.#transport.json<unknown>(request).catch(rethrowRejected);
     if (status !== 202) return body as ReplyOf<Types, Message>;
     const view = await this.#follow(body as Receipt, request);
     if (view.reply === undefined && view.outcome) throw outcomeError(this.#address, view.outcome);
@@ -185,6 +185,11 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
       throw new OutcomeUnknown(`the message to ${this.#address}`, request.idempotencyKey, error);
     }
   }
+}
+
+function rethrowRejected(error: unknown): never {
+  if (!(error instanceof TroupeError) || error.code !== "E-ended" || error.status !== 409) throw error;
+  throw new NotDelivered(error.code, error.message, { outcome: "rejected", hint: error.hint, status: error.status });
 }
 
 /** A reply can still come after the message has been kept or processed. */
