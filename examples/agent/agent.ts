@@ -6,8 +6,8 @@ declare const Model: Troupe.AddressOf<typeof import("./model.ts").Model>;
 declare const Tools: Troupe.AddressOf<typeof import("./tools.ts").Tools>;
 
 export type Update =
-  /** More text of the message that the model is writing. A new `attempt` starts that message again. */
-  | { type: "tokens"; attempt: number; text: string }
+  /** More text of the message that the model is writing. With `first`, it replaces any earlier tokens. */
+  | { type: "tokens"; first: boolean; text: string }
   /** The complete message, which replaces its tokens. */
   | { type: "message"; text: string }
   | { type: "approval"; id: string; tool: string; input: string }
@@ -26,8 +26,8 @@ export const Agent = act(async (_self: Troupe.AddressOf<Handlers>, { config, out
   const model = remote(Model, {
     timeout: "1h",
     retry: { attempts: 8, backoff: "500ms", most: "1m" },
-    progress({ attempt, chunks }: Troupe.Chunks<string>) {
-      send(outbox, { type: "tokens", attempt, text: chunks.join("") });
+    progress({ offset, chunks }: Troupe.Chunks<string>) {
+      send(outbox, { type: "tokens", first: offset === 0, text: chunks.join("") });
     },
   });
   const available = await tools.list();

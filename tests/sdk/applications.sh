@@ -77,6 +77,8 @@ wait_until() { # command and arguments
   done
 }
 
+is_deployed() { [[ $(troupe workers) == *"$1"* ]]; }
+
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
 
 choose_ports() {
@@ -162,7 +164,7 @@ typescript_project() {
   expect_type_error web/app.ts 'handlers\.ship' handlers.shop npm run check
   choose_ports
   start npm run dev
-  wait_until troupe list Order
+  wait_until is_deployed Order
   drive_order development
   stop
   drive_with_tokens 'npm run services' 'npm run web'
@@ -183,7 +185,7 @@ python_project() {
   start troupe dev workers/order.ts
   start python services/payment.py
   start uvicorn web.app:app --port "$PORT" --reload --timeout-graceful-shutdown 1
-  wait_until troupe list Order
+  wait_until is_deployed Order
   drive_order development
   stop
   drive_with_tokens 'python services/payment.py' "uvicorn web.app:app --port \$PORT"
@@ -206,7 +208,7 @@ agent_example() {
   start troupe dev agent.ts
   start npm run mock
   start env MODEL_URL="http://127.0.0.1:$PORT/v1" MODEL_NAME=mock npm run services
-  wait_until troupe list Agent
+  wait_until is_deployed Agent
   : >chat.log
   # shellcheck disable=SC2094 # The answer waits for the question in the log.
   { wait_until grep -q 'Allow refund_order' chat.log && echo y; } |
