@@ -91,7 +91,7 @@ def test_failures_carry_their_value(client):
 
 
 def test_unknown_names_are_reported(client):
-    with pytest.raises(troupe.WorkerFailed, match="withdraw"):
+    with pytest.raises(troupe.WorkerFailed, match="E0351.*withdraw"):
         client.worker("Account", unique()).handlers.withdraw(1)
     with pytest.raises(troupe.TroupeError, match="E-unknown-worker.*did you mean `Account`"):
         client.worker("Acount", "1").send({})
@@ -130,8 +130,9 @@ def test_timeouts_end_the_wait_but_not_the_run(client):
         run.result(timeout=0.05)
     with pytest.raises(troupe.WaitTimeout):
         list(run.output(timeout=0.2))
+    assert run.status() == "waiting"
     run.worker.send({"type": "stop"})
-    assert run.result() == "stopped"
+    assert (run.result(), run.status()) == ("stopped", "completed")
 
 
 def test_a_call_that_timed_out_can_be_resumed_with_its_key(client):

@@ -79,6 +79,31 @@ async def test_streams_and_waits_survive_a_crash(troupe_env, service):
         assert len(env.requests(service)) == 1
 
 
+@pytest.mark.long
+def test_many_streams_survive_repeated_crashes(troupe_env, service):
+    @service.handler
+    def threaded(ctx: troupe.Context):
+        for number in range(300):
+            ctx.emit(number)
+            ctx.sleep(0.01)
+
+    @service.handler
+    async def on_loop(ctx: troupe.Context):
+        for number in range(300):
+            await ctx.emit(number)
+            await asyncio.sleep(0.01)
+
+    troupe_env.serve(service, concurrency=8)
+    runs = []
+    for _ in range(4):
+        runs += [start_call(troupe_env.client, service, handler) for handler in ("threaded", "on_loop") * 3]
+        next(runs[-6].output(timeout=PATIENCE))
+        troupe_env.crash()
+    for run in runs:
+        assert chunks_of(run.result(timeout=2 * PATIENCE)) == list(range(300))
+    assert len({request.key for request in troupe_env.requests(service)}) == len(runs)
+
+
 def test_problems_at_startup_name_their_cause(tmp_path):
     script = tmp_path / "broken.js"
     script.write_text("export const Broken = act(;")

@@ -218,6 +218,13 @@ async def test_draining_survives_a_reconnect_and_waits_for_acknowledgements(rig)
     await asyncio.wait_for(stopping, 20)
 
 
+async def test_an_idle_host_stops_without_a_node(rig):
+    stopping = asyncio.create_task(rig.host.stop())
+    await rig.socket.receive("drain")
+    rig.socket.connection.transport.abort()
+    await asyncio.wait_for(stopping, 20)
+
+
 @pytest.mark.parametrize(
     ("line", "cause"),
     [

@@ -176,6 +176,10 @@ class AsyncRun:
     def __repr__(self) -> str:
         return f"<AsyncRun {self.id} of {self._address}>"
 
+    async def status(self, *, timeout: float | None = None) -> str:
+        """Returns the run's status, such as `waiting` or `completed`, without waiting for it to end."""
+        return await self._transport.run(self._operations.status(self._address, timeout))
+
     async def result(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> T:
         """Waits for the run to end and returns its result. Raises `WorkerFailed` or `WaitTimeout`."""
         return cast(T, await self._transport.run(self._operations.result(self._address, result_type, timeout)))

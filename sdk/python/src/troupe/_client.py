@@ -174,6 +174,10 @@ class Run:
     def __repr__(self) -> str:
         return f"<Run {self.id} of {self._address}>"
 
+    def status(self, *, timeout: float | None = None) -> str:
+        """Returns the run's status, such as `waiting` or `completed`, without waiting for it to end."""
+        return self._transport.run(self._operations.status(self._address, timeout))
+
     def result(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> T:
         """Waits for the run to end and returns its result. Raises `WorkerFailed` or `WaitTimeout`."""
         return cast(T, self._transport.run(self._operations.result(self._address, result_type, timeout)))

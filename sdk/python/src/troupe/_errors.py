@@ -132,6 +132,9 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
     if code in ("E-handler-failed", "E-no-reply"):
         failed = WorkerFailed(problem["detail"], code=code, hint=hint, status=status)
         failed.value = problem.get("value")
+        if isinstance(failed.value, dict) and isinstance(failed.value.get("code"), str):
+            # The node reports the thrown error's own code for a run, and for a call that took longer than one wait.
+            failed.code = failed.value["code"]
         return failed
     if code == "E-ended" and method == "POST":
         rejected = NotDelivered(problem["detail"], code=code, hint=hint, status=status)

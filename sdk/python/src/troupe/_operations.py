@@ -100,6 +100,10 @@ class Operations:
         request = Request("GET", f"{to.instance_path()}/result", {"run": run}, requires="run")
         return replace(to, run=(yield from self._fetch(request, timeout))["run"])
 
+    def status(self, run: Address, timeout: float | None) -> Operation[str]:
+        request = Request("GET", f"{run.instance_path()}/result", {"run": run.run}, requires="status")
+        return str((yield from self._fetch(request, timeout))["status"])
+
     def send(
         self, to: Address, message: object, wait: str, start: bool, key: str | None, timeout: float | None
     ) -> Operation[wire.Accepted]:

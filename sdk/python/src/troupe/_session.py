@@ -76,8 +76,8 @@ class Session:
     def abandon(self) -> list["asyncio.Task[None]"]:
         """Cancels the remaining handlers, whose requests the node retries. Returns their tasks."""
         executions = [execution for queue in self._by_key.values() for execution in reversed(queue)]
-        if executions:
-            logger.warning("%s: abandoning %d unfinished request(s)", self.service.name, len(executions))
+        if count := len(executions) + len(self._endings):
+            logger.warning("%s: abandoning %d unfinished or unacknowledged request(s)", self.service.name, count)
         for execution in executions:
             self._cancel(execution)
         self.threads.close()
