@@ -1,0 +1,127 @@
+"""Starts and observes the programs of one scenario.
+
+A program reports events as JSON lines. At certain points, it waits for as long as its hold file exists. The driver
+uses that to inject a fault at a known point of a run, whatever the speed of the machine.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, TypeVar
+
+from testbed import NETWORK_ERRORS, Failure, Server, Testbed
+
+from sdk.packages import Language
+from sdk.servers import Deployment
+
+T = TypeVar("T")
+Event = dict[str, Any]
+MIB = 2**20
+
+
+def check(condition: object, problem: str) -> None:
+    if not condition:
+        raise Failure(problem)
+
+
+def check_equal(actual: object, expected: object, subject: str) -> None:
+    check(actual == expected, f"{subject}: expected {expected!r:.500}, got {actual!r:.500}")
+
+
+def memory(server: Server) -> int:
+    """Returns the anonymous resident memory of a process, in bytes."""
+    lines = Path(f"/proc/{server.process.pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) * 1024 for line in lines if line.startswith("RssAnon:"))
+
+
+class Program(Server):
+    """A client or a service. Its events accumulate over restarts."""
+
+    def __init__(self, log: Path, command: list[str | Path], env: Mapping[str, str], held: bool) -> None:
+        self.hold_file = log.with_suffix(".hold")
+        self.may_exit = False
+        self._events: list[Event] = []
+        self._offset = 0
+        if held:
+            self.hold()
+        super().__init__(log, command, {**env, "HOLD_FILE": str(self.hold_file)})
+
+    def start(self) -> None:
+        self.may_exit = False
+        super().start()
+
+    def kill(self) -> None:
+        self.may_exit = True
+        super().kill()
+
+    def terminate(self) -> None:
+        self.may_exit = True
+        self.process.terminate()
+
+    def hold(self) -> None:
+        self.hold_file.touch()
+
+    def release(self) -> None:
+        self.hold_file.unlink()
+
+    def is_running(self) -> bool:
+        return self.process.poll() is None
+
+    def events(self, name: str) -> list[Event]:
+        with self.log.open("rb") as log:
+            log.seek(self._offset)
+            *lines, partial = log.read().split(b"\n")
+            self._offset = log.tell() - len(partial)
+        self._events += [json.loads(line) for line in lines if line.startswith(b'{"event"')]
+        return [event for event in self._events if event["event"] == name]
+
+
+class Stage:
+    """The programs of one scenario in one language. `key` is unique to it."""
+
+    def __init__(self, testbed: Testbed, deployment: Deployment, language: Language, key: str) -> None:
+        self.testbed, self.deployment, self.language, self.key = testbed, deployment, language, key
+        self.programs: list[Program] = []
+
+    def start(self, role: str, command: list[str | Path], env: Mapping[str, str], held: bool = False) -> Program:
+        log = self.testbed.directory / f"{self.key}-{role}-{len(self.programs)}.log"
+        variables = {**self.deployment.variables, "TROUPE_TOKEN_FILE": str(self.deployment.token_file(role)), **env}
+        self.programs.append(Program(log, command, variables, held))
+        return self.programs[-1]
+
+    def service(self, held: bool = False, **env: str) -> Program:
+        return self.start("service", self.language.command("service"), env, held)
+
+    def client(self, command: str, *arguments: object, held: bool = False, **env: str) -> Program:
+        return self.start("client", self.language.command("client", command, self.key, *map(str, arguments)), env, held)
+
+    def wait(self, what: str, condition: Callable[[], T | None], seconds: float = 90) -> T:
+        """Like `until`, but fails as soon as a program has failed, and polls often enough to catch a run midway."""
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            for program in self.programs:
+                status = program.process.poll()
+                check(program.may_exit or not status, f"{program.log.stem} exited with {status}; expected {what}")
+            with contextlib.suppress(*NETWORK_ERRORS):
+                if value := condition():
+                    return value
+            time.sleep(0.02)
+        raise Failure(f"TIMEOUT: waited {seconds} s for {what}")
+
+    def exit_status(self, program: Program) -> int:
+        self.wait(f"{program.log.stem} to exit", lambda: not program.is_running())
+        return program.process.returncode
+
+    def finish(self, client: Program, seconds: float = 90) -> Event:
+        """Waits for a client to exit by itself, and returns its last event."""
+        self.wait("the client to finish", lambda: client.process.poll() == 0, seconds)
+        [done] = client.events("done")
+        return done
+
+    def close(self) -> None:
+        for program in self.programs:
+            program.kill()
