@@ -71,6 +71,10 @@ class Program(Server):
     def is_running(self) -> bool:
         return self.process.poll() is None
 
+    def messages(self) -> str:
+        """Returns the output other than events."""
+        return "\n".join(line for line in self.log.read_text().splitlines() if not line.startswith('{"event"'))
+
     def events(self, name: str) -> list[Event]:
         with self.log.open("rb") as log:
             log.seek(self._offset)

@@ -148,10 +148,10 @@ def revoked_tokens(stage: Stage, triple: Triple) -> None:
     reader.may_exit = True
     revoke(triple, reader_name)
     check_equal(stage.exit_status(reader), 1, "exit status of the revoked reader")
-    check("E-unknown-client" in reader.log.read_text(), "the reader's error does not name the cause")
+    check("E-unknown-client" in reader.messages(), "the reader's error does not name the cause")
 
     revoke(triple, host_name)
-    stage.wait("the host to log the cause", lambda: re.search("E-unknown-client|token", service.log.read_text()))
+    stage.wait("the host to log the cause", lambda: re.search("E-unknown-client|valid token", service.messages()))
     stage.wait("the cluster to have no subscriber", lambda: is_served(triple) is False)
     service.release()
     renewed = triple.add_client(f"{host_name}-renewed", "service")
