@@ -20,7 +20,6 @@ import argparse
 import ctypes
 import json
 import os
-import resource
 import shutil
 import statistics
 import sys
@@ -33,7 +32,7 @@ from pathlib import Path
 sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in ("", "operations")]
 
 import service_systems as systems
-from testbed import HOST, ROOT, Failure, Testbed, Unavailable, main, run, tool, until
+from testbed import HOST, ROOT, Failure, Server, Testbed, Unavailable, main, run, tool, until
 
 from sdk import packages
 
@@ -48,16 +47,15 @@ Figures = dict[str, float]
 Start = Callable[[Testbed], systems.System]
 
 
-def cpu_seconds(system: systems.System) -> Figures:
-    """Returns the CPU time so far of each process, of all finished runs of wrk, and of the whole machine."""
-    times = {}
-    for role, server in system.processes.items():
+def sample(system: systems.System, wrk: Server) -> Figures:
+    """Returns the clock, the steps executed so far, and the CPU seconds of each process and of the whole machine."""
+    counters = {"clock": time.monotonic()}
+    for role, server in {**system.processes, "wrk": wrk}.items():
         fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
-        times[role] = (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
-    children = resource.getrusage(resource.RUSAGE_CHILDREN)
+        counters[role] = (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
     user, nice, kernel, _idle, _io, *interrupts_and_steal = map(int, Path("/proc/stat").read_text().split()[1:9])
-    machine = (user + nice + kernel + sum(interrupts_and_steal)) / TICKS_PER_SECOND
-    return {**times, "wrk": children.ru_utime + children.ru_stime, "machine": machine}
+    counters["machine"] = (user + nice + kernel + sum(interrupts_and_steal)) / TICKS_PER_SECOND
+    return {**counters, "steps": system.executions()}
 
 
 def settled_executions(system: systems.System, steps: int) -> int:
@@ -78,28 +76,36 @@ def request(system: systems.System, key: str, start: str, steps: int) -> list[st
     return [system.path.replace("KEY", key), body]
 
 
-def load(system: systems.System, prefix: str, seconds: int, clients: int, steps: int) -> Figures:
-    """Runs wrk once, verifies its work, and returns the figures per workflow."""
-    options = ["-t1", f"-c{clients}", f"-d{seconds}s", "--timeout", "60s", "-s", str(PROGRAMS / "load.lua")]
-    script_arguments = [*request(system, f"{prefix}-@", "@", steps), str(steps)]
+def load(testbed: Testbed, system: systems.System, name: str, seconds: int, clients: int, steps: int) -> Figures:
+    """Runs wrk once, verifies its work, and returns the figures per workflow.
+
+    wrk's own rate omits the workflows in progress at its end, which penalizes the system with the longer latency. The
+    rate is therefore taken from the service's count of steps, over a window that excludes the start and the end.
+    """
+    options = ["-t1", f"-c{clients}", f"-d{seconds + 2}s", "--timeout", "60s", "-s", str(PROGRAMS / "load.lua")]
+    script_arguments = [*request(system, f"{name}-@", "@", steps), str(steps)]
     executed = settled_executions(system, steps)
-    before, started = cpu_seconds(system), time.monotonic()
-    output = run("wrk", *options, f"http://{HOST}:{system.port}", "--", *script_arguments)
-    cpu = {name: total - before[name] for name, total in cpu_seconds(system).items()}
-    elapsed = time.monotonic() - started
-    correct, failed, duration_us, p50_us, p99_us = map(float, output.splitlines()[-1].split())
-    if failed or not correct:
-        raise Failure(f"{failed:.0f} requests failed and {correct:.0f} succeeded:\n{output}")
+    wrk = testbed.start(name, ["wrk", *options, f"http://{HOST}:{system.port}", "--", *script_arguments])
+    time.sleep(1)
+    before = sample(system, wrk)
+    time.sleep(max(before["clock"] + seconds - time.monotonic(), 0))
+    spent = {field: total - before[field] for field, total in sample(system, wrk).items()}
+    if wrk.process.wait() != 0:
+        raise Failure("wrk failed")
+
+    correct, failed, p50_us, p99_us = map(int, wrk.log.read_text().splitlines()[-1].split())
+    if failed or not correct or not spent["steps"]:
+        raise Failure(f"{failed} requests failed and {correct} succeeded")
     executed = settled_executions(system, steps) - executed
     if not correct * steps <= executed <= (correct + clients) * steps:
-        raise Failure(f"the service executed {executed} steps for {correct:.0f} workflows of {steps}")
-    machine = cpu.pop("machine")
+        raise Failure(f"the service executed {executed} steps for {correct} workflows of {steps}")
+    workflows, cpu = spent["steps"] / steps, {role: spent[role] for role in ROLES if role in spent}
     return {
-        "rate": correct / duration_us * 1e6,
+        "rate": workflows / spent["clock"],
         "p50": p50_us / 1000,
         "p99": p99_us / 1000,
-        "other": max(machine - sum(cpu.values()), 0) / elapsed,
-        **{role: spent / correct * 1e6 for role, spent in cpu.items()},
+        "other": max(spent["machine"] - sum(cpu.values()), 0) / spent["clock"],
+        **{role: total / workflows * 1e6 for role, total in cpu.items()},
     }
 
 
@@ -110,8 +116,8 @@ def measure(parent: Testbed, start: Start, options: argparse.Namespace, steps: i
         try:
             system = start(testbed)
             until("a first workflow", lambda: systems.post(system.port, *request(system, "first", "0", steps)))
-            load(system, "warm", options.warm_up, options.clients, steps)
-            return load(system, "run", options.seconds, options.clients, steps)
+            load(testbed, system, "warm-up", options.warm_up, options.clients, steps)
+            return load(testbed, system, "load", options.seconds, options.clients, steps)
         except Failure:
             testbed.print_logs()
             raise
@@ -213,7 +219,7 @@ def benchmark(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("comparison", choices=comparisons)
     parser.add_argument("--troupe", type=Path, default=ROOT / "target/release/troupe", help="default: %(default)s")
-    for name, default in {"rounds": 3, "seconds": 5, "warm-up": 3, "clients": 64, "concurrency": 256}.items():
+    for name, default in {"rounds": 3, "seconds": 5, "warm-up": 5, "clients": 64, "concurrency": 256}.items():
         parser.add_argument(f"--{name}", type=positive, default=default, metavar="N", help="default: %(default)s")
     options = parser.parse_args()
     options.troupe = options.troupe.resolve()

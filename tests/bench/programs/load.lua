@@ -35,5 +35,5 @@ function done(summary, latency)
   local thread, errors = threads[1], summary.errors
   local failed = thread:get("wrong") + errors.connect + errors.read + errors.write + errors.timeout
   print(thread:get("example"))
-  print(thread:get("correct"), failed, summary.duration, latency:percentile(50), latency:percentile(99))
+  print(thread:get("correct"), failed, latency:percentile(50), latency:percentile(99))
 end
