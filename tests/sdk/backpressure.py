@@ -11,8 +11,6 @@ from sdk.servers import Single
 from sdk.stage import MIB, Stage, check, check_equal, memory
 
 CHUNK_BYTES = 16 * 1024
-FLOOD_BYTES = 32 * MIB
-FLOOD_CHUNKS = FLOOD_BYTES // CHUNK_BYTES
 READERS = 16
 
 
@@ -46,7 +44,8 @@ def wait_for_standstill(stage: Stage, growth: Growth, progress: Callable[[], int
 
 
 def paused_instance(stage: Stage, single: Single) -> None:
-    service, client = stage.service(held=True), stage.client("sink", FLOOD_CHUNKS)
+    count = 32 * MIB // CHUNK_BYTES
+    service, client = stage.service(held=True), stage.client("sink", count)
     stage.wait("the handler's first chunk", lambda: service.events("held"))
     single.command("pause", f"Sink/{stage.key}")
     growth = Growth(service=service, node=single.node)
@@ -56,30 +55,31 @@ def paused_instance(stage: Stage, single: Single) -> None:
 
     emitted = len(service.events("emitted")) * CHUNK_BYTES
     check(emitted < MIB, f"the handler emitted {emitted} bytes to a paused instance")
-    growth.check_below(service=FLOOD_BYTES // 4, node=FLOOD_BYTES // 4)
+    growth.check_below(service=16 * MIB, node=16 * MIB)
     single.command("resume", f"Sink/{stage.key}")
     done = stage.finish(client, 600)
-    check_equal([done["emitted"], done["received"]], [FLOOD_CHUNKS] * 2, "chunks emitted and received")
-    check_equal(len(service.events("emitted")), FLOOD_CHUNKS, "chunks emitted by all executions")
+    check_equal([done["emitted"], done["received"]], [count] * 2, "chunks emitted and received")
+    check_equal(len(service.events("emitted")), count, "chunks emitted by all executions")
 
 
 def stalled_readers(stage: Stage, single: Single) -> None:
-    service, client = stage.service(held=True), stage.client("stall", FLOOD_CHUNKS, READERS, held=True)
+    count = 96 * MIB // CHUNK_BYTES
+    service, client = stage.service(held=True), stage.client("stall", count, READERS, held=True)
     stage.wait("every reader to stall", lambda: service.events("held") and client.events("held"))
     growth = Growth(service=service, node=single.node, client=client)
     service.release()
 
     def has_emitted_all() -> bool:
         growth.sample()
-        return len(service.events("emitted")) == FLOOD_CHUNKS
+        return len(service.events("emitted")) == count
 
     # The output is stored, so readers do not slow the handler down.
     stage.wait("the handler to emit all chunks", has_emitted_all, 600)
     wait_for_standstill(stage, growth, lambda: len(service.events("emitted")))
-    # The node also needs write buffers and caches for the output. A copy for each reader would be much larger.
-    growth.check_below(service=FLOOD_BYTES // 2, client=FLOOD_BYTES // 2, node=READERS * FLOOD_BYTES // 3)
+    # The node also needs write buffers and caches for the output. A copy for each reader would be 1,536 MiB.
+    growth.check_below(service=64 * MIB, client=32 * MIB, node=384 * MIB)
     client.release()
-    check_equal(stage.finish(client, 600)["received"], FLOOD_CHUNKS, "chunks read after the stall")
+    check_equal(stage.finish(client, 600)["received"], count, "chunks read after the stall")
 
 
 SCENARIOS: dict[str, Callable[[Stage, Single], None]] = {
