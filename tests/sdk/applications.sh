@@ -77,7 +77,7 @@ wait_until() { # command and arguments
   done
 }
 
-is_deployed() { [[ $(troupe workers) == *"$1"* ]]; }
+is_deployed() { curl --fail --noproxy '*' --max-time 10 "$TROUPE_URL/v1/programs/$1"; }
 
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
 
@@ -123,6 +123,7 @@ drive_order() { # id
 
   put ' 409$' "$order/shipment" '{"tracking":"T2"}'
   expect '"cents":2500.*"tracking":"T1".* 200$' "$order/receipt"
+  expect ' 400$' "$order/events" --header 'last-event-id: nonsense'
   expect ' 404$' /orders/unknown/receipt
 }
 

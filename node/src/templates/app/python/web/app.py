@@ -64,7 +64,7 @@ async def place(order: Order, basket: Basket) -> Response:
 @app.get("/orders/{id}/events")
 async def events(order: Order, last_event_id: Annotated[str, Header()] = "") -> Response:
     run = await order.attach()
-    return StreamingResponse(run.sse(after=last_event_id or None), headers=troupe.SSE_HEADERS)
+    return StreamingResponse(await run.sse(after=last_event_id or None), headers=troupe.SSE_HEADERS)
 
 
 @app.put("/orders/{id}/shipment")
@@ -102,9 +102,11 @@ async def failed(request: Request, error: troupe.TroupeError) -> Response:
 def describe(error: troupe.TroupeError) -> tuple[int, str]:
     if error.code == "E-unknown-instance":
         return 404, "no such order"
+    if error.status in (400, 410):
+        return error.status, error.message
     if error.code == "E-idempotency-reused":
         return 409, "the order has another shipment"
-    if error.code == "E-ended" or isinstance(error, troupe.NotDelivered):
+    if isinstance(error, troupe.NotDelivered):
         return 409, "the order has ended"
     if isinstance(error, troupe.WorkerFailed):
         return 409, error.message

@@ -68,7 +68,7 @@ function describe(error: Error): [400 | 404 | 409 | 500 | 503, string] {
   if (error instanceof SyntaxError) return [400, "the body is not JSON"];
   if (code === "E-unknown-instance") return [404, "no such order"];
   if (code === "E-idempotency-reused") return [409, "the order has another shipment"];
-  if (code === "E-ended" || error instanceof NotDelivered) return [409, "the order has ended"];
+  if (error instanceof NotDelivered) return [409, "the order has ended"];
   if (error instanceof WorkerFailed) return [409, error.message];
   if (code === "E-unavailable" || error instanceof OutcomeUnknown) return [503, "please repeat the request"];
   return [500, "internal error"];
