@@ -59,7 +59,9 @@ def stream(stage: Stage, single: Single, victims: tuple[str, ...]) -> None:
     check_equal(sorted({batch["attempt"] for batch in batches}), attempts, "attempts seen by the client")
     check_equal([batch for batch in batches if batch["offset"] != batch["expected"]], [], "batches out of place")
     last = executions[-1]["execution"]
-    check_equal([chunk["index"] for chunk in done["chunks"]], list(range(CHUNKS)), "chunks")
+    misplaced = [(place, chunk["index"]) for place, chunk in enumerate(done["chunks"]) if place != chunk["index"]]
+    check_equal(misplaced, [], "positions that have another chunk")
+    check_equal(len(done["chunks"]), CHUNKS, "number of chunks")
     check_equal({chunk["execution"] for chunk in done["chunks"]} | {done["result"]}, {last}, "origin of the chunks")
 
 
