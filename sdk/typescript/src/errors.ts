@@ -139,7 +139,7 @@ export function responseError(url: URL, status: number, text: string): TroupeErr
   if (!problem) {
     const message = `${url.origin} responded with status ${status}, but not like a Troupe node`;
     const hint = "check the URL, and any proxy in front of the node";
-    return new TroupeError(status >= 500 || status === 429 ? "E-unavailable" : "E-setting", message, { status, hint });
+    return new TroupeError(status >= 500 || status === 429 ? "E-unavailable" : "E-bad-response", message, { status, hint });
   }
   const { code, detail, hint, value } = problem;
   if (code === "E-no-path" || code === "E-method") {

@@ -178,7 +178,7 @@ function rejection(url: URL, response: IncomingMessage, text: string): Failure {
   // A proxy's 502, 503 or 504 does not say whether it forwarded the request.
   const fromNode = response.headers["content-type"]?.includes("json") === true && text.includes(`"${error.code}"`);
   const notApplied = status < 500 ? error.code !== "E-outcome-unknown" : fromNode && NOT_APPLIED.has(error.code);
-  const retry = TRANSIENT.has(status) ? "later" : error.code === "E-setting" ? "elsewhere" : "never";
+  const retry = TRANSIENT.has(status) ? "later" : error.code === "E-bad-response" ? "elsewhere" : "never";
   return new Failure(error, retry, !notApplied, Number(response.headers["retry-after"]) * 1000 || 0);
 }
 

@@ -182,10 +182,10 @@ export class Link {
 
 /** Tests whether a node rejected the service, which the other nodes would do too. */
 function isDenial(error: TroupeError): boolean {
-  return error.code !== "E-setting" && [400, 401, 403, 404, 409].includes(error.status ?? 0);
+  return error.code !== "E-bad-response" && [400, 401, 403, 404, 409].includes(error.status ?? 0);
 }
 
 /** Tests whether another attempt at the same URL would fail in the same way. */
 function isPermanent(error: TroupeError): boolean {
-  return ["E-setting", "E-https", "E-bad-frame", "E-bad-address"].includes(error.code);
+  return ["E-setting", "E-bad-response", "E-https", "E-bad-frame", "E-bad-address"].includes(error.code);
 }
