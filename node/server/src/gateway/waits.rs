@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use transport::{Address, MessageId, RunId, ShardId};
 
 use super::listen::{Listener, Wakeup};
-use super::queries::{DeadLetters, DefersMailbox, Instance, Message};
+use super::queries::{DeadLetters, DefersMailbox, Instance, LatestRun, Message};
 use super::{Admitted, Consistency, Gateway, GatewayError, MessageInfo, Wait, outcomes};
 
 /// The maximum time that a request waits for its message to be processed, for a reply or for the run to end.
@@ -239,6 +239,24 @@ impl Gateway {
             .await
     }
 
+    /// Reads the status and result of an instance's latest run. The view may lack its snapshot.
+    pub(crate) async fn latest_run(
+        &self,
+        instance: &Address,
+        consistency: Consistency,
+    ) -> Result<Option<InstanceView>, GatewayError> {
+        let shard = self.shard_of(instance)?;
+        if self.supports(vm::semantics::exposes_details) {
+            return self
+                .query_shard(shard, LatestRun(instance.clone()), consistency)
+                .await;
+        }
+        let decoded = self
+            .query_shard(shard, Instance(instance.clone()), consistency)
+            .await?;
+        Ok(decoded.map(|decoded| decoded.view))
+    }
+
     /// Waits until the run has ended or has been replaced by a later run.
     pub(crate) async fn wait_for_end(
         &self,
@@ -263,12 +281,9 @@ impl Gateway {
                 }
                 _ => {}
             }
-            let view = self
-                .query_shard(shard, Instance(instance.clone()), consistency)
-                .await?;
+            let view = self.latest_run(instance, consistency).await?;
             let is_sure = std::mem::take(&mut consistency) == Consistency::Linearisable;
-            if let Some(shown) = view {
-                let view = shown.view;
+            if let Some(view) = view {
                 let awaited = *run.get_or_insert(view.run);
                 if view.run != awaited && !is_sure {
                     // A later run replaced the awaited one, or the replica is stale. Read again, linearisably.

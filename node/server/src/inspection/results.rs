@@ -63,13 +63,13 @@ impl Inspection {
 
     /// Reads an instance, allowing for a start that is still on its way from another shard.
     pub(crate) async fn latest_run(&self, address: &Address) -> Result<InstanceView, GatewayError> {
-        let read = || self.gateway.instance(address, Consistency::Linearisable);
+        let read = || self.gateway.latest_run(address, Consistency::Linearisable);
         let mut found = read().await?;
         if found.is_none() && self.gateway.await_arrivals(address).await? {
             found = read().await?;
         }
         match found {
-            Some(found) => Ok(found.view),
+            Some(found) => Ok(found),
             None => Err(self.gateway.unknown_instance(address).await),
         }
     }

@@ -16,6 +16,9 @@ use crate::record::DispatcherRecord;
 use crate::shard::{Records, Workers};
 use crate::store::{StateRead, StateStore};
 
+/// The number of ready requests outside the window that a dispatcher tracks in memory.
+const QUEUED_MAX: usize = 1_024;
+
 /// The in-memory state of one service.
 pub(super) struct Dispatcher {
     pub(super) record: DispatcherRecord,
@@ -23,6 +26,8 @@ pub(super) struct Dispatcher {
     pub(super) window: BTreeMap<u64, MessageId>,
     /// The per-host queues of the `Http` service, whose concurrency limit applies to each host separately.
     hosts: Option<HostQueues>,
+    /// All ready requests outside the window, if they are known to be few. This saves a scan of the store per request.
+    queued: Option<BTreeMap<u64, MessageId>>,
     pub(super) changed: bool,
 }
 
@@ -84,13 +89,25 @@ impl Dispatcher {
             record,
             window: BTreeMap::new(),
             hosts: is_http.then(HostQueues::default),
+            queued: None,
             changed,
+        }
+    }
+
+    /// Notes a request that has become ready.
+    pub(super) fn add(&mut self, number: u64, id: MessageId) {
+        self.queued.take_if(|queued| queued.len() >= QUEUED_MAX);
+        if let Some(queued) = &mut self.queued {
+            queued.insert(number, id);
         }
     }
 
     /// Removes a request that is no longer ready.
     pub(super) fn remove(&mut self, number: u64) {
         self.window.remove(&number);
+        if let Some(queued) = &mut self.queued {
+            queued.remove(&number);
+        }
         if let Some(hosts) = &mut self.hosts {
             hosts.remove(number);
         }
@@ -136,6 +153,13 @@ impl Dispatcher {
         if capacity == 0 || self.record.waiting <= self.window.len() as u64 {
             return Ok(fresh);
         }
+        if let Some(queued) = &mut self.queued {
+            for (number, id) in std::iter::from_fn(|| queued.pop_first()).take(capacity as usize) {
+                self.window.insert(number, id);
+                fresh.push(id);
+            }
+            return Ok(fresh);
+        }
         let from = keys::request_ready(self.record.slot, after + 1);
         let until = keys::request_ready(self.record.slot, u64::MAX);
         for (key, bytes) in store.scan(&from, Some(&until), capacity as usize)? {
@@ -143,6 +167,7 @@ impl Dispatcher {
             self.window.insert(number_of(&key)?, id);
             fresh.push(id);
         }
+        self.queued = (fresh.len() < capacity as usize).then(BTreeMap::new);
         Ok(fresh)
     }
 }

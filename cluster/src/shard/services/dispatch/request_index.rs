@@ -16,7 +16,9 @@ impl Workers {
     /// Marks a request as ready to send.
     pub(super) fn ready_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
         let number = self.next_request_number(&request.message);
-        let slot = self.dispatchers.slot(&request.message.to.without_key());
+        let dispatcher = self.dispatcher(&request.message.to.without_key());
+        dispatcher.add(number, request.message.stamp.id);
+        let slot = dispatcher.record.slot;
         let id = keys::encode_record(&request.message.stamp.id);
         self.outbox
             .records

@@ -12,6 +12,24 @@ use crate::gateway::Gateway;
 /// The maximum total size of the bodies in the response to [`RequestBodies`].
 const BODIES_BYTES_MAX: usize = 1 << 20;
 
+/// Queries an instance's latest run without its state, which is costly to decode.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LatestRun(pub Address);
+
+impl ShardQuery for LatestRun {
+    type Response = Option<query::InstanceView>;
+    const QUERY_TAG: u32 = 95;
+    const RESPONSE_TAG: u32 = 95;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        let view = query::instance(reader, &self.0)?;
+        Ok(view.map(|view| query::InstanceView {
+            snapshot: None,
+            ..view
+        }))
+    }
+}
+
 /// Queries a page of an instance's mailbox, and whether more messages follow.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Mailbox {

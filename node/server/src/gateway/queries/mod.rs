@@ -32,7 +32,7 @@ pub use listing::{
     BacklogOf, CountLetters, Find, ListRow, ListRows, Minutes, OpenRequests, Problems,
 };
 
-pub use details::{Deploys, Links, Mailbox, RequestBodies, SendTimes};
+pub use details::{Deploys, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
 
 /// A read-only query on a shard's state.
