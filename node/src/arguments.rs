@@ -436,6 +436,9 @@ pub struct StartArguments {
     /// JSON message to deliver to the run as soon as it starts
     #[arg(long, value_name = "JSON")]
     pub message: Option<String>,
+    /// If the instance has a run, running or ended, use that run instead of failing or starting another
+    #[arg(long)]
+    pub attach: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub delivery: DeliveryArguments,

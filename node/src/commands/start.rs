@@ -24,14 +24,29 @@ pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
         );
     }
     let wait = arguments.delivery.wait.as_str();
+    let attach = if arguments.attach {
+        "&if_exists=attach"
+    } else {
+        ""
+    };
     let path = format!(
-        "/workers/{}/instances?wait={wait}",
+        "/workers/{}/instances?wait={wait}{attach}",
         segment(&arguments.name)
     );
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
     super::waiting::warn(&client, &arguments.name, &arguments.delivery);
     let mut accepted: Accepted = client.post(&path, &request, key)?;
+    if accepted.created == Some(false) {
+        eprintln!("note: the instance already has a run; nothing was started");
+    }
+    // The message that started an existing run may no longer be retained, so it cannot be polled.
+    while accepted.created == Some(false)
+        && accepted.outcome.is_none()
+        && arguments.delivery.wait != Wait::Commit
+    {
+        accepted = client.post(&path, &request, key)?;
+    }
     super::waiting::await_outcome(&client, &mut accepted, &arguments.delivery)?;
     if arguments.key.is_none() && arguments.message.is_none() {
         note_key(&client, &arguments.name);

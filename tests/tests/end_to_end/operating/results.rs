@@ -1,7 +1,7 @@
 //! Tests attaching starts, the results of current and earlier runs, and streams that end with their run.
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, HttpClient, Options};
+use tests::cluster::{Cluster, HttpClient, Options, troupe};
 
 use crate::share_machine;
 
@@ -84,6 +84,13 @@ fn repeated_starts_attach_to_one_run() {
         (&late["created"], &late["outcome"]["result"]["receipt"]),
         (&json!(false), &json!(winner))
     );
+    let url = cluster.any().url();
+    let command = troupe(&[
+        "start", "Order", "--key", "a", "--attach", "--wait", "outcome", "--url", &url,
+    ])
+    .expect_code(0);
+    command.prints(&["completed"]);
+    command.reports(&["nothing was started"]);
     let output = node.get(&format!("{PATH}/a/outbox")).expect(200).body;
     assert_eq!(output["messages"].as_array().unwrap().len(), 1);
     node.post(&format!("{PATH}?if_exists=replace"), &json!({}))
