@@ -61,9 +61,6 @@ fn collect(
     destination: &Path,
     files: &mut Vec<(PathBuf, PathBuf)>,
 ) -> io::Result<()> {
-    if !source.exists() {
-        return Ok(());
-    } //TMP
     if !source.is_dir() {
         // Directories are not watched, because Python's caches in them would cause rebuilds. A new file is still
         // noticed as soon as another one imports it.

@@ -102,7 +102,7 @@ impl Committed for Command {
                 commit(&request.gateway.stamp, times, sink);
             }
             Command::Start(request) | Command::StartOnce(request) => {
-                commit(&request.gateway.stamp, times, sink)
+                commit(&request.gateway.stamp, times, sink);
             }
             Command::Kill(request) => commit(&request.gateway.stamp, times, sink),
             Command::Pause(request) => commit(&request.gateway.stamp, times, sink),

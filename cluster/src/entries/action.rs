@@ -37,6 +37,8 @@ pub enum Action {
     AbandonRequest(MessageId),
     /// End the current attempt of a service request, because a host has reported on it.
     Reported {
+        /// The service.
+        service: Address,
         /// The id of the request's message.
         request: MessageId,
         /// The error message, if the attempt failed.

@@ -58,7 +58,15 @@ impl Shard {
         if self.agreement.is_stopped() && !is_about_agreement {
             return Ok(Outcome::Rejected(self.stopped()));
         }
-        let outcome = match command {
+        let outcome = self.execute_command(command)?;
+        self.workers.send_error_replies()?;
+        self.workers.arm_lane_timer();
+        self.workers.outbox.records.trim_messages()?;
+        Ok(outcome)
+    }
+
+    fn execute_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
+        match command {
             Command::Deliver(deliver) => commands::deliver::apply(self, deliver),
             Command::Send(request) => commands::send::apply(self, request, Intent::Tell),
             Command::SendExisting(request) => {
@@ -118,11 +126,7 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
-        }?;
-        self.workers.send_error_replies()?;
-        self.workers.arm_lane_timer();
-        self.workers.outbox.records.trim_messages()?;
-        Ok(outcome)
+        }
     }
 
     /// Writes the entry's changes to the store, without committing them.

@@ -1,5 +1,7 @@
 //! Types for cluster status and administration (`/v1/cluster`).
 
+pub(crate) mod clock;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

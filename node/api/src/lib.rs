@@ -7,7 +7,6 @@
 
 mod access;
 mod calls;
-mod clock;
 mod cluster;
 mod dead_letters;
 mod filter;
@@ -24,12 +23,11 @@ mod replay;
 mod runs;
 mod schedules;
 mod services;
-pub mod socket;
 mod versions;
 
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
 pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
-pub use clock::{AdvanceClock, ClockView};
+pub use cluster::clock::{AdvanceClock, ClockView};
 pub use cluster::{
     BackupStatus, ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
     RebalanceRequest, RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView,
@@ -71,7 +69,7 @@ pub use replay::{
 pub use runs::{Erasure, MailboxMessage, MailboxPage, RunPage, RunResult, RunView};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{
-    ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView,
+    ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView, socket,
 };
 pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 

@@ -1,5 +1,7 @@
 //! Types for listing the services that scripts use, and their open requests.
 
+pub mod socket;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

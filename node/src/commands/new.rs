@@ -74,7 +74,7 @@ pub(super) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     output::line(&format!("created {shown} with {contents}. Next steps:\n"));
     output::line(&format!("  cd {}", quoted(&shown.to_string())));
     let print = |command: &str, description: &str| {
-        output::line(format!("  {command:<50}{description}").trim_end())
+        output::line(format!("  {command:<50}{description}").trim_end());
     };
     if let Some(language) = application {
         app::next_steps(language)

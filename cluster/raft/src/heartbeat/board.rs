@@ -39,6 +39,8 @@ struct BoardState {
     /// The health in each node's last report. Nodes that run older releases send none.
     health: BTreeMap<NodeId, Health>,
     cluster: Option<ClusterId>,
+    /// When another node was last seen to have restarted.
+    restart: Option<Instant>,
     /// The report of another process with this node's id.
     duplicate: Option<Report>,
     /// The latest notice that this node was removed.
@@ -110,7 +112,9 @@ impl HeartbeatBoard {
         let mut state = self.state();
         match heartbeat {
             Heartbeat::Seeking(message) if message.node != self.local => {
-                state.reports.remove(&message.node);
+                if state.reports.remove(&message.node).is_some() {
+                    state.restart = Some(at);
+                }
                 state.seeking.insert(message.node, Received { message, at });
             }
             Heartbeat::Report(message) if message.node != self.local => {
@@ -119,7 +123,11 @@ impl HeartbeatBoard {
                 state
                     .health
                     .extend(health.map(|health| (message.node, health)));
-                state.reports.insert(message.node, Received { message, at });
+                let process = message.process;
+                let earlier = state.reports.insert(message.node, Received { message, at });
+                if earlier.is_some_and(|earlier| earlier.message.process != process) {
+                    state.restart = Some(at);
+                }
             }
             Heartbeat::Report(message) if self.is_duplicate(&message) => {
                 state.duplicate = Some(message);
@@ -257,6 +265,16 @@ impl HeartbeatBoard {
             Some(received) => received.at.elapsed(),
             None => self.started_at.elapsed(),
         }
+    }
+
+    /// Returns whether another node has restarted after `since`, or has fallen silent within the last ten minutes.
+    /// The bus may deliver messages to a machine that has stopped for minutes before it notices.
+    pub(crate) fn has_lost_node(&self, since: Instant) -> bool {
+        const RECENT: Duration = Duration::from_secs(600);
+        let state = self.state();
+        let is_silent = |received: &Received<Report>| received.at.elapsed() >= self.silent_after;
+        state.restart.is_some_and(|at| at >= since)
+            || state.recent_member_reports(RECENT).any(is_silent)
     }
 
     /// Returns false if `node` last reported a full disk.

@@ -207,7 +207,11 @@ impl Leadership {
                     self.requests.send(request);
                 }
                 Action::AbandonRequest(request) => self.requests.abort(request),
-                Action::Reported { request, error } => self.requests.end_attempt(request, error),
+                Action::Reported {
+                    service,
+                    request,
+                    error,
+                } => self.requests.end_attempt(service, request, error),
                 Action::Continue => self.more.notify_one(),
                 Action::Output(output) => {
                     let _ = self.outputs.send(output);

@@ -12,7 +12,7 @@ mod pace;
 mod pauses;
 mod replies;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport};
 use cluster::{BuiltIn, Command, Outcome};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use transport::{Headers, MessageId};
+use transport::{Address, Headers, MessageId};
 
 use super::{DriverParts, services};
 use crate::errors::ProposeError;
@@ -42,6 +42,8 @@ pub(super) struct Requests {
 struct PendingRequests {
     listens: watch::Sender<bool>,
     pauses: pauses::Pauses,
+    /// The services for which a host has reported, so that their requests pass through nodes.
+    hosted: Mutex<BTreeSet<Address>>,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
 }
 
@@ -61,6 +63,7 @@ impl Requests {
         let pending = Arc::new(PendingRequests {
             listens: watch::Sender::new(false),
             pauses: pauses::Pauses::default(),
+            hosted: Mutex::default(),
             waiting: Mutex::default(),
         });
         tasks.spawn(listen::run(Arc::clone(parts), Arc::clone(&pending)));
@@ -119,12 +122,17 @@ impl Requests {
     }
 
     /// Ends the wait for a response to a request, because a service host has committed one itself.
-    pub(super) fn end_attempt(&self, request: MessageId, error: Option<String>) {
+    pub(super) fn end_attempt(&self, service: Address, request: MessageId, error: Option<String>) {
+        self.pending.hosted().insert(service);
         self.pending.notify(request, Notification::Reported(error));
     }
 }
 
 impl PendingRequests {
+    fn hosted(&self) -> MutexGuard<'_, BTreeSet<Address>> {
+        self.hosted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }

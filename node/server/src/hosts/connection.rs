@@ -153,7 +153,7 @@ impl Connection {
                     self.send(&NodeFrame::Drain);
                 }
                 (HostFrameType::Release, _) => {
-                    drop(self.running.remove(&request_id(frame.id.as_deref())?))
+                    drop(self.running.remove(&request_id(frame.id.as_deref())?));
                 }
                 _ => self.report(&frame)?,
             }
@@ -256,7 +256,7 @@ impl Connection {
         self.concurrency = Some(concurrency);
         self.send(&NodeFrame::Welcome {
             version: VERSION,
-            max_bytes: vm::Limits::default().message_bytes.into(),
+            max_bytes: vm::Limits::default().message_bytes,
         });
         Ok(())
     }
@@ -360,7 +360,7 @@ impl Connection {
                 match hosts.commit(report.clone()).await {
                     Ok(outcome) => return Step::Committed(ack, outcome),
                     Err(error) => {
-                        tracing::debug!(%error, "failed to commit a host's report; retrying")
+                        tracing::debug!(%error, "failed to commit a host's report; retrying");
                     }
                 }
                 tokio::time::sleep(RETRY_DELAY).await;

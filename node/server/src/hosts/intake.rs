@@ -21,8 +21,8 @@ use crate::gateway::Gateway;
 
 /// How long a request waits for each request in the queue. This bounds the rate at which a busy host returns requests.
 const HOLD_PER_REQUEST: Duration = Duration::from_millis(20);
-/// The longest wait in the queue, well below the time after which the leader considers a service silent.
-const HOLD_MAX: Duration = Duration::from_secs(5);
+/// The longest wait in the queue, below the time after which the leader suspects that a node has lost the request.
+const HOLD_MAX: Duration = Duration::from_secs(3);
 /// How long to wait for the leader's confirmation before unsubscribing.
 const LEAVE_DEADLINE: Duration = Duration::from_millis(500);
 /// The time for messages that preceded the confirmation to pass through the bus adapter.

@@ -28,6 +28,7 @@ pub(crate) struct Host {
 
 impl Host {
     /// Opens the socket, or returns the status of the rejection.
+    #[expect(clippy::panic_in_result_fn, reason = "other errors fail the test")]
     pub(crate) fn open(
         url: &str,
         service: &str,
@@ -183,8 +184,7 @@ fn a_paused_worker_withholds_the_acknowledgement_of_chunks() {
     let mut host = Host::connect(&url, 1);
     start(&node, "a");
     let request = host.expect("request");
-    let mut offset = 0;
-    for paused in ["/v1/workers/Reader/instances/a", "/v1/workers/Reader"] {
+    for (offset, paused) in (0..).zip(["/v1/workers/Reader/instances/a", "/v1/workers/Reader"]) {
         node.post_with(&format!("{paused}/pause"), &[], "")
             .expect(200);
         host.emit(&request, offset, &[offset as u32]);
@@ -192,7 +192,6 @@ fn a_paused_worker_withholds_the_acknowledgement_of_chunks() {
         node.post_with(&format!("{paused}/resume"), &[], "")
             .expect(200);
         assert_eq!(host.expect("ack")["wanted"], true);
-        offset += 1;
     }
 
     cluster.nodes[0].kill();

@@ -2,7 +2,7 @@
 //!
 //! The request carries the idempotency key, the attempt number, the deadline and a reply subject. While the service has
 //! no subscribers, the request is republished every second within the same attempt. A request that a node
-//! returns is republished at once.
+//! returns is republished at once, and one that a lost node may have held for its host after a few seconds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +10,17 @@ use std::time::Duration;
 use cluster::codes;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 use transport::headers::{ATTEMPT, DEADLINE, IDEMPOTENCY_KEY};
 use transport::{BusError, HeaderError, Headers, Subject};
 
 use super::{DriverParts, Notification, PendingRequests, admission, note_attempt, record, replies};
+use crate::clock::test_clock::{TestClock, TestClockMode};
+
+/// The time within which a healthy node returns a queued request, or its host sends a first heartbeat.
+const HOST_SILENCE_MS: u64 = 5_000;
+/// How often an attempt is republished because a node was lost.
+const LOSSES_MAX: u32 = 3;
 
 /// Publishes the request, again if it finds no subscriber, until the service responds or the attempt times out.
 pub(super) async fn run(
@@ -47,6 +54,7 @@ async fn attempt(
 ) -> Option<(Option<RequestEvent>, Option<String>)> {
     let limits = &parts.limits;
     let subject = parts.router.endpoint.subjects.service(&request.service);
+    let mut losses = 0;
     loop {
         if let Err(rejection) = admission::admit(parts, request).await {
             return rejection.report(request).map(|report| (Some(report), None));
@@ -55,7 +63,7 @@ async fn attempt(
             tokio::time::sleep_until(end).await;
             continue;
         }
-        let unsent = match publish(parts, subject.clone(), request).await {
+        let unsent = match publish(parts, subject.clone(), request, losses > 0).await {
             Ok(()) => None,
             Err(PublishError::Permanent(error)) => {
                 let span_error = error.message.clone();
@@ -63,13 +71,19 @@ async fn attempt(
             }
             Err(PublishError::Transient(reason)) => Some(reason),
         };
-        let timeout_ms = match unsent {
-            None => limits.service_silence_ms,
-            Some(_) => limits.service_retry_ms,
+        let left_ms = match parts.time.test_clock().map(TestClock::mode) {
+            // Waiting brings the deadline no closer.
+            Some(TestClockMode::Manual) => u64::MAX,
+            _ => request.until_ms.saturating_sub(parts.time.now_ms()),
         };
-        let left_ms = request.until_ms.saturating_sub(parts.time.now_ms());
-        let mut wait_result =
-            self::wait_for_notification(notifications, timeout_ms.min(left_ms)).await;
+        let mut wait_result = match unsent {
+            None => {
+                wait_for_response(parts, pending, notifications, (request, losses), left_ms).await
+            }
+            Some(_) => {
+                wait_for_notification(notifications, limits.service_retry_ms.min(left_ms)).await
+            }
+        };
         let mut reason = unsent.clone();
         if matches!(wait_result, WaitResult::NoSubscribers) {
             reason = Some("the service's subject has no subscribers".to_owned());
@@ -81,7 +95,11 @@ async fn attempt(
             WaitResult::Abandoned => return None,
             WaitResult::Reported(error) => return Some((None, error)),
             WaitResult::Returned => {
-                reason = Some("no process of the service has capacity".to_owned())
+                reason = Some("no process of the service has capacity".to_owned());
+            }
+            WaitResult::NodeLost => {
+                losses += 1;
+                reason = Some("a node that may have held the request was lost".to_owned());
             }
             WaitResult::NoSubscribers | WaitResult::TimedOut => {}
         }
@@ -100,8 +118,34 @@ enum WaitResult {
     Reported(Option<String>),
     NoSubscribers,
     Returned,
+    NodeLost,
     TimedOut,
     Abandoned,
+}
+
+/// Waits for the response to a published request. `losses` counts its earlier results of [`WaitResult::NodeLost`].
+async fn wait_for_response(
+    parts: &DriverParts,
+    pending: &PendingRequests,
+    notifications: &mut mpsc::UnboundedReceiver<Notification>,
+    (request, losses): (&Dispatch, u32),
+    left_ms: u64,
+) -> WaitResult {
+    let (published, mut left_ms) = (Instant::now(), parts.limits.service_silence_ms.min(left_ms));
+    loop {
+        let wait_ms = left_ms.min(HOST_SILENCE_MS);
+        left_ms -= wait_ms;
+        match wait_for_notification(notifications, wait_ms).await {
+            WaitResult::TimedOut if left_ms > 0 => {}
+            result => return result,
+        }
+        if losses < LOSSES_MAX
+            && pending.hosted().contains(&request.service)
+            && parts.router.board.has_lost_node(published)
+        {
+            return WaitResult::NodeLost;
+        }
+    }
 }
 
 async fn wait_for_notification(
@@ -130,13 +174,15 @@ async fn publish(
     parts: &DriverParts,
     subject: Subject,
     request: &Dispatch,
+    is_repeat: bool,
 ) -> Result<(), PublishError> {
     let never = |code: &str, message: String| {
         PublishError::Permanent(ServiceError::new(code, message, false))
     };
     let payload =
         replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;
-    let headers = headers(request).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
+    let headers =
+        headers(request, is_repeat).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
     let endpoint = &parts.router.endpoint;
     let reply = endpoint
         .subjects
@@ -153,9 +199,9 @@ async fn publish(
     })
 }
 
-fn headers(request: &Dispatch) -> Result<Headers, HeaderError> {
+fn headers(request: &Dispatch, is_repeat: bool) -> Result<Headers, HeaderError> {
     let mut headers = Headers::of_stamp(&request.stamp);
-    let attempt = match request.may_repeat {
+    let attempt = match request.may_repeat || is_repeat {
         true => request.attempt.max(2),
         false => request.attempt,
     };

@@ -157,6 +157,7 @@ impl Records {
                 _ => None,
             };
             self.actions.push(Action::Reported {
+                service: request.message.to.without_key(),
                 request: request.message.stamp.id,
                 error,
             });

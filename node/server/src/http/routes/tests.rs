@@ -45,7 +45,7 @@ fn every_operation_is_fully_described() {
         );
         let mut statuses = operation["responses"].as_object().unwrap().keys();
         assert!(
-            statuses.any(|status| status.starts_with('2')),
+            statuses.any(|status| status.starts_with('2') || status == "101"),
             "{method} {path}"
         );
         let parameters = operation["parameters"].as_array().unwrap();
@@ -109,7 +109,11 @@ fn reference(document: &Value) -> String {
                 .values()
                 .next()
                 .unwrap();
-            writeln!(page, "- Response: {}", schema_name(response).unwrap()).unwrap();
+            let name = match operation["responses"].get("101") {
+                Some(_) => "a [WebSocket](service-socket.md)".to_owned(),
+                None => schema_name(response).unwrap(),
+            };
+            writeln!(page, "- Response: {name}").unwrap();
         }
     }
     page

@@ -141,6 +141,7 @@ fn a_host_cannot_report_on_the_request_of_another_service() {
 
     host(&mut bench, &request, None, HostEvent::Request(error(503)));
     let ended = Action::Reported {
+        service: request.service.clone(),
         request: request.stamp.id,
         error: Some("it failed".to_owned()),
     };

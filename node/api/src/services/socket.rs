@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::JsonText;
+use crate::JsonText;
 
 /// The version of the protocol.
 pub const VERSION: u32 = 1;

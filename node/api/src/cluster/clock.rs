@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::JsonText;
+use crate::JsonText;
 
 /// The test clock.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
