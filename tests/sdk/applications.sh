@@ -3,9 +3,9 @@
 #
 #   tests/sdk/applications.sh [--long] TROUPE_BINARY
 #
-# By default, creates the TypeScript and the Python project, and installs, type-checks and tests them. With --long, also
+# By default, installs, type-checks and tests the TypeScript project, the Python project and the agent. With --long, also
 # checks that a misspelled field is a type error, runs each application and drives an order through its backend, with
-# and without tokens, and tests and runs the agent example.
+# and without tokens, and runs the agent.
 # Exit code: 0 if all passes, 1 if not, 2 for invalid usage, 3 if Node.js or Python is not available.
 
 set -euo pipefail
@@ -204,7 +204,7 @@ agent_example() {
   npm install
   npm run check
   npm test
-
+  [ "$long" = 1 ] || return 0
   choose_ports
   start troupe dev agent.ts
   start npm run mock
@@ -244,10 +244,6 @@ run_parts() { # names
   groups=()
 }
 
-run_parts typescript_project python_project
-if [ "$long" = 1 ]; then
-  run_parts agent_example
-else
-  echo "only with --long: running the applications, and the agent example"
-fi
+run_parts typescript_project python_project agent_example
+[ "$long" = 1 ] || echo "only with --long: running the applications and the agent"
 [ "$status" = 0 ]

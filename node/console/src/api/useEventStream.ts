@@ -46,7 +46,8 @@ async function read<T>({ url, position, signal, onEvents, onState }: Subscriptio
   let ended = false;
   const parser = createParser({
     onEvent({ event, id, data }) {
-      if (event === "end") ended = true;
+      // An `end` with blank data marks the end of one run, in a stream that continues with the next.
+      if (event === "end") ended = data.trim() !== "";
       else batch.push({ id, data: JSON.parse(data) as T });
     },
   });
