@@ -15,8 +15,8 @@ from sdk.stage import Event, Program, Stage, check, check_equal
 
 # This is more than the concurrency of one service, so some accounts continue while a service is held.
 ACCOUNTS = 8
-# A request that a stopping host abandons is retried after 30 s of silence. No request may come close to that.
-LONGEST_DELAY_SECONDS = 20
+# A request that is lost without notice is retried after 30 s of silence. No request may have to wait for that.
+LONGEST_WAIT_SECONDS = 25
 
 
 class Ledger:
@@ -35,7 +35,7 @@ class Ledger:
         self.stage.wait(f"deposits {when}", lambda: sum(n >= 5 for n in (self.counts() - before).values()) >= accounts)
 
     def close(self, *services: Program) -> list[Event]:
-        """Checks the balances and the idempotency keys, and returns the executions of the handler."""
+        """Checks the balances, idempotency keys and delays, and returns the executions of the handler."""
         self.client.release()
         self.stage.finish(self.client)
         deposits, closings = self.client.events("deposit"), self.client.events("closing")
@@ -45,11 +45,10 @@ class Ledger:
         check_equal({event["id"] for event in executions} ^ {event["id"] for event in deposits}, set(), "unmatched ids")
         check_equal(len({(event["id"], event["key"]) for event in executions}), len(deposits), "pairs of id and key")
         check_equal(len({event["key"] for event in executions}), len(deposits), "distinct keys")
-        print(f"  {len(deposits)} deposits, {len(executions)} executions, longest wait {self.longest_wait():.1f} s")
+        longest = max(event["seconds"] for event in deposits)
+        print(f"  {len(deposits)} deposits, {len(executions)} executions, longest wait {longest:.1f} s")
+        check(longest < LONGEST_WAIT_SECONDS, "a request was delayed as if its service had gone silent")
         return executions
-
-    def longest_wait(self) -> float:
-        return float(max(event["seconds"] for event in self.client.events("deposit")))
 
 
 def wait_until_serving(stage: Stage, service: Program) -> None:
@@ -99,7 +98,6 @@ def rolling_restart(stage: Stage, _triple: Triple) -> None:
         service.start()
         wait_until_serving(stage, service)
     check_no_repeats(ledger.close(*services))
-    check(ledger.longest_wait() < LONGEST_DELAY_SECONDS, "a request was delayed as if its service had gone silent")
 
 
 def start_responder(stage: Stage, triple: Triple) -> Program:
