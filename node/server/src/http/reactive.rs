@@ -204,6 +204,8 @@ struct Results {
 }
 
 impl sse::Source for Results {
+    const ALLOWS_GAPS: bool = true;
+
     async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
         let page = self.reader.read_page(from, EVENTS_MAX).await?;
         let events = page.items.iter().filter_map(|item| {

@@ -29,6 +29,9 @@ pub(super) const EVENTS_MAX: usize = 32;
 
 /// A source of numbered events.
 pub(super) trait Source: Send + 'static {
+    /// Whether a stream continues past events that were pruned before the client read them.
+    const ALLOWS_GAPS: bool = false;
+
     /// Returns the next batch of events, in order, starting at number `from`. Items that a filter rejects are `None`.
     fn events(
         &self,
@@ -98,7 +101,7 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, I
         loop {
             while let Some((number, event)) = live.ready.next() {
                 // The client fell behind retention. When it resumes, it gets an error instead of a silent gap.
-                if live.from > 0 && number > live.from {
+                if !S::ALLOWS_GAPS && live.from > 0 && number > live.from {
                     return None;
                 }
                 live.from = number + 1;
