@@ -89,3 +89,47 @@ fn readers_that_do_not_read_cost_little_and_miss_nothing() {
     assert!(ids.windows(2).all(|pair| pair[1] == pair[0] + 1), "{ids:?}");
     assert_eq!(ids.len(), expected);
 }
+
+#[test]
+fn a_reader_that_falls_behind_retention_gets_an_error_instead_of_a_gap() {
+    // The large messages fill the socket's buffers, and the small ones then push the next of them out of retention.
+    const FLOOD: &str = r#"
+export const Emitter = act(class {
+  #outbox;
+  constructor(self, { outbox }) { this.#outbox = outbox; }
+  emit(count, bytes) { for (let n = 0; n < count; n++) send(this.#outbox, "x".repeat(bytes)); }
+});
+"#;
+    let _guard = crate::share_machine();
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[("emitter.js", FLOOD)]);
+    let (client, path) = (cluster.any().http(), "/v1/workers/Emitter/instances/e0");
+    let emit = |count: u32, bytes: u32| {
+        let message = json!({ "type": "emit", "args": [count, bytes] });
+        client
+            .post(&format!("{path}/messages?wait=reply"), &message)
+            .expect(200);
+    };
+    emit(1, 1);
+    let reader = follow(cluster.any().url().trim_start_matches("http://"), 0);
+    (0..8).for_each(|_| emit(32, 64 << 10));
+    (0..21).for_each(|_| emit(500, 1));
+
+    // The last chunk of a response is empty.
+    let lines = BufReader::new(reader)
+        .lines()
+        .map(Result::unwrap)
+        .take_while(|line| line != "0");
+    let ids: Vec<String> = lines
+        .filter_map(|line| Some(line.strip_prefix("id:")?.trim().to_owned()))
+        .collect();
+    let last = ids.last().unwrap();
+    assert!(
+        ids.len() < 257 && last.ends_with(&format!("-{}", ids.len())),
+        "{} events up to {last}",
+        ids.len()
+    );
+    client
+        .get(&format!("{path}/outbox?after={last}"))
+        .expect_problem(410, "E-gone");
+}
