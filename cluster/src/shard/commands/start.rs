@@ -14,7 +14,7 @@ use crate::shard::{
     GENERATED_KEY_PREFIX, Job, Shard, ShardError, StartedBy, Workers, generated_key,
 };
 
-/// What a start does if the instance has a run that has ended.
+/// The behaviour of a start if the instance's latest run has ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IfEnded {
     Start,

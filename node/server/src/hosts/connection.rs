@@ -63,7 +63,7 @@ struct Running {
     _work: Arc<()>,
 }
 
-/// What the node tells the host once a report is committed.
+/// The acknowledgement to send once a report is committed.
 struct Ack {
     request: MessageId,
     seq: Option<u64>,

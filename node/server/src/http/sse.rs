@@ -39,9 +39,9 @@ pub(super) trait Source: Send + 'static {
     ) -> impl Future<Output = Result<Vec<(u64, Option<Event>)>, GatewayError>> + Send;
 }
 
-/// What a stream reports about the end of an instance's runs.
+/// The behaviour of a stream when a run of the instance ends.
 pub(super) enum Ends {
-    /// Nothing.
+    /// No event.
     Ignore,
     /// An `end` event for each run that ends. The stream stays open.
     Announce(Address),

@@ -26,7 +26,7 @@ pub(in crate::http) struct StartParameters {
     if_exists: Option<IfExists>,
 }
 
-/// What a start does if the instance exists.
+/// The behaviour of a start if the instance exists.
 #[derive(Clone, Copy, Debug, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 enum IfExists {
