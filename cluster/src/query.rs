@@ -47,6 +47,7 @@ pub use mailbox::{QueuedMessage, mailbox};
 pub use messages::{WebhookSecret, is_open_request, message, reply, story, webhook_secret};
 pub use output::{OutputItem, OutputPage, output};
 pub use past_settings::{deploys, limits_since, served_at, served_before};
+pub(crate) use pending_work::earliest_timer_ms;
 pub use pending_work::{PendingWork, pending_work, state_version};
 pub use programs::{
     active_program, decoded_program, installed_program, open_states, run, shown_result,

@@ -29,13 +29,19 @@ pub fn state_version(reader: &dyn StateRead) -> Result<Option<Bytes>, QueryError
     Ok(reader.get(&[keys::META])?)
 }
 
+/// Returns the due time of a shard's earliest timer.
+pub(crate) fn earliest_timer_ms(reader: &dyn StateRead) -> Result<Option<u64>, QueryError> {
+    let first = reader
+        .scan(&[keys::TIMER], Some(&[keys::TIMER + 1]), 1)?
+        .pop();
+    Ok(first.and_then(|(key, _)| Some(u64::from_be_bytes(*key.get(1..)?.first_chunk()?))))
+}
+
 /// Returns the work that a shard has left.
 pub fn pending_work(reader: &dyn StateRead) -> Result<PendingWork, QueryError> {
     let version = state_version(reader)?;
     let first =
         |from: &[u8], until: &[u8]| Ok::<_, QueryError>(reader.scan(from, Some(until), 1)?.pop());
-    let timer = first(&[keys::TIMER], &[keys::TIMER + 1])?;
-    let due_ms = timer.and_then(|(key, _)| Some(u64::from_be_bytes(*key.get(1..)?.first_chunk()?)));
     let mut requested = Vec::new();
     for (service, _) in services::requests_waiting(reader)? {
         let slot = services::dispatcher(reader, &service)?.map_or(0, |dispatcher| dispatcher.slot);
@@ -52,7 +58,7 @@ pub fn pending_work(reader: &dyn StateRead) -> Result<PendingWork, QueryError> {
     let channels = channels::channels(reader)?.into_iter();
     Ok(PendingWork {
         version,
-        next_timer_ms: due_ms,
+        next_timer_ms: earliest_timer_ms(reader)?,
         has_jobs: first(&[keys::QUEUE], &[keys::QUEUE + 1])?.is_some() || has_free_lane(reader)?,
         sent: channels.map(|head| (head.target, head.next - 1)).collect(),
         requested,

@@ -6,6 +6,7 @@
 use transport::Address;
 
 use crate::keys::{self, decode};
+use crate::query;
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
@@ -108,7 +109,7 @@ impl Timers {
 
     /// Reads the earliest due time from the store, and flags it to be reported to the leader.
     fn refresh(&mut self, store: &dyn StateRead) -> Result<(), ShardError> {
-        self.earliest_ms = earliest_ms(store)?;
+        self.earliest_ms = query::earliest_timer_ms(store)?;
         self.announce = self.earliest_ms.is_some();
         Ok(())
     }
@@ -124,12 +125,6 @@ impl Timers {
             .then_some(self.earliest_ms)
             .flatten()
     }
-}
-
-/// Reads the earliest due time from the index.
-fn earliest_ms(store: &dyn StateRead) -> Result<Option<u64>, ShardError> {
-    let first = store.scan(&[keys::TIMER], Some(&[keys::TIMER + 1]), 1)?;
-    Ok(first.first().and_then(|(key, _)| number_at(key, 1)))
 }
 
 /// Decodes a key that [`keys::timer`] built.
