@@ -6,6 +6,7 @@
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
 mod error;
+mod key_range;
 mod keys;
 mod layer;
 pub mod memory;
@@ -18,11 +19,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use error::StoreError;
+pub use key_range::{KeyRange, check_split};
 pub use keys::{KEY_BYTES_MAX, VALUE_BYTES_MAX, check_pair, prefix_end, successor};
 pub use layer::{Key, Layer};
 pub use unit::Unit;
 
-/// A raft group: 0 is the system group, each shard has one of its own.
+/// A raft group: 0 is the system group, and a group of shards has the number of its first shard plus one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
@@ -104,8 +106,9 @@ pub trait StateStore: StateRead + Send {
     ///
     /// # Errors
     ///
-    /// `StaleIndex` unless `index > committed()`, and `Limit` if the unit had an oversized pair; both leave the unit
-    /// open. `Poisoned` after a failed write, and `Closed` if the group was removed or is set aside.
+    /// `StaleIndex` unless `index > committed()`, `Limit` if the unit had an oversized pair, and `Io` if it has a key
+    /// that a split took away; these leave the unit open. `Poisoned` after a failed write, and `Closed` if the group
+    /// was removed or is set aside.
     fn commit(&mut self, index: u64) -> Result<(), StoreError>;
 
     /// Discards the uncommitted changes.
@@ -151,6 +154,22 @@ pub trait StateStore: StateRead + Send {
         index: u64,
         pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
     ) -> Result<(), StoreError>;
+
+    /// Flushes all committed units, then atomically and durably removes the keys from `at` on. Existing views keep
+    /// them.
+    ///
+    /// With `child = Some((id, index))`, those keys become the content of group `id`, with `committed() == flushed() ==
+    /// index`, and the result is true. If there is no child, or it is open or has content, they are discarded and the
+    /// result is false. Repeating a split changes nothing and returns false.
+    ///
+    /// Until it is replaced, each half accepts only keys on its own side of `at`. Otherwise the halves are independent.
+    ///
+    /// # Errors
+    ///
+    /// `Limit` or `Io` if the open unit is not empty or `at` is invalid: it needs at least two bytes that are not all
+    /// zero, must lie above the key at which this group was split off, and must never be used as a key. `Poisoned` if
+    /// a write failed, `Closed` if the group was removed or is set aside.
+    fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError>;
 }
 
 /// A reader for threads other than the applying one. Each call sees all committed units up to one index, and no others.

@@ -10,6 +10,7 @@ mod crashes;
 mod random;
 mod reads;
 mod replaces;
+mod splits;
 mod units;
 
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ pub use crashes::*;
 pub use random::*;
 pub use reads::*;
 pub use replaces::*;
+pub use splits::*;
 pub use units::*;
 
 /// An adapter under test: the stores of one node that can crash.
@@ -55,6 +57,13 @@ macro_rules! store_conformance {
             a_removed_group_is_closed_and_empty
             set_aside_content_is_retained_and_read_only
             a_closed_store_can_be_reopened
+            a_split_moves_the_upper_keys_to_the_child
+            a_split_narrows_readers_but_not_views
+            a_split_never_overwrites_a_group
+            a_repeated_split_changes_nothing
+            halves_and_empty_stores_can_split
+            the_halves_of_a_split_are_independent
+            invalid_splits_and_foreign_keys_are_rejected
         );
         $crate::store_conformance!(@seeded $make, $seed;
             a_crash_leaves_a_prefix_of_the_units

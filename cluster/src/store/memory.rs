@@ -11,8 +11,8 @@ use bytes::Bytes;
 
 use super::merge::{Range, changes, over};
 use super::{
-    GroupId, Layer, Pair, StateRead, StateReader, StateStore, StoreError, StoreProvider, StoreView,
-    Unit, check_pair,
+    GroupId, KeyRange, Layer, Pair, StateRead, StateReader, StateStore, StoreError, StoreProvider,
+    StoreView, Unit, check_pair, check_split,
 };
 use group::{Committed, Group};
 
@@ -110,7 +110,7 @@ impl StoreProvider for MemoryStores {
         };
         Ok(Box::new(MemoryStore {
             handle,
-            mode: self.mode,
+            stores: self.clone(),
             unit: Unit::default(),
         }))
     }
@@ -190,7 +190,7 @@ impl Handle {
 
 struct MemoryStore {
     handle: Handle,
-    mode: FlushMode,
+    stores: MemoryStores,
     unit: Unit,
 }
 
@@ -244,11 +244,12 @@ impl StateStore for MemoryStore {
     fn commit(&mut self, index: u64) -> Result<(), StoreError> {
         let mut inner = self.handle.change()?;
         self.unit.check(index, inner.committed)?;
+        inner.range.check(self.unit.changes())?;
         inner.commit(Committed {
             index,
             changes: self.unit.take(),
         });
-        if let FlushMode::EveryUnits(units) = self.mode
+        if let FlushMode::EveryUnits(units) = self.stores.mode
             && inner.pending.len() >= units
         {
             inner.flush_units(usize::MAX);
@@ -318,8 +319,34 @@ impl StateStore for MemoryStore {
         inner.pending_bytes = 0;
         inner.durable = Arc::new(content);
         inner.flushed = index;
+        inner.range = KeyRange::default();
         inner.load();
         Ok(())
+    }
+
+    fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
+        check_split(self.unit.changes(), self.get(at)?.as_ref())?;
+        let mut groups = lock(&self.stores.groups);
+        let mut inner = self.handle.change()?;
+        let halves = inner.range.split(at)?;
+        inner.flush_units(usize::MAX);
+        let Some((lower, upper)) = halves else {
+            return Ok(false);
+        };
+        let content = inner.split_off(at, lower);
+        drop(inner);
+        let Some((id, index)) = child else {
+            return Ok(false);
+        };
+        let mut child = lock(groups.entry(id).or_default());
+        if child.open || child.flushed > 0 {
+            return Ok(false);
+        }
+        child.durable = Arc::new(content);
+        child.flushed = index;
+        child.range = upper;
+        child.load();
+        Ok(true)
     }
 }
 

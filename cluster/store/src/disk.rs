@@ -1,9 +1,11 @@
-//! The on-disk state stores of a node: one fjall (LSM tree) database with one keyspace per raft group.
+//! The on-disk state stores of a node: one fjall (LSM tree) database with one keyspace per raft group. The halves of
+//! a split group share its keyspace.
 //!
 //! Each commit stores a unit: an atomic batch of changes with its raft log index. Commits go to memory and never wait.
 //! One writer thread persists a group's pending units and their last index as one table file, without a journal. After
 //! a restart the store holds the state as of some earlier commit, and raft replays the rest from its log.
 
+mod catalog;
 mod checksums;
 mod damage;
 mod engine;
@@ -11,28 +13,32 @@ mod group;
 mod key;
 mod read;
 mod reader;
+mod reclaim;
 mod record;
 mod replace;
 mod scrub;
+mod split;
 mod store;
+mod unused;
 mod view;
 mod writer;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 
 use cluster::store::{GroupId, StateStore, StoreError, StoreProvider};
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use fjall::{Database, KeyspaceCreateOptions};
 
 use crate::limits::{DiskSettings, MERGING_THREADS};
+use catalog::{all_records, record_of};
 use damage::{io_error, open_error};
 use engine::{Engine, lock};
 use group::Group;
-use record::{RECORDS, Record, STARTED, index_of, keyspace_name, record_group, record_key};
+use record::RECORDS;
 use store::DiskStore;
+use unused::UnusedRanges;
 
 /// The marker file that is written when a merge fails on a damaged table.
 const DAMAGE_MARKER: &str = "damaged";
@@ -61,12 +67,12 @@ pub struct DiskStats {
     pub disk_bytes: u64,
 }
 
-/// The storage engine and the handles of its writer and scrubber threads.
+/// The storage engine and the handles of its threads.
 struct Running {
     engine: Arc<Engine>,
     writer: Mutex<Option<JoinHandle<()>>>,
-    /// The thread that verifies file checksums, and a sender that stops the thread when dropped.
-    scrubber: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
+    /// The scrubber and the reclaimer, each with a sender that stops it when dropped.
+    background: Vec<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
 impl DiskStores {
@@ -78,7 +84,10 @@ impl DiskStores {
     /// read, `Unreadable` if the directory is damaged.
     pub fn open(directory: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let settings = settings.bounded();
+        let unused = UnusedRanges::default();
+        let filtered = unused.clone();
         let database = Database::builder(directory)
+            .with_compaction_filter_factories(Arc::new(move |name| Some(filtered.filters(name))))
             .cache_size(settings.cache_bytes)
             .worker_threads(MERGING_THREADS)
             .max_cached_files(Some(settings.open_files))
@@ -94,22 +103,24 @@ impl DiskStores {
             settings,
             database,
             records,
+            unused,
             directory.join(DAMAGE_MARKER),
         ));
         engine
             .advance_sequence_number()
             .map_err(|error| io_error("advance its sequence number", &error))?;
-        sweep(&engine)?;
-        let thread = Arc::clone(&engine);
-        let (stop, stopped) = mpsc::channel();
-        let scrubber = spawn("state-scrubber", move || scrub::run(&thread, &stopped))?;
+        catalog::sweep(&engine)?;
+        let background = vec![
+            spawn_stoppable("state-scrubber", &engine, scrub::run)?,
+            spawn_stoppable("state-reclaimer", &engine, reclaim::run)?,
+        ];
         let thread = Arc::clone(&engine);
         let writer = spawn("state-writer", move || writer::run(&thread))?;
         Ok(Self {
             running: Arc::new(Running {
                 engine,
                 writer: Mutex::new(Some(writer)),
-                scrubber: Some((stop, scrubber)),
+                background,
             }),
         })
     }
@@ -174,21 +185,17 @@ impl StoreProvider for DiskStores {
             return Err(StoreError::InUse { group });
         }
         let total = Arc::clone(&engine.unflushed);
-        let aside = record_of(engine, group.aside())?.map_or(0, |record| record.generation);
         let damaged = engine.damaged.clone();
         let opened = match record_of(engine, group)? {
-            None => Group::new(group, None, 0, aside, total, damaged),
+            None => Group::new(group, None, 0, total, damaged),
             Some(record) => {
-                let base = existing(engine, group, record)?;
-                let index = index_of(group, &base, &damaged)?;
-                Group::new(
-                    group,
-                    Some((base, record.generation)),
-                    index,
-                    aside,
-                    total,
-                    damaged,
-                )
+                let name = record.keyspace_name();
+                let base = catalog::open(engine, &name).ok_or_else(|| {
+                    damaged.record(group, format!("its files {name} are missing").into())
+                })?;
+                let stored = base.get(record.index_key());
+                let index = record.index(group, stored, &damaged)?;
+                Group::new(group, Some((base, record)), index, total, damaged)
             }
         };
         let opened = Arc::new(opened);
@@ -205,17 +212,8 @@ impl StoreProvider for DiskStores {
         if let Some(open) = &open {
             open.close();
         }
-        let record = record_of(engine, group)?;
-        if let Some(record) = record {
-            let mut batch = engine
-                .database
-                .batch()
-                .durability(Some(PersistMode::SyncAll));
-            batch.remove(&engine.records, record_key(group));
-            batch
-                .commit()
-                .map_err(|error| engine.poison("remove a group", &error))?;
-            discard(engine, group, record)?;
+        if record_of(engine, group)?.is_some() {
+            catalog::update(engine, "remove a group", &[(group, None)], || ())?;
         }
         engine.damaged.clear(group);
         drop(writing);
@@ -236,20 +234,9 @@ impl StoreProvider for DiskStores {
                 open.close();
             }
         }
-        let before = record_of(engine, group.aside())?;
-        let mut batch = engine
-            .database
-            .batch()
-            .durability(Some(PersistMode::SyncAll));
-        batch.remove(&engine.records, record_key(group));
-        batch.insert(&engine.records, record_key(group.aside()), record.encode());
-        batch
-            .commit()
-            .map_err(|error| engine.poison("set a group aside", &error))?;
+        let changes = [(group, None), (group.aside(), Some(&record))];
+        catalog::update(engine, "set a group aside", &changes, || ())?;
         engine.damaged.clear(group);
-        if let Some(before) = before {
-            discard(engine, group, before)?;
-        }
         engine.end_round();
         Ok(true)
     }
@@ -269,16 +256,16 @@ impl StoreProvider for DiskStores {
 
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
         let records = all_records(&self.running.engine)?;
-        Ok(records.into_iter().map(|(group, _)| group).collect())
+        Ok(records.into_keys().collect())
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        if let Some((stop, scrubber)) = self.scrubber.take() {
+        for (stop, thread) in self.background.drain(..) {
             drop(stop);
-            if scrubber.join().is_err() {
-                tracing::error!("the state store's scrubber thread panicked");
+            if thread.join().is_err() {
+                tracing::error!("a background thread of the state store panicked");
             }
         }
         writer::stop(&self.engine);
@@ -289,59 +276,6 @@ impl Drop for Running {
     }
 }
 
-/// Removes keyspaces that no group uses. A crash can leave them behind while a group is created, replaced or removed.
-fn sweep(engine: &Engine) -> Result<(), StoreError> {
-    let named: BTreeSet<String> = all_records(engine)?
-        .into_iter()
-        .map(|(group, record)| keyspace_name(group, record.generation))
-        .chain([RECORDS.to_owned()])
-        .collect();
-    for name in engine.database.list_keyspace_names() {
-        if !named.contains(&*name) {
-            let keyspace = engine
-                .keyspace(&name)
-                .map_err(|error| io_error("open files left by a crash", &error))?;
-            replace::discard(engine, keyspace);
-        }
-    }
-    Ok(())
-}
-
-fn all_records(engine: &Engine) -> Result<Vec<(GroupId, Record)>, StoreError> {
-    let mut records = Vec::new();
-    for entry in engine.records.iter() {
-        let (key, value) = entry
-            .into_inner()
-            .map_err(|error| open_error("read its records", &error))?;
-        if &*key == STARTED {
-            continue;
-        }
-        let group = record_group(&key).ok_or_else(|| StoreError::Io {
-            operation: "read its records",
-            reason: format!("a record has a key of {} bytes", key.len()).into(),
-        })?;
-        records.push((group, Record::decode(group, &value)?));
-    }
-    Ok(records)
-}
-
-fn record_of(engine: &Engine, group: GroupId) -> Result<Option<Record>, StoreError> {
-    let bytes = engine
-        .records
-        .get(record_key(group))
-        .map_err(|error| io_error("read a group's record", &error))?;
-    bytes.map(|bytes| Record::decode(group, &bytes)).transpose()
-}
-
-/// Removes the group's keyspace with the generation in `record`, if it still exists.
-fn discard(engine: &Engine, group: GroupId, record: Record) -> Result<(), StoreError> {
-    let name = keyspace_name(group, record.generation);
-    if engine.database.keyspace_exists(&name) {
-        replace::discard(engine, existing(engine, group, record)?);
-    }
-    Ok(())
-}
-
 fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StoreError> {
     let thread = std::thread::Builder::new().name(name.to_owned());
     thread.spawn(run).map_err(|error| StoreError::Io {
@@ -350,16 +284,15 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
     })
 }
 
-/// Opens the group's keyspace with the generation in `record`. Marks the group as damaged if the keyspace is missing.
-fn existing(engine: &Engine, group: GroupId, record: Record) -> Result<Keyspace, StoreError> {
-    let name = keyspace_name(group, record.generation);
-    if !engine.database.keyspace_exists(&name) {
-        let reason = format!("its files {name} are missing");
-        return Err(engine.damaged.record(group, reason.into()));
-    }
-    engine
-        .keyspace(&name)
-        .map_err(|error| io_error("open a group's files", &error))
+/// Starts a thread that runs until the returned sender is dropped.
+fn spawn_stoppable(
+    name: &str,
+    engine: &Arc<Engine>,
+    run: fn(&Engine, &mpsc::Receiver<()>),
+) -> Result<(mpsc::Sender<()>, JoinHandle<()>), StoreError> {
+    let engine = Arc::clone(engine);
+    let (stop, stopped) = mpsc::channel();
+    Ok((stop, spawn(name, move || run(&engine, &stopped))?))
 }
 
 #[cfg(test)]

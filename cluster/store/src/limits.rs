@@ -12,6 +12,10 @@ pub(crate) const MERGING_THREADS: usize = 1;
 /// hour.
 pub(crate) const SCRUB_BYTES_PER_SECOND: u64 = 32 * MIB;
 
+/// The reclaimer rewrites a keyspace if it is at most this many times as large as its tables that have both used and
+/// unused keys. Only a few tables per level can have both, so this bounds the rewrite whatever the keyspace's size.
+pub(crate) const RECLAIM_REWRITE_FACTOR: u64 = 3;
+
 /// Settings of the stores of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskSettings {
@@ -42,6 +46,8 @@ pub struct DiskSettings {
     pub scrub_delay: Duration,
     /// Time between two verifications of the checksums of a group's files. Default 6 h.
     pub scrub_interval: Duration,
+    /// How often the reclaimer looks for key ranges that lost their group after a split. Default 5 s.
+    pub reclaim_interval: Duration,
 }
 
 impl Default for DiskSettings {
@@ -57,6 +63,7 @@ impl Default for DiskSettings {
             retry_interval: Duration::from_millis(5),
             scrub_delay: Duration::from_secs(3),
             scrub_interval: Duration::from_secs(6 * 60 * 60),
+            reclaim_interval: Duration::from_secs(5),
         }
     }
 }
@@ -75,6 +82,7 @@ impl DiskSettings {
             retry_interval: Duration::from_millis(1),
             scrub_delay: Duration::from_millis(20),
             scrub_interval: Duration::from_millis(20),
+            reclaim_interval: Duration::from_millis(2),
         }
     }
 

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::store::conformance::Random;
-use cluster::store::{GroupId, StateStore, StoreProvider};
+use cluster::store::memory::{FlushMode, MemoryStores};
+use cluster::store::{GroupId, Pair, StateStore, StoreProvider};
 use cluster_store::{DiskSettings, DiskStores};
 use tempfile::TempDir;
 
@@ -44,15 +45,21 @@ fn key_of(index: u64) -> Vec<u8> {
 fn check_group(stores: &DiskStores, group: GroupId) -> u64 {
     let store = stores.open(group).unwrap();
     let index = store.committed();
-    let memory =
-        cluster::store::memory::MemoryStores::new(cluster::store::memory::FlushMode::EveryUnits(1));
-    let mut model = memory.open(group).unwrap();
+    assert_eq!(
+        store.scan(b"", None, usize::MAX).unwrap(),
+        content_at(index)
+    );
+    index
+}
+
+/// Returns the result of all commits up to `index`.
+fn content_at(index: u64) -> Vec<Pair> {
+    let memory = MemoryStores::new(FlushMode::EveryUnits(1));
+    let mut model = memory.open(GroupId(1)).unwrap();
     for unit in 1..=index {
         write_unit(&mut *model, unit);
     }
-    let wanted = model.scan(b"", None, usize::MAX).unwrap();
-    assert_eq!(store.scan(b"", None, usize::MAX).unwrap(), wanted);
-    index
+    model.scan(b"", None, usize::MAX).unwrap()
 }
 
 /// Child process: writes to random groups, saves flushed indexes in files, and aborts after a random number of commits.
@@ -241,6 +248,122 @@ fn a_process_that_is_killed_in_the_middle_of_a_table_leaves_a_prefix_of_its_unit
     }
     println!("{written} units at most in a group, {unfinished} tables unfinished");
     assert!(unfinished > 0, "at least one kill interrupted a table");
+}
+
+/// The key at which groups split, and the index at which they do.
+const SPLIT_KEY: &[u8] = b"key 31!";
+const SPLIT_INDEX: u64 = 100;
+
+fn parent_and_child(round: u32) -> [GroupId; 2] {
+    [GroupId(2 * round), GroupId(2 * round + 1)]
+}
+
+/// Writes the rest of a round's parent, splits it, and makes one more commit in its child.
+fn write_and_split(stores: &DiskStores, round: u32) {
+    let [parent, child] = parent_and_child(round);
+    let mut store = stores.open(parent).unwrap();
+    for index in store.committed() + 1..=SPLIT_INDEX {
+        write_unit(&mut *store, index);
+    }
+    store.split(SPLIT_KEY, Some((child, SPLIT_INDEX))).unwrap();
+    let mut store = stores.open(child).unwrap();
+    store.commit(store.committed() + 1).unwrap();
+    store.flush().unwrap();
+}
+
+/// Checks that a round's split happened entirely or not at all, and returns which.
+fn check_split(stores: &DiskStores, round: u32) -> bool {
+    let [parent, child] = parent_and_child(round);
+    if !stores.groups().unwrap().contains(&child) {
+        check_group(stores, parent);
+        return false;
+    }
+    let whole = content_at(SPLIT_INDEX);
+    let (lower, upper) = whole.split_at(whole.partition_point(|(key, _)| key < SPLIT_KEY));
+    for (group, wanted) in [(parent, lower), (child, upper)] {
+        let store = stores.open(group).unwrap();
+        assert!(store.committed() >= SPLIT_INDEX);
+        assert_eq!(store.scan(b"", None, usize::MAX).unwrap(), wanted);
+    }
+    true
+}
+
+/// Child process: splits one group after another until it is killed. After each round, it notes the round and then
+/// removes one half of the previous round, so that the reclaimer runs too.
+#[test]
+fn child_splits_until_it_is_killed() {
+    let Some(directory) = std::env::var_os(DIRECTORY).map(PathBuf::from) else {
+        return;
+    };
+    let stores = open(&directory.join("state"));
+    for round in flushed(&directory, 0) as u32 + 1.. {
+        write_and_split(&stores, round);
+        std::fs::write(directory.join("new-note"), round.to_string()).unwrap();
+        std::fs::rename(directory.join("new-note"), directory.join("flushed-0")).unwrap();
+        let removed = parent_and_child(round - 1)[round as usize % 2];
+        stores.remove(removed).unwrap();
+    }
+}
+
+#[test]
+fn a_process_that_is_killed_while_it_splits_leaves_whole_groups_or_both_halves() {
+    let seed = seed();
+    println!("seed {seed}");
+    let mut random = Random::new(seed);
+    let directory = TempDir::new().unwrap();
+    let done = || flushed(directory.path(), 0) as u32;
+    let whole = content_at(SPLIT_INDEX);
+    let (lower, upper) = whole.split_at(whole.partition_point(|(key, _)| key < SPLIT_KEY));
+    for _ in 0..6 {
+        let before = done();
+        let mut child = child("child_splits_until_it_is_killed", directory.path(), seed);
+        let mut child = child.spawn().unwrap();
+        while done() == before {
+            assert_eq!(child.try_wait().unwrap(), None, "the child has ended");
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        std::thread::sleep(Duration::from_micros(random.below(40_000)));
+        child.kill().unwrap();
+        child.wait().unwrap();
+        let stores = open(&directory.path().join("state"));
+        assert!(check_split(&stores, done()));
+        check_split(&stores, done() + 1);
+        for round in 1..done() {
+            let kept = round as usize % 2;
+            let store = stores.open(parent_and_child(round)[kept]).unwrap();
+            let content = store.scan(b"", None, usize::MAX).unwrap();
+            assert_eq!(content, [lower, upper][kept], "round {round}");
+        }
+    }
+}
+
+/// Truncates the journal within the entry of a split, and then repeats the split.
+#[test]
+fn a_torn_split_has_not_happened_and_can_be_repeated() {
+    let mut random = Random::new(seed());
+    for round in 0..5 {
+        let directory = TempDir::new().unwrap();
+        let open = || DiskStores::open(directory.path(), DiskSettings::default()).unwrap();
+        let length = || journal_length(&journal(directory.path()));
+        let stores = open();
+        let [parent, child] = parent_and_child(1);
+        let mut store = stores.open(parent).unwrap();
+        (1..=SPLIT_INDEX).for_each(|index| write_unit(&mut *store, index));
+        store.flush().unwrap();
+        let before = length();
+        store.split(SPLIT_KEY, Some((child, SPLIT_INDEX))).unwrap();
+        let after = length();
+        drop((store, stores));
+        let torn = (1 + random.below(after - before)) * round.min(1);
+        let file = OpenOptions::new()
+            .write(true)
+            .open(journal(directory.path()));
+        file.unwrap().set_len(after - torn).unwrap();
+        let stores = open();
+        assert_eq!(check_split(&stores, 1), torn == 0);
+        write_and_split(&stores, 1);
+        assert!(check_split(&stores, 1));
+    }
 }
 
 /// Truncates the journal within the entry that records the second group.

@@ -143,4 +143,10 @@ impl StateStore for TracedStore {
         self.trace.record(format_args!("install {label} {index}"));
         self.inner.replace(index, pairs)
     }
+
+    fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
+        let label = &self.label;
+        self.trace.record(format_args!("split {label} {child:?}"));
+        self.inner.split(at, child)
+    }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::store::{Layer, StoreError};
+use crate::store::{KeyRange, Layer, StoreError};
 
 #[derive(Debug)]
 pub(super) struct Committed {
@@ -23,6 +23,7 @@ pub(super) struct Group {
     /// The content that always survives a crash.
     pub(super) durable: Arc<BTreeMap<Bytes, Bytes>>,
     pub(super) flushed: u64,
+    pub(super) range: KeyRange,
     /// Units that a crash may lose, oldest first.
     pub(super) pending: VecDeque<Committed>,
     /// The size of the keys and values in `pending`.
@@ -64,6 +65,13 @@ impl Group {
             self.flushed = unit.index;
         }
         assert!(self.flushed <= self.committed, "flushed past the last unit");
+    }
+
+    /// Narrows a flushed group to the range `lower`, and returns the content from `at` on.
+    pub(super) fn split_off(&mut self, at: &[u8], lower: KeyRange) -> BTreeMap<Bytes, Bytes> {
+        self.range = lower;
+        self.live.split_off(at);
+        Arc::make_mut(&mut self.durable).split_off(at)
     }
 
     /// Discards unflushed commits and invalidates all handles.

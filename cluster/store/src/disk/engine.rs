@@ -16,6 +16,7 @@ use super::checksums::find_damage;
 use super::damage::{DamagedGroups, describe};
 use super::group::Group;
 use super::record::STARTED;
+use super::unused::UnusedRanges;
 use crate::limits::DiskSettings;
 
 /// The database of a node and the state that its handles share.
@@ -24,6 +25,9 @@ pub(super) struct Engine {
     pub(super) database: Database,
     /// The metadata keyspace, which maps each raft group to the keyspace that holds its data.
     pub(super) records: Keyspace,
+    /// Held while records change and keyspaces are created or deleted. Taken after `groups` and a group's `writing`.
+    pub(super) catalog: Mutex<()>,
+    pub(super) unused: UnusedRanges,
     pub(super) groups: Mutex<BTreeMap<GroupId, Arc<Group>>>,
     pub(super) signal: Mutex<WriterSignal>,
     /// Bytes of all groups that are committed but not durable.
@@ -65,12 +69,15 @@ impl Engine {
         settings: DiskSettings,
         database: Database,
         records: Keyspace,
+        unused: UnusedRanges,
         damage_marker: PathBuf,
     ) -> Self {
         Self {
             settings,
             database,
             records,
+            catalog: Mutex::default(),
+            unused,
             groups: Mutex::default(),
             signal: Mutex::default(),
             unflushed: Arc::default(),

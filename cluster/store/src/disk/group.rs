@@ -12,6 +12,7 @@ use cluster::store::{GroupId, Layer, StoreError};
 use fjall::Keyspace;
 
 use super::damage::DamagedGroups;
+use super::record::Record;
 
 /// The part of a group that its store, its readers and the writer share.
 pub(super) struct Group {
@@ -22,6 +23,8 @@ pub(super) struct Group {
     committed: AtomicU64,
     flushed: AtomicU64,
     next_generation: AtomicU64,
+    /// How often the group has given up keys on disk, by a snapshot, a split or closing.
+    moves: AtomicU64,
     /// Bytes of all groups of the node that are committed but not durable.
     total: Arc<AtomicU64>,
     pub(super) damaged: DamagedGroups,
@@ -45,9 +48,10 @@ pub(super) struct Overlay {
     taken: u64,
     /// The keyspace with the durable content; `None` until the group is first written to disk.
     pub(super) base: Option<Keyspace>,
-    pub(super) generation: u64,
-    /// Whether the group's metadata record on disk already points to `base`.
-    recorded: bool,
+    /// The name of `base`, and the group's part of it.
+    pub(super) record: Record,
+    /// Whether `record` is on disk already.
+    pub(super) recorded: bool,
     /// Whether the group was removed, or its store dropped.
     pub(super) closed: bool,
 }
@@ -65,23 +69,23 @@ pub(super) struct PendingUnits {
 pub(super) struct FrozenChanges {
     pub(super) changes: Arc<Layer>,
     pub(super) index: u64,
-    pub(super) generation: u64,
+    pub(super) record: Record,
     pub(super) recorded: bool,
     pub(super) bytes: u64,
 }
 
 impl Group {
-    /// Creates a group from its keyspace and that keyspace's generation. `generation_aside` is the generation of the
-    /// read-only copy that `set_aside` kept, or 0. The group adds its unflushed bytes to the node's counter `total`.
+    /// Creates a group from its keyspace and record. The group adds its unflushed bytes to the node's counter `total`.
     pub(super) fn new(
         id: GroupId,
-        base: Option<(Keyspace, u64)>,
+        base: Option<(Keyspace, Record)>,
         index: u64,
-        generation_aside: u64,
         total: Arc<AtomicU64>,
         damaged: DamagedGroups,
     ) -> Self {
-        let generation = base.as_ref().map_or(0, |(_, generation)| *generation);
+        let (base, record) = base.unzip();
+        let record = record.unwrap_or_else(|| Record::whole(id, 0));
+        let generation = record.generation;
         Self {
             id,
             overlay: RwLock::new(Overlay {
@@ -92,14 +96,15 @@ impl Group {
                 frozen: Arc::default(),
                 taken: index,
                 recorded: base.is_some(),
-                base: base.map(|(keyspace, _)| keyspace),
-                generation,
+                base,
+                record,
                 closed: false,
             }),
             writing: Mutex::new(()),
             committed: AtomicU64::new(index),
             flushed: AtomicU64::new(index),
-            next_generation: AtomicU64::new(generation.max(generation_aside) + 1),
+            next_generation: AtomicU64::new(generation + 1),
+            moves: AtomicU64::new(0),
             total,
             damaged,
             scrubbed: Mutex::default(),
@@ -112,6 +117,10 @@ impl Group {
 
     pub(super) fn flushed(&self) -> u64 {
         self.flushed.load(Ordering::Acquire)
+    }
+
+    pub(super) fn moves(&self) -> u64 {
+        self.moves.load(Ordering::Acquire)
     }
 
     pub(super) fn take_generation(&self) -> u64 {
@@ -184,7 +193,7 @@ impl Group {
         Some(FrozenChanges {
             changes: Arc::clone(&overlay.frozen),
             index,
-            generation: overlay.generation,
+            record: overlay.record.clone(),
             recorded: overlay.recorded,
             bytes: overlay.frozen.bytes(),
         })
@@ -202,17 +211,17 @@ impl Group {
     }
 
     /// Sets the group's first keyspace. Called by the writer.
-    pub(super) fn set_first_keyspace(&self, base: Keyspace, generation: u64) {
+    pub(super) fn set_first_keyspace(&self, base: Keyspace, record: Record) {
         let mut overlay = self.write();
         assert!(overlay.base.is_none(), "the group has no keyspace yet");
         overlay.base = Some(base);
-        overlay.generation = generation;
+        overlay.record = record;
     }
 
     /// Drops the frozen changes from memory and advances the flushed index. Called once the changes are durable.
     pub(super) fn finish(&self, taken: &FrozenChanges) {
         let mut overlay = self.write();
-        if overlay.generation == taken.generation && !overlay.closed {
+        if overlay.record == taken.record && !overlay.closed {
             let before = overlay.bytes();
             let done = std::mem::take(&mut overlay.frozen);
             self.update_total(before, &overlay);
@@ -224,24 +233,32 @@ impl Group {
         }
     }
 
-    /// Switches to a keyspace filled from a snapshot, and returns the old keyspace. The caller must hold `writing`.
-    pub(super) fn switch(&self, base: Keyspace, generation: u64, index: u64) -> Option<Keyspace> {
+    /// Switches to a keyspace filled from a snapshot. The caller must hold `writing`.
+    pub(super) fn switch(&self, base: Keyspace, record: Record, index: u64) {
         let mut overlay = self.write();
-        let old = overlay.base.replace(base);
+        self.moves.fetch_add(1, Ordering::AcqRel);
+        overlay.base = Some(base);
         let before = overlay.bytes();
         overlay.clear();
         self.update_total(before, &overlay);
-        overlay.generation = generation;
+        overlay.record = record;
         overlay.recorded = true;
         overlay.taken = index;
         self.committed.store(index, Ordering::Release);
         self.flushed.store(index, Ordering::Release);
-        old
+    }
+
+    /// Switches to the record of the lower half after a split. The caller must hold `writing`.
+    pub(super) fn narrow(&self, record: Record) {
+        let mut overlay = self.write();
+        self.moves.fetch_add(1, Ordering::AcqRel);
+        overlay.record = record;
     }
 
     /// Closes the group, so that reads and commits fail, and returns its keyspace. The caller must hold `writing`.
     pub(super) fn close(&self) -> Option<Keyspace> {
         let mut overlay = self.write();
+        self.moves.fetch_add(1, Ordering::AcqRel);
         overlay.closed = true;
         let before = overlay.bytes();
         overlay.clear();

@@ -6,9 +6,11 @@
 use std::borrow::Cow;
 use std::ops::Bound;
 
+use cluster::store::KeyRange;
 use cluster::store::merge::Range;
 
-/// The reserved key whose value is the raft log index of the last commit stored in the keyspace.
+/// The reserved key whose value is the raft log index of the last stored commit. A group that was split off
+/// uses its split key instead.
 pub(super) const INDEX: &[u8] = &[0];
 
 /// The smallest stored form of a store key.
@@ -32,16 +34,20 @@ pub(super) fn original(stored: &[u8]) -> &[u8] {
     }
 }
 
-/// Returns the stored bounds of a non-empty range.
-pub(super) fn bounds<'a>(range: &Range<'a>) -> Bounds<'a> {
-    let from = match range.from {
-        [] => Cow::Borrowed(FIRST),
-        from => stored(from),
+/// Returns the stored bounds of the part of a scan that lies in the `owned` keys, or `None` if there is no such part.
+pub(super) fn bounds<'a>(range: &Range<'a>, owned: &'a KeyRange) -> Option<Bounds<'a>> {
+    let until = range.until.into_iter().chain(owned.until.as_deref()).min();
+    let start = range.from.max(&owned.after);
+    if range.limit == 0 || until.is_some_and(|until| until <= start) {
+        return None;
+    }
+    let from = match start {
+        [] => Bound::Included(Cow::Borrowed(FIRST)),
+        start if *start == *owned.after => Bound::Excluded(stored(start)),
+        start => Bound::Included(stored(start)),
     };
-    let until = range
-        .until
-        .map_or(Bound::Unbounded, |until| Bound::Excluded(stored(until)));
-    (Bound::Included(from), until)
+    let until = until.map_or(Bound::Unbounded, |until| Bound::Excluded(stored(until)));
+    Some((from, until))
 }
 
 #[cfg(test)]
@@ -100,7 +106,8 @@ mod tests {
                 if range.is_empty() {
                     continue;
                 }
-                let (lower, upper) = bounds(&range);
+                let whole = KeyRange::default();
+                let (lower, upper) = bounds(&range, &whole).unwrap();
                 let inside = |key: &[u8]| {
                     let below = matches!(&lower, Bound::Included(from) if key < &**from);
                     let above = matches!(&upper, Bound::Excluded(until) if key >= &**until);

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use cluster::store::merge::{Range, changes, over};
-use cluster::store::{GroupId, Layer, Pair, StoreError};
+use cluster::store::{GroupId, KeyRange, Layer, Pair, StoreError};
 use fjall::{Guard, Keyspace, Readable, Snapshot};
 
 use super::damage::DamagedGroups;
@@ -15,19 +15,26 @@ use super::key;
 
 /// Returns the last committed value of a key.
 pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-    let overlay = group.read()?;
-    if let Some(change) = overlay.change(key) {
-        return Ok(change.clone());
+    loop {
+        let overlay = group.read()?;
+        if let Some(change) = overlay.change(key) {
+            return Ok(change.clone());
+        }
+        let base = overlay.base.clone();
+        let Some(base) = base.filter(|_| overlay.record.range.contains(key)) else {
+            return Ok(None);
+        };
+        let moves = group.moves();
+        // The key has no unflushed change, so a concurrent flush can only store a newer value. The lock is not needed.
+        drop(overlay);
+        let value = base
+            .get(key::stored(key))
+            .map_err(|error| group.damaged.read_error(group.id, "read a key", &error))?;
+        // If the group gave up this range meanwhile, the key may have been reclaimed or written by another group.
+        if group.moves() == moves {
+            return Ok(value.map(|value| Bytes::copy_from_slice(&value)));
+        }
     }
-    let Some(base) = overlay.base.clone() else {
-        return Ok(None);
-    };
-    // The key has no unflushed change, so a concurrent flush can only store a newer value. The lock is not needed.
-    drop(overlay);
-    let value = base
-        .get(key::stored(key))
-        .map_err(|error| group.damaged.read_error(group.id, "read a key", &error))?;
-    Ok(value.map(|value| Bytes::copy_from_slice(&value)))
 }
 
 /// Scans the committed state with the uncommitted changes in `unit` applied on top.
@@ -50,23 +57,27 @@ pub(super) fn scan(
         .base
         .clone()
         .map(|base| (base, engine.database.snapshot()));
+    let owned = overlay.record.range.clone();
     drop(overlay);
-    let pairs =
-        base.map(|(base, snapshot)| pairs(&snapshot, &base, range, (group.id, &group.damaged)));
+    let damage = (group.id, &group.damaged);
+    let pairs = base.map(|(base, snapshot)| pairs(&snapshot, (&base, &owned), range, damage));
     over(changes, pairs.into_iter().flatten(), range)
 }
 
-/// Iterates over the pairs of a keyspace in a non-empty range.
+/// Iterates over the pairs in a range of a keyspace, leaving out the keys that the group does not own.
 pub(super) fn pairs(
     snapshot: &Snapshot,
-    base: &Keyspace,
+    (base, owned): (&Keyspace, &KeyRange),
     range: &Range<'_>,
     (group, damaged): (GroupId, &DamagedGroups),
 ) -> Box<dyn Iterator<Item = Result<Pair, StoreError>>> {
+    let Some(bounds) = key::bounds(range, owned) else {
+        return Box::new(std::iter::empty());
+    };
     let damaged = damaged.clone();
     let pair =
         move |entry| pair(entry).map_err(|error| damaged.read_error(group, "read a range", &error));
-    let entries = snapshot.range(base, key::bounds(range));
+    let entries = snapshot.range(base, bounds);
     if range.back {
         Box::new(entries.rev().map(pair))
     } else {

@@ -1,84 +1,146 @@
-//! The metadata of a raft group: a record of which keyspace holds its data, and the log index of that data.
+//! The metadata of a raft group: a record of which keyspace and key range hold its data, and that data's log index.
 //!
 //! The index is stored inside the keyspace, so it is written atomically with the data. The record points to a new
 //! keyspace only once that keyspace is durable, so installing a snapshot switches data and index atomically.
 
-use cluster::store::{GroupId, StoreError};
-use fjall::Keyspace;
+use bytes::Bytes;
+use cluster::store::{GroupId, KeyRange, StoreError};
+use fjall::UserValue;
 
 use super::damage::DamagedGroups;
 use super::key;
 
 /// The name of the keyspace that holds each group's [`Record`]. Unlike the data keyspaces it uses fjall's journal,
-/// because it is small and changes only when a group is created, removed or replaced.
+/// because it is small and changes only when a group is created, split, removed or replaced.
 pub(super) const RECORDS: &str = "groups";
 
 /// A dummy key in the `RECORDS` keyspace. Each startup writes it to persist fjall's advanced sequence number.
 pub(super) const STARTED: &[u8] = b"started";
 
-/// The version of the record encoding.
-const VERSION: u8 = 2;
+/// The encoding of a group that has a whole keyspace: the version and the generation.
+const VERSION_WHOLE: u8 = 2;
 
-/// Identifies the keyspace of a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The encoding of a group that has a range: the version, `generation`, `first_index`, `creator`, the length of the
+/// range's lower key in two bytes, that key, and the upper key if there is one.
+const VERSION_RANGE: u8 = 3;
+
+/// Identifies the keyspace of a group, and the group's part of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    /// The number in the keyspace's name. Incremented each time a snapshot replaces the group's data.
+    /// The group in the keyspace's name. It differs from the record's group if that was split off.
+    pub(super) creator: GroupId,
+    /// The number in the keyspace's name. Increases each time a snapshot replaces the group's data.
     pub(super) generation: u64,
+    pub(super) range: KeyRange,
+    /// The log index of a group that was split off, until it writes its first table.
+    pub(super) first_index: u64,
 }
 
 impl Record {
-    pub(super) fn encode(self) -> [u8; 9] {
-        let mut bytes = [VERSION; 9];
-        bytes[1..].copy_from_slice(&self.generation.to_be_bytes());
-        bytes
+    /// Returns the record of a group that has a keyspace to itself.
+    pub(super) fn whole(group: GroupId, generation: u64) -> Self {
+        Self {
+            creator: group.home(),
+            generation,
+            range: KeyRange::default(),
+            first_index: 0,
+        }
+    }
+
+    pub(super) fn keyspace_name(&self) -> String {
+        format!("group-{}-{}", self.creator, self.generation)
+    }
+
+    /// Returns the stored key of the group's log index, which sorts before its other keys.
+    pub(super) fn index_key(&self) -> &[u8] {
+        match &*self.range.after {
+            [] => key::INDEX,
+            split_key => split_key,
+        }
+    }
+
+    /// Returns the group's log index, given the result of reading [`Record::index_key`]. Marks the group as damaged if
+    /// the index is missing.
+    pub(super) fn index(
+        &self,
+        group: GroupId,
+        stored: fjall::Result<Option<UserValue>>,
+        damaged: &DamagedGroups,
+    ) -> Result<u64, StoreError> {
+        match stored.map_err(|error| damaged.read_error(group, "read a group's index", &error))? {
+            Some(bytes) => decode_index(group, &bytes),
+            None if !self.range.after.is_empty() => Ok(self.first_index),
+            None => {
+                let reason = format!("its files {} have no index", self.keyspace_name());
+                Err(damaged.record(group, reason.into()))
+            }
+        }
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let generation = self.generation.to_be_bytes();
+        if self.range.is_whole() {
+            return [&[VERSION_WHOLE][..], &generation].concat();
+        }
+        let KeyRange { after, until } = &self.range;
+        let length = u16::try_from(after.len()).expect("keys are at most 65,534 bytes long");
+        [
+            &[VERSION_RANGE][..],
+            &generation,
+            &self.first_index.to_be_bytes(),
+            &self.creator.0.to_be_bytes(),
+            &length.to_be_bytes(),
+            after,
+            until.as_deref().unwrap_or_default(),
+        ]
+        .concat()
     }
 
     pub(super) fn decode(group: GroupId, bytes: &[u8]) -> Result<Self, StoreError> {
         match bytes.split_first() {
-            Some((&VERSION, generation)) => number(generation),
+            Some((&VERSION_WHOLE, rest)) => number(rest).map(|number| Self::whole(group, number)),
+            Some((&VERSION_RANGE, rest)) => Self::decode_range(rest),
             _ => None,
         }
-        .map(|generation| Self { generation })
         .ok_or_else(|| StoreError::Corrupt {
             group,
             reason: format!(
-                "its record of {} bytes is not of version {VERSION}",
+                "its record of {} bytes is not of version {VERSION_WHOLE} or {VERSION_RANGE}",
                 bytes.len()
             )
             .into(),
         })
     }
+
+    fn decode_range(bytes: &[u8]) -> Option<Self> {
+        let (generation, bytes) = bytes.split_first_chunk()?;
+        let (first_index, bytes) = bytes.split_first_chunk()?;
+        let (creator, bytes) = bytes.split_first_chunk()?;
+        let (length, bytes) = bytes.split_first_chunk()?;
+        let (after, until) = bytes.split_at_checked(u16::from_be_bytes(*length).into())?;
+        Some(Self {
+            creator: GroupId(u32::from_be_bytes(*creator)),
+            generation: u64::from_be_bytes(*generation),
+            range: KeyRange {
+                after: Bytes::copy_from_slice(after),
+                until: (!until.is_empty()).then(|| Bytes::copy_from_slice(until)),
+            },
+            first_index: u64::from_be_bytes(*first_index),
+        })
+    }
 }
 
-/// Encodes the value of [`key::INDEX`].
+/// Encodes the value of [`Record::index_key`].
 pub(super) fn encode_index(index: u64) -> [u8; 8] {
     index.to_be_bytes()
 }
 
-/// Decodes the value of [`key::INDEX`].
-pub(super) fn decode_index(group: GroupId, bytes: &[u8]) -> Result<u64, StoreError> {
+/// Decodes the value of [`Record::index_key`].
+fn decode_index(group: GroupId, bytes: &[u8]) -> Result<u64, StoreError> {
     number(bytes).ok_or_else(|| StoreError::Corrupt {
         group,
         reason: format!("its index has {} bytes", bytes.len()).into(),
     })
-}
-
-/// Reads the log index stored in a group's keyspace. Marks the group as damaged if the index is missing.
-pub(super) fn index_of(
-    group: GroupId,
-    base: &Keyspace,
-    damaged: &DamagedGroups,
-) -> Result<u64, StoreError> {
-    let bytes = base
-        .get(key::INDEX)
-        .map_err(|error| damaged.read_error(group, "read a group's index", &error))?;
-    let bytes = bytes.ok_or_else(|| {
-        damaged.record(
-            group,
-            format!("its files {} have no index", &**base.name()).into(),
-        )
-    })?;
-    decode_index(group, &bytes)
 }
 
 fn number(bytes: &[u8]) -> Option<u64> {
@@ -93,24 +155,35 @@ pub(super) fn record_group(key: &[u8]) -> Option<GroupId> {
     Some(GroupId(u32::from_be_bytes(key.try_into().ok()?)))
 }
 
-/// Returns the name of the keyspace for one generation of a group. `set_aside` does not rename a keyspace, so the group
-/// must go on to use higher generations than that of its set-aside copy.
-pub(super) fn keyspace_name(group: GroupId, generation: u64) -> String {
-    format!("group-{}-{generation}", group.home())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn records_survive_encoding_and_other_bytes_are_corrupt() {
-        let record = Record {
-            generation: u64::MAX - 7,
-        };
         let group = GroupId(3);
-        assert_eq!(Record::decode(group, &record.encode()), Ok(record));
-        for wrong in [&[][..], &[2; 8], &[1; 9], &[1; 17], &[2; 10]] {
+        let whole = Record::whole(group, 0x0102);
+        assert_eq!(whole.encode(), [2, 0, 0, 0, 0, 0, 0, 1, 2]);
+        let (lower, upper) = whole.range.split(b"at").unwrap().unwrap();
+        let (middle, _) = upper.split(b"later").unwrap().unwrap();
+        let halves = [lower, middle, upper].map(|range| Record {
+            creator: GroupId(1),
+            range,
+            first_index: 700,
+            ..whole
+        });
+        for record in halves.into_iter().chain([whole]) {
+            assert_eq!(Record::decode(group, &record.encode()), Ok(record));
+        }
+        for wrong in [
+            &[][..],
+            &[2; 8],
+            &[1; 9],
+            &[1; 17],
+            &[2; 10],
+            &[3; 9],
+            &[3; 40],
+        ] {
             let refused = Record::decode(group, wrong);
             assert!(matches!(refused, Err(StoreError::Corrupt { .. })));
         }

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use cluster::store::{Pair, StoreError, check_pair};
 use fjall::Keyspace;
 
+use super::catalog::{self, discard};
 use super::damage::io_error;
 use super::engine::{Engine, lock};
 use super::group::Group;
 use super::key;
-use super::record::{Record, encode_index, keyspace_name};
-use super::writer::put_record;
+use super::record::encode_index;
 
 /// Replaces the content of `group` with `pairs` as of `index`.
 pub(super) fn replace(
@@ -22,25 +22,18 @@ pub(super) fn replace(
 ) -> Result<(), StoreError> {
     drop(group.read()?);
     engine.check()?;
-    let generation = group.take_generation();
-    let base = engine
-        .keyspace(&keyspace_name(group.id, generation))
-        .map_err(|error| io_error("create files for a snapshot", &error))?;
+    let (base, record) = catalog::create(engine, group)?;
     let filled = fill(&base, index, pairs);
-    let writing = lock(&group.writing);
+    let _writing = lock(&group.writing);
     if let Err(error) = filled.and_then(|()| group.read().map(drop)) {
         discard(engine, base);
         return Err(error);
     }
-    put_record(engine, group, Record { generation })
-        .map_err(|error| engine.poison("switch to a snapshot", &error))?;
-    let old = group.switch(base, generation, index);
-    group.damaged.clear(group.id);
-    drop(writing);
-    if let Some(old) = old {
-        discard(engine, old);
-    }
-    Ok(())
+    let changes = [(group.id, Some(&record))];
+    catalog::update(engine, "switch to a snapshot", &changes, || {
+        group.switch(base, record.clone(), index);
+        group.damaged.clear(group.id);
+    })
 }
 
 /// Writes ascending pairs directly to tables, which are durable when this returns.
@@ -69,13 +62,4 @@ fn fill(
         last = Some(key);
     }
     tables.finish().map_err(failed)
-}
-
-/// Removes a keyspace that no group uses any more. Its files are deleted when the last view of it is dropped. If the
-/// removal fails, the next startup tries again.
-pub(super) fn discard(engine: &Engine, keyspace: Keyspace) {
-    let name = keyspace.name().clone();
-    if let Err(error) = engine.database.delete_keyspace(keyspace) {
-        tracing::warn!(keyspace = %&*name, %error, "cannot remove the files of a replaced group");
-    }
 }

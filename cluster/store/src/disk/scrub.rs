@@ -28,25 +28,28 @@ pub(super) fn run(engine: &Engine, stop: &Receiver<()>) {
         for group in groups {
             let scrubbed = *lock(&group.scrubbed);
             if scrubbed.is_none_or(|at| at.elapsed() >= settings.scrub_interval) {
-                scrub(&group, || wait(PAUSE));
+                scrub(engine, &group, || wait(PAUSE));
             }
         }
     }
 }
 
-fn scrub(group: &Group, pace: impl FnMut() -> ControlFlow<()>) {
-    let content = || {
-        let overlay = group.read().ok()?;
-        Some((overlay.base.clone()?, overlay.generation))
-    };
-    let Some((keyspace, generation)) = content() else {
+/// Verifies the keyspace of a group. The result applies to all groups that share the keyspace, because a compaction of
+/// one group's tables also reads those of the others.
+fn scrub(engine: &Engine, group: &Group, pace: impl FnMut() -> ControlFlow<()>) {
+    let keyspace_of = |group: &Group| group.read().ok()?.base.clone();
+    let Some(keyspace) = keyspace_of(group) else {
         return;
     };
     let damage = find_damage(&keyspace, pace);
-    *lock(&group.scrubbed) = Some(Instant::now());
-    // Ignore the damage if a snapshot replaced the keyspace during the check.
-    let is_current = content().is_some_and(|(_, now)| now == generation);
-    if let Some(reason) = damage.filter(|_| is_current) {
-        group.damaged.record(group.id, reason.into());
+    let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
+    // This leaves out a group whose keyspace a snapshot replaced during the check.
+    let is_sharing =
+        |group: &Group| keyspace_of(group).is_some_and(|now| now.id() == keyspace.id());
+    for group in groups.iter().filter(|group| is_sharing(group)) {
+        *lock(&group.scrubbed) = Some(Instant::now());
+        if let Some(reason) = &damage {
+            group.damaged.record(group.id, reason.as_str().into());
+        }
     }
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::store::merge::Range;
-use cluster::store::{Pair, StateRead, StateReader, StateStore, StoreError, Unit};
+use cluster::store::{
+    GroupId, Pair, StateRead, StateReader, StateStore, StoreError, Unit, check_split,
+};
 
 use super::Running;
 use super::engine::lock;
@@ -14,6 +16,7 @@ use super::group::Group;
 use super::read::{get, scan};
 use super::reader::DiskReader;
 use super::replace::replace;
+use super::split::split;
 
 /// The writable handle to a raft group's state. Each group has at most one.
 pub(super) struct DiskStore {
@@ -88,7 +91,7 @@ impl StateStore for DiskStore {
 
     fn commit(&mut self, index: u64) -> Result<(), StoreError> {
         self.check_writable()?;
-        drop(self.group.read()?);
+        self.group.read()?.record.range.check(self.unit.changes())?;
         self.running.engine.check()?;
         self.unit.check(index, self.group.committed())?;
         let bytes = self.group.commit(self.unit.take(), index)?;
@@ -152,6 +155,12 @@ impl StateStore for DiskStore {
         self.unit.clear();
         self.check_writable()?;
         replace(&self.running.engine, &self.group, index, pairs)
+    }
+
+    fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
+        self.check_writable()?;
+        check_split(self.unit.changes(), self.get(at)?.as_ref())?;
+        split(&self.running.engine, &self.group, at, child)
     }
 }
 

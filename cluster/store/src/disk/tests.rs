@@ -1,10 +1,14 @@
 //! Tests beyond the conformance suite: stalled and failing disks, corruption, and files left by crashes.
 
+mod splits;
+
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tempfile::TempDir;
 
+use super::record::record_key;
 use super::*;
 
 const GROUP: GroupId = GroupId(1);

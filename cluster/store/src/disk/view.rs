@@ -1,10 +1,10 @@
 //! A consistent view of a group's durable content at one index, for raft snapshots.
 //!
-//! Later writes and replacements do not affect the view.
+//! Later writes, splits and replacements do not affect the view.
 
 use bytes::Bytes;
 use cluster::store::merge::Range;
-use cluster::store::{GroupId, Pair, StateRead, StoreError, StoreView, successor};
+use cluster::store::{GroupId, KeyRange, Pair, StateRead, StoreError, StoreView, successor};
 use fjall::{Keyspace, Readable, Snapshot};
 
 use super::damage::DamagedGroups;
@@ -12,13 +12,13 @@ use super::engine::{Engine, lock};
 use super::group::Group;
 use super::key;
 use super::read::pairs;
-use super::record::decode_index;
 
 /// A fjall snapshot of one group's keyspace. Empty if the group has never been written to disk.
 pub(super) struct DiskView {
     group: GroupId,
     damaged: DamagedGroups,
     index: u64,
+    range: KeyRange,
     content: Option<(Snapshot, Keyspace)>,
 }
 
@@ -27,36 +27,34 @@ impl DiskView {
     pub(super) fn take(engine: &Engine, group: &Group) -> Result<Self, StoreError> {
         // Wait for any table being written. It could get a sequence number below the snapshot's and appear in it later.
         let _writing = lock(&group.writing);
-        let base = group.read()?.base.clone();
+        let overlay = group.read()?;
+        let (base, record) = (overlay.base.clone(), overlay.record.clone());
+        // A keyspace without a record is empty: the group's first write failed.
+        let base = base.filter(|_| overlay.recorded);
+        drop(overlay);
         let snapshot = engine.database.snapshot();
         let empty = Self {
             group: group.id,
             damaged: group.damaged.clone(),
             index: 0,
+            range: record.range.clone(),
             content: None,
         };
         let Some(base) = base else {
             return Ok(empty);
         };
-        let index = snapshot.get(&base, key::INDEX).map_err(|error| {
-            group
-                .damaged
-                .read_error(group.id, "read a group's index", &error)
-        })?;
-        let Some(index) = index else {
-            return Ok(empty);
-        };
+        let stored = snapshot.get(&base, record.index_key());
         Ok(Self {
-            index: decode_index(group.id, &index)?,
+            index: record.index(group.id, stored, &group.damaged)?,
             content: Some((snapshot, base)),
             ..empty
         })
     }
 
     fn pairs(&self, range: &Range<'_>) -> impl Iterator<Item = Result<Pair, StoreError>> {
-        let content = self.content.as_ref().filter(|_| !range.is_empty());
-        content
-            .map(|(snapshot, base)| pairs(snapshot, base, range, (self.group, &self.damaged)))
+        let damage = (self.group, &self.damaged);
+        (self.content.as_ref())
+            .map(|(snapshot, base)| pairs(snapshot, (base, &self.range), range, damage))
             .into_iter()
             .flatten()
     }
@@ -64,7 +62,8 @@ impl DiskView {
 
 impl StateRead for DiskView {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let Some((snapshot, base)) = &self.content else {
+        let Some((snapshot, base)) = self.content.as_ref().filter(|_| self.range.contains(key))
+        else {
             return Ok(None);
         };
         let value = snapshot.get(base, key::stored(key)).map_err(|error| {

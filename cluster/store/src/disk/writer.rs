@@ -12,10 +12,11 @@ use std::time::Instant;
 use cluster::store::StoreError;
 use fjall::{AbstractTree, Keyspace, PersistMode};
 
+use super::catalog;
 use super::engine::{Counters, Engine, lock};
 use super::group::{FrozenChanges, Group, PendingUnits};
 use super::key;
-use super::record::{Record, encode_index, keyspace_name, record_key};
+use super::record::encode_index;
 
 /// Determines when the writer starts its next round, unless a flush is requested earlier.
 #[derive(Default)]
@@ -158,9 +159,8 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
     write_table(&base, &taken).map_err(|error| engine.poison("write a table", &error))?;
     prune_table_lists(engine, &base);
     if !taken.recorded {
-        let generation = taken.generation;
-        put_record(engine, group, Record { generation })
-            .map_err(|error| engine.poison("record a group", &error))?;
+        let changes = [(group.id, Some(&taken.record))];
+        catalog::update(engine, "record a group", &changes, || ())?;
     }
     Counters::add(&engine.counters.writes, 1);
     Counters::add(&engine.counters.changes, taken.changes.len() as u64);
@@ -173,7 +173,7 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
 /// updated list of tables are durable. The table becomes visible only once that list is written.
 fn write_table(base: &Keyspace, taken: &FrozenChanges) -> fjall::Result<()> {
     let mut table = base.start_ingestion()?;
-    table.write(key::INDEX, &encode_index(taken.index)[..])?;
+    table.write(taken.record.index_key(), &encode_index(taken.index)[..])?;
     let mut bytes = Vec::new();
     for (key, change) in taken.changes.iter() {
         key.write(&mut bytes);
@@ -188,7 +188,7 @@ fn write_table(base: &Keyspace, taken: &FrozenChanges) -> fjall::Result<()> {
 
 /// Deletes old versions of fjall's list of tables that no reader needs, and the tables that only those versions refer
 /// to. fjall itself does this only on compactions, memtable flushes and startup.
-fn prune_table_lists(engine: &Engine, base: &Keyspace) {
+pub(super) fn prune_table_lists(engine: &Engine, base: &Keyspace) {
     let tracker = &engine.database.supervisor.snapshot_tracker;
     let needed = tracker.get_seqno_safe_to_gc();
     let mut lists = base.tree.get_version_history_lock();
@@ -200,20 +200,10 @@ fn prune_table_lists(engine: &Engine, base: &Keyspace) {
 /// Creates a group's keyspace on its first write. Creating it when the group is opened would make a node's first
 /// startup wait for the files of all groups.
 fn create_keyspace(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
-    let generation = group.take_generation();
-    let base = engine
-        .keyspace(&keyspace_name(group.id, generation))
-        .map_err(|error| engine.poison("create a group's files", &error))?;
-    group.set_first_keyspace(base.clone(), generation);
+    let (base, record) =
+        catalog::create(engine, group).map_err(|error| engine.fail(error.to_string()))?;
+    group.set_first_keyspace(base.clone(), record);
     Ok(base)
-}
-
-/// Durably records which keyspace a group uses. Its content must already be durable.
-pub(super) fn put_record(engine: &Engine, group: &Group, record: Record) -> fjall::Result<()> {
-    let batch = engine.database.batch();
-    let mut batch = batch.durability(Some(PersistMode::SyncAll));
-    batch.insert(&engine.records, record_key(group.id), record.encode());
-    batch.commit()
 }
 
 /// Returns whether the keyspace has too many uncompacted tables while a compaction is running. fjall starts compactions

@@ -161,6 +161,10 @@ impl StateStore for BlockingStore {
     ) -> Result<(), StoreError> {
         self.inner.replace(index, pairs)
     }
+
+    fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
+        self.inner.split(at, child)
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
