@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum, ValueHint};
+use clap::{Args, ValueEnum, ValueHint, value_parser};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,7 +36,10 @@ Examples:
   Latency of one worker while another migrates or runs away (writes up to 50 MB/s):
     troupe bench isolation --nodes 1 --workers 100000
 
-  Scaling with the number of instances, messages and shards:
+  Highest throughput of 3, 6 and 9 nodes that each have the same CPU quota (requires root):
+    troupe bench scale --seconds 10
+
+  Cost as the number of instances, messages and shards grows:
     troupe bench workers messages shards --nodes 1
 
   Comparison before and after a change:
@@ -66,6 +69,12 @@ pub struct BenchArguments {
     /// Number of shards
     #[arg(long, value_name = "N", default_value_t = 16, help_heading = "Cluster")]
     pub shards: u32,
+    /// Number of raft groups, from 1 to the number of shards [default: what a cluster of this size splits into]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), help_heading = "Cluster")]
+    pub groups: Option<u32>,
+    /// Run the nodes from this `troupe` binary, such as an earlier release [default: this binary]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Cluster")]
+    pub node_binary: Option<PathBuf>,
     /// Connect the nodes to each other directly instead of through NATS
     #[arg(long, help_heading = "Cluster")]
     pub direct: bool,
@@ -81,7 +90,7 @@ pub struct BenchArguments {
     pub data: Option<PathBuf>,
 
     /// Number of concurrent clients, each with one request in flight; a comma-separated list measures each number in
-    /// turn [default: 1,64,256 for the `adds` benchmark, otherwise 64]
+    /// turn [default: 1,64,256 for the `adds` benchmark, 128 per node for `scale`, otherwise 64]
     #[arg(
         long,
         value_name = "N",
@@ -108,7 +117,7 @@ pub struct BenchArguments {
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub up_to: Option<u64>,
 
-    /// Number of faults to inject, one after another
+    /// Number of faults to inject, one after another, each on a node that leads shards
     #[arg(long, default_value_t = 6, value_name = "N", help_heading = "Failover")]
     pub kills: u32,
     /// Kind of fault to inject
@@ -123,6 +132,15 @@ pub struct BenchArguments {
     /// Write an SVG chart of latency over time to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Failover")]
     pub picture: Option<PathBuf>,
+
+    /// Cluster sizes that the `scale` benchmark compares with the first one. It uses these instead of --nodes, always
+    /// connects the nodes directly, and counts --clients for each node
+    #[arg(long, value_name = "N", default_values_t = [3, 6, 9], value_delimiter = ',')]
+    #[arg(value_parser = value_parser!(u32).range(1..), help_heading = "Scale")]
+    pub sizes: Vec<u32>,
+    /// CPU quota of each node, in cores [default: 55% of the machine, divided by the largest size]
+    #[arg(long, value_name = "CORES", help_heading = "Scale")]
+    pub cpu_quota: Option<f64>,
 
     /// Output format
     #[arg(long, short, value_enum, default_value_t = OutputFormat::Table, help_heading = "Results")]
@@ -218,4 +236,6 @@ pub enum Work {
     Messages,
     /// Throughput of the `adds` and `ring` benchmarks as the number of shards grows
     Shards,
+    /// Highest throughput of adds as the number of nodes grows, with the same CPU quota for each node
+    Scale,
 }

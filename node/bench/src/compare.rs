@@ -20,9 +20,13 @@ fn baseline<'a>(row: &Row, others: &'a [Row]) -> Option<&'a Row> {
         (&other.work, other.nodes, other.clients, other.rate)
             == (&row.work, row.nodes, row.clients, row.rate)
     };
-    // If several baseline rows match, prefer one with the same `--direct` setting, then the same number of shards.
+    // If several baseline rows match, prefer one with the same `--direct` setting, then the same shards and groups.
     let alike = |other: &&Row| {
-        (u32::from(other.direct == row.direct) * 2) + u32::from(other.shards == row.shards)
+        (
+            other.direct == row.direct,
+            other.shards == row.shards,
+            other.groups == row.groups,
+        )
     };
     others.iter().filter(same).max_by_key(alike)
 }

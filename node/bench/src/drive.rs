@@ -1,8 +1,8 @@
 //! Sends a workload's operations from concurrent clients and records each outcome.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::pace::{Load, Pace};
 use super::servers::Servers;
-use super::stats::{ClientStats, Request};
+use super::stats::{ClientStats, Request, locked};
 use super::work::{Operation, Workload};
 use crate::traffic::{Client, Connection};
 
@@ -152,6 +152,40 @@ pub(super) enum Caller {
     },
     /// Retries on other nodes with an idempotency key.
     Retrying(Client),
+    /// Sends each request once, to the node that is assigned to its operation.
+    Routed(Arc<Router>),
+}
+
+/// Assigns operations to nodes. Its clients share their connections, or each would need one to every node.
+pub(super) struct Router {
+    /// The address of each node, and the idle connections to it.
+    nodes: Vec<(SocketAddr, Mutex<Vec<Connection>>)>,
+    targets: Vec<usize>,
+}
+
+impl Router {
+    /// Creates clients that send operation `number` to the node at index `targets[number % targets.len()]`.
+    pub(super) async fn callers(
+        nodes: &[SocketAddr],
+        targets: Vec<usize>,
+        clients: u32,
+    ) -> Vec<Caller> {
+        let nodes = nodes.iter().map(|node| (*node, Mutex::default())).collect();
+        let router = Arc::new(Router { nodes, targets });
+        let mut callers = Vec::new();
+        for number in 0..clients {
+            let (node, idle) = router.target(number.into());
+            // If connecting fails, a request tries again and reports the error.
+            let connection = Connection::open(*node).await;
+            locked(idle).extend(connection.ok());
+            callers.push(Caller::Routed(Arc::clone(&router)));
+        }
+        callers
+    }
+
+    fn target(&self, number: u64) -> &(SocketAddr, Mutex<Vec<Connection>>) {
+        &self.nodes[self.targets[(number % self.targets.len() as u64) as usize]]
+    }
 }
 
 impl Caller {
@@ -161,6 +195,16 @@ impl Caller {
                 let outcome = once(*node, connection, operation).await;
                 if matches!(outcome, Outcome::Unknown(_)) && connection.is_none() {
                     tokio::time::sleep(RECONNECT).await;
+                }
+                outcome
+            }
+            Caller::Routed(router) => {
+                let (node, idle) = router.target(number);
+                let mut connection = locked(idle).pop();
+                let outcome = once(*node, &mut connection, operation).await;
+                match connection {
+                    Some(connection) => locked(idle).push(connection),
+                    None => tokio::time::sleep(RECONNECT).await,
                 }
                 outcome
             }

@@ -10,6 +10,7 @@ mod chart;
 mod compare;
 mod distribution;
 mod drive;
+mod layout;
 mod machine;
 mod measure;
 mod mode;
@@ -17,6 +18,7 @@ mod pace;
 mod print;
 mod process;
 mod progress;
+mod quota;
 mod report;
 mod rounds;
 mod schedule;
@@ -33,7 +35,8 @@ pub use traffic::{Client, Reply};
 
 use futures::future::LocalBoxFuture;
 use mode::{
-    background, console, failover, faults, isolation, load, migrate, overload, past, scaling, start,
+    background, console, curves, failover, faults, isolation, load, migrate, overload, past, scale,
+    start,
 };
 use servers::{Servers, Settings};
 use work::adds::Adds;
@@ -75,6 +78,10 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
         machine: Machine::inspect(arguments.data.as_deref())?,
         ..Report::default()
     };
+    report
+        .machine
+        .node_binary
+        .clone_from(&arguments.node_binary);
     progress::note(&report.machine.line());
     let mut work = Vec::new();
     for &one in &arguments.work {
@@ -82,11 +89,15 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
             work.push(one);
         }
     }
-    if work.contains(&Work::Overload) {
+    if work.contains(&Work::Overload) || work.contains(&Work::Scale) {
         overload::raise_file_limit()?;
     }
     for &nodes in &arguments.nodes {
         measure(arguments, output, nodes, &work, &mut report).await?;
+    }
+    if work.contains(&Work::Scale) {
+        let (rows, figures) = scale::scale(arguments).await?;
+        report.extend(rows, figures);
     }
     if let Some(other) = other {
         compare::compare(&mut report, &other);
@@ -109,9 +120,11 @@ async fn measure(
     let mut shared = None;
     for &work in all {
         let results = match work {
+            // It runs once, with the sizes of --sizes.
+            Work::Scale => continue,
             Work::Start => of_figures(start::start(arguments, nodes).await?),
             Work::Restart => of_figures(start::restart(arguments, nodes).await?),
-            Work::Shards => of_rows(scaling::shards(arguments, nodes).await?),
+            Work::Shards => of_rows(curves::shards(arguments, nodes).await?),
             // These benchmarks need a fresh cluster.
             Work::Idle => {
                 let servers = Servers::start(&settings).await?;
@@ -124,7 +137,7 @@ async fn measure(
                 settings.uses_namespaces = work == Work::Failover && faults::cuts(arguments);
                 let mut servers = Servers::start(&settings).await?;
                 let results = match work {
-                    Work::Workers => scaling::workers(&mut servers, arguments).await?,
+                    Work::Workers => curves::workers(&mut servers, arguments).await?,
                     Work::Isolation => isolation::isolation(&servers, arguments).await?,
                     Work::Console => of_figures(console::console(&servers, arguments).await?),
                     _ => failover::failover(&mut servers, arguments, output).await?,
@@ -197,7 +210,7 @@ async fn on_servers(
         }
         Work::Mixed => load::requests(servers, arguments, Mixed::new(count), &[64]).await?,
         Work::Ring => vec![load::ring(servers, arguments).await?],
-        Work::Messages => scaling::messages(servers, arguments).await?,
+        Work::Messages => curves::messages(servers, arguments).await?,
         Work::Timers => return load::timers(servers, arguments).await,
         Work::Overload => return overload::overload(servers, arguments).await,
         Work::Migrate => return migrate::migrate(servers, arguments).await,

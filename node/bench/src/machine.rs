@@ -2,7 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::Context;
@@ -21,6 +21,9 @@ pub struct Machine {
     pub version: String,
     /// Whether the binary was built with optimisations.
     pub optimised: bool,
+    /// The binary that the nodes ran, if it was not the one that `version` and `optimised` describe.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_binary: Option<PathBuf>,
     /// The number of cores.
     pub cores: usize,
     /// The kernel version.
@@ -40,6 +43,7 @@ impl Machine {
         Ok(Machine {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             optimised: !cfg!(debug_assertions),
+            node_binary: None,
             cores: std::thread::available_parallelism().map_or(1, Into::into),
             kernel: format!("Linux {}", kernel.trim()),
             flush_ms: ms(0.5),
@@ -53,8 +57,12 @@ impl Machine {
         } else {
             " built without optimisations"
         };
+        let nodes = self.node_binary.as_ref();
+        let nodes = nodes.map_or_else(String::new, |path| {
+            format!(", nodes from {}", path.display())
+        });
         format!(
-            "troupe {}{build}; {} cores, {}; flush p50 {:.2} ms, p99 {:.2} ms",
+            "troupe {}{build}{nodes}; {} cores, {}; flush p50 {:.2} ms, p99 {:.2} ms",
             self.version, self.cores, self.kernel, self.flush_ms, self.flush_p99_ms
         )
     }

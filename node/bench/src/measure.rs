@@ -43,7 +43,7 @@ pub(super) struct Usage {
 impl UsageSnapshot {
     /// Takes a snapshot. Fails if a node is unreachable.
     pub(super) async fn now(servers: &Servers) -> anyhow::Result<UsageSnapshot> {
-        let flushes = servers.flushes().await?;
+        let flushes = servers.metric("troupe_log_flushes_total").await?;
         let (mut node_cpu, mut written_bytes) = (Duration::ZERO, 0);
         for process in servers.processes() {
             node_cpu += cpu(&process.to_string())?;
@@ -55,7 +55,7 @@ impl UsageSnapshot {
             load_cpu: cpu("self")?,
             machine_cpu: machine_cpu()?,
             written_bytes,
-            flushes,
+            flushes: flushes.iter().sum(),
         })
     }
 
@@ -95,7 +95,7 @@ impl Usage {
 }
 
 /// Returns the user and system time of a process.
-fn cpu(process: &str) -> anyhow::Result<Duration> {
+pub(super) fn cpu(process: &str) -> anyhow::Result<Duration> {
     let path = format!("/proc/{process}/stat");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
     // The second field is the program name in parentheses, which may contain spaces.

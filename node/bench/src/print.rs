@@ -83,7 +83,7 @@ fn shown(report: &Report) -> OptionalColumns {
 
 fn heading(report: &Report) -> Vec<&'static str> {
     let shown = shown(report);
-    let mut heading = vec!["work", "nodes", "shards", "clients"];
+    let mut heading = vec!["work", "nodes", "shards", "groups", "clients"];
     heading.extend(shown.rate.then_some("target/s"));
     heading.extend([
         "ops/s",
@@ -113,10 +113,13 @@ fn cells(report: &Report, row: &Row) -> Vec<String> {
     } else {
         row.nodes.to_string()
     };
-    let shards = some((row.shards > 0).then_some(row.shards), |shards| {
-        shards.to_string()
-    });
-    let mut cells = vec![row.work.clone(), nodes, shards, row.clients.to_string()];
+    let known = |count: u32| some((count > 0).then_some(count), |count| count.to_string());
+    let mut cells = vec![row.work.clone(), nodes];
+    cells.extend([
+        known(row.shards),
+        known(row.groups),
+        row.clients.to_string(),
+    ]);
     if shown.rate {
         cells.push(some(row.rate, |rate| grouped(rate as f64)));
     }

@@ -29,6 +29,9 @@ pub struct Row {
     /// The number of shards.
     #[serde(default)]
     pub shards: u32,
+    /// The number of raft groups when the cluster started, or 0 in reports of earlier releases.
+    #[serde(default)]
+    pub groups: u32,
     /// Whether the nodes used direct connections.
     #[serde(default)]
     pub direct: bool,

@@ -114,6 +114,7 @@ pub(super) fn row<W: Workload>(
         work: job.work.name(),
         nodes: servers.settings.nodes,
         shards: servers.settings.shards,
+        groups: servers.groups,
         direct: servers.settings.direct,
         clients: load.clients,
         rate: load.rate,

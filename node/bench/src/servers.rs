@@ -15,11 +15,15 @@ use tempfile::TempDir;
 
 use super::process::{Nats, Process, free_port};
 use crate::arguments::BenchArguments;
+use crate::layout::Layout;
 use crate::traffic::{Client, Connection};
 
 /// The timeout for nodes to become ready. It suffices to load a million instances.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// How long leaders and replicas must stay in place for a cluster to count as settled.
+const SETTLED_FOR: Duration = Duration::from_secs(1);
+const SETTLED_WITHIN: Duration = Duration::from_secs(120);
 /// The number of the simulated machine (network namespace) that runs NATS. The nodes run on machines 1, 2, ….
 const BUS_MACHINE: u8 = 0;
 /// The URL path of the counter that is incremented once at startup to check that the cluster works.
@@ -35,6 +39,10 @@ pub(super) type Script = (&'static str, &'static str);
 pub(super) struct Settings {
     pub nodes: u32,
     pub shards: u32,
+    /// The number of raft groups, or `None` for the nodes' default.
+    pub groups: Option<u32>,
+    /// The binary of the nodes, or `None` for this one.
+    pub binary: Option<PathBuf>,
     /// Whether nodes use direct connections.
     pub direct: bool,
     /// Whether the bus and each node run in their own network namespace.
@@ -51,12 +59,29 @@ impl Settings {
         Settings {
             nodes,
             shards: arguments.shards,
+            groups: arguments.groups,
+            binary: arguments.node_binary.clone(),
             direct: arguments.direct && nodes > 1,
             uses_namespaces: false,
             secrets: arguments.secrets.clone(),
             nats: arguments.nats.clone(),
             data: arguments.data.clone(),
         }
+    }
+
+    /// Returns the number of nodes that create the cluster. The others join it.
+    const fn founders(&self) -> u32 {
+        match self.nodes {
+            0..=2 => 1,
+            3..=4 => 3,
+            _ => 5,
+        }
+    }
+
+    /// Returns the number of groups into which a cluster of this size would split after some minutes, if that is more
+    /// than its founders create.
+    fn eventual_groups(&self) -> Option<u32> {
+        (self.nodes >= 8).then(|| self.shards.min(1 << self.nodes.ilog2()))
     }
 }
 
@@ -67,6 +92,8 @@ pub(super) struct Servers {
     nats: Option<Nats>,
     /// The HTTP addresses of the nodes.
     pub addresses: Vec<SocketAddr>,
+    /// The number of raft groups with which the cluster started.
+    pub groups: u32,
     /// The time from starting the node processes until the first counter increment was acknowledged.
     pub first_add_after: Duration,
     directory: TempDir,
@@ -99,6 +126,7 @@ impl Servers {
             nodes: Vec::new(),
             nats,
             addresses: Vec::new(),
+            groups: 0,
             first_add_after: Duration::ZERO,
             directory,
             network,
@@ -109,13 +137,19 @@ impl Servers {
             servers.addresses.push(address);
         }
         let start = Instant::now();
-        for index in 0..servers.addresses.len() {
-            servers.nodes.push(servers.spawn(index)?);
+        for count in [settings.founders(), settings.nodes] {
+            while servers.nodes.len() < count as usize {
+                servers.nodes.push(servers.spawn(servers.nodes.len())?);
+            }
+            servers.wait_until_ready().await?;
         }
-        servers.wait_until_ready().await?;
         servers.deploy(&[COUNTER]).await?;
         servers.first_add(0).await?;
         servers.first_add_after = start.elapsed();
+        if settings.nodes > settings.founders() {
+            servers.settled().await?;
+        }
+        servers.groups = u32::try_from(servers.layout().await?.leaders().len())?;
         Ok(servers)
     }
 
@@ -124,11 +158,13 @@ impl Servers {
         let name = Servers::name(index);
         let data = self.data(index);
         let bus = self.nats.as_ref().map_or("embedded", |nats| &nats.url);
-        let mut command = Command::new(std::env::current_exe()?);
+        let binary = self.settings.binary.clone();
+        let binary = binary.map_or_else(std::env::current_exe, Ok)?;
+        let mut command = Command::new(&binary);
         command
             .args(["node", "--cluster", "bench", "--bus", bus])
             .args(["--name", &name])
-            .args(["--expect", &self.settings.nodes.to_string()])
+            .args(["--expect", &self.settings.founders().to_string()])
             .args(["--shards", &self.settings.shards.to_string()])
             .args(["--http", &self.addresses[index].to_string()])
             .arg("--data")
@@ -138,6 +174,12 @@ impl Servers {
             Some(directory) => command.arg("--secrets").arg(directory),
             None => command.arg("--open"),
         };
+        // Earlier releases reject the option, but ignore the variable.
+        if let Some(groups) = self.settings.groups {
+            command.args(["--groups", &groups.to_string()]);
+        } else if let Some(groups) = self.settings.eventual_groups() {
+            command.env("TROUPE_GROUPS", groups.to_string());
+        }
         if self.settings.direct {
             let direct = SocketAddr::from((self.addresses[index].ip(), 0));
             command.args(["--direct", &direct.to_string()]);
@@ -146,7 +188,8 @@ impl Servers {
             Some(network) => network.inside(machine(index), &command),
             None => command,
         };
-        Process::start(&mut command).context("cannot start a node")
+        Process::start(&mut command)
+            .with_context(|| format!("cannot start a node from `{}`", binary.display()))
     }
 
     pub(super) fn data(&self, index: usize) -> PathBuf {
@@ -207,7 +250,7 @@ impl Servers {
 
     async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
         let deadline = Instant::now() + READY_WITHIN;
-        for address in self.addresses.clone() {
+        for address in self.addresses.iter().copied().take(self.nodes.len()) {
             while !is_ready(address).await {
                 if Instant::now() > deadline {
                     bail!("the node at {address} is not ready after {READY_WITHIN:?}");
@@ -264,6 +307,28 @@ impl Servers {
         self.client(0).get("/v1/cluster").await
     }
 
+    pub(super) async fn layout(&self) -> anyhow::Result<Layout> {
+        self.client(0).get("/v1/cluster").await
+    }
+
+    /// Waits until leaders and replicas are spread over the nodes and have stopped moving.
+    pub(super) async fn settled(&self) -> anyhow::Result<Layout> {
+        let start = Instant::now();
+        let (mut layout, mut since) = (self.layout().await?, start);
+        while !layout.is_settled() || since.elapsed() < SETTLED_FOR {
+            ensure!(
+                start.elapsed() < SETTLED_WITHIN,
+                "leaders and replicas have not settled after {SETTLED_WITHIN:?}"
+            );
+            tokio::time::sleep(SETTLED_FOR / 4).await;
+            let next = self.layout().await?;
+            if next != layout {
+                (layout, since) = (next, Instant::now());
+            }
+        }
+        Ok(layout)
+    }
+
     pub(super) fn node_processes(&self) -> impl Iterator<Item = u32> + '_ {
         self.nodes.iter().map(Process::id)
     }
@@ -273,24 +338,22 @@ impl Servers {
         self.node_processes().chain(self.nats.iter().map(Nats::id))
     }
 
-    /// Returns the total number of log flushes from the nodes' metrics.
-    pub(super) async fn flushes(&self) -> anyhow::Result<u64> {
-        let mut sum = 0;
+    /// Returns the value of the counter `name` on each node.
+    pub(super) async fn metric(&self, name: &str) -> anyhow::Result<Vec<u64>> {
+        let mut values = Vec::new();
         for address in &self.addresses {
             let mut client = Client::new(vec![*address], 0);
             let reply = client
                 .call(Method::GET, "/metrics", None, Bytes::new())
                 .await?;
             let text = String::from_utf8_lossy(&reply.body).into_owned();
-            let line = text
+            let value = text
                 .lines()
-                .find_map(|line| line.strip_prefix("troupe_log_flushes_total "));
-            sum += line
-                .context("the metrics count flushes")?
-                .trim()
-                .parse::<u64>()?;
+                .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+            let value = value.with_context(|| format!("the metrics lack {name}"))?;
+            values.push(value.trim().parse()?);
         }
-        Ok(sum)
+        Ok(values)
     }
 
     /// Stops the nodes gracefully with `SIGTERM`.

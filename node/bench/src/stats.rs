@@ -160,7 +160,7 @@ impl ClientStats {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // A panic while holding the lock fails the benchmark when its task is joined.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

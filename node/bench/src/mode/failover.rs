@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
-use super::faults::{Injection, label, needs_others, until_leads};
+use super::faults::{Injection, label, needs_others, next_leader};
 use super::start::ms;
 use crate::Output;
 use crate::arguments::{BenchArguments, Fault, OutputFormat};
@@ -33,8 +33,6 @@ const CLIENTS: u32 = 512;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Replaces `ATTEMPT_TIMEOUT` for faults such as a paused node, which a client can detect only by timing out.
 const ATTEMPT_TIMEOUT_WITH_HANGS: Duration = Duration::from_millis(250);
-/// How long to wait for a node to become a shard leader before injecting a fault. With few shards, it may never be one.
-const SPREAD_WITHIN: Duration = Duration::from_secs(5);
 
 /// One fault and the recovery from it.
 struct Outage {
@@ -127,9 +125,8 @@ async fn inject_faults(
     let watch = Duration::from_secs(arguments.watch);
     let mut outages = Vec::new();
     for turn in 0..arguments.kills {
-        let index = turn as usize % servers.addresses.len();
         let fault = Injection::of(arguments, turn);
-        let led = until_leads(servers, index, SPREAD_WITHIN, |leads| leads > 0).await?;
+        let (index, led) = next_leader(servers, turn as usize).await?;
         let at = Instant::now();
         fault.inject(servers, index).await?;
         if servers.addresses.len() > 1 {

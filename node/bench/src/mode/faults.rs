@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
+use api::{ClusterView, NodeView};
 use serde_json::json;
 
 use crate::arguments::{BenchArguments, Fault};
@@ -10,7 +11,7 @@ use crate::servers::Servers;
 
 /// How long the NATS server stays down in a bus fault, which is about as long as an upgrade of the server takes.
 const BUS_OUTAGE: Duration = Duration::from_secs(1);
-/// The timeout for leadership transfers.
+/// The timeout for elections and leadership transfers.
 const LEADS_WITHIN: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -135,7 +136,7 @@ impl Injection {
     }
 }
 
-/// Drains a node (`away`) and waits until it leads no shards, or undrains it and waits until it leads one again.
+/// Drains a node (`away`) and waits until it leads no shards, or undrains it and waits until it has its share again.
 async fn drain(servers: &Servers, index: usize, away: bool) -> anyhow::Result<()> {
     let verb = if away { "drain" } else { "undrain" };
     let path = format!("/v1/cluster/nodes/{}/{verb}", Servers::name(index));
@@ -150,29 +151,51 @@ async fn drain(servers: &Servers, index: usize, away: bool) -> anyhow::Result<()
         reply.status,
         String::from_utf8_lossy(&reply.body)
     );
-    let led = until_leads(servers, index, LEADS_WITHIN, |leads| (leads == 0) == away).await?;
-    ensure!(
-        (led == 0) == away,
-        "{path}: timed out with the node leading {led} shards"
-    );
-    Ok(())
+    // With fewer groups than nodes, no leadership returns to the node.
+    let leads_again = servers.groups >= servers.settings.nodes;
+    let is_done = |node: &NodeView| match away {
+        true => node.leads == 0,
+        false => node.state == "live" && (node.leads > 0 || !leads_again),
+    };
+    let done = |view: &ClusterView| node(view, index).filter(|node| is_done(node)).map(drop);
+    let done = until(servers, done).await;
+    done.with_context(|| format!("{path} did not take effect"))
 }
 
-/// Waits until the number of shards led by node `index` satisfies `wanted`, or `timeout` passes. Returns the number.
-pub(super) async fn until_leads(
+/// Returns the first node that leads shards, counting cyclically from the node `first`, and the number of its shards.
+/// A fault on any other node would cause no failover.
+pub(super) async fn next_leader(servers: &Servers, first: usize) -> anyhow::Result<(usize, u32)> {
+    let count = servers.addresses.len();
+    let leader = |view: &ClusterView| {
+        let indexes = (first..first + count).map(|index| index % count);
+        indexes
+            .filter_map(|index| Some((index, node(view, index)?.leads)))
+            .find(|(_, leads)| *leads > 0)
+    };
+    until(servers, leader)
+        .await
+        .context("no node leads a shard")
+}
+
+fn node(view: &ClusterView, index: usize) -> Option<&NodeView> {
+    let name = Servers::name(index);
+    view.nodes.iter().find(|node| node.name == name)
+}
+
+/// Polls the cluster's status until `find` returns a value.
+async fn until<T>(
     servers: &Servers,
-    index: usize,
-    timeout: Duration,
-    wanted: impl Fn(u32) -> bool,
-) -> anyhow::Result<u32> {
-    let (name, deadline) = (Servers::name(index), Instant::now() + timeout);
+    find: impl Fn(&ClusterView) -> Option<T>,
+) -> anyhow::Result<T> {
+    let deadline = Instant::now() + LEADS_WITHIN;
     loop {
-        let view = servers.view().await?;
-        let node = view.nodes.iter().find(|node| node.name == name);
-        let leads = node.map_or(0, |node| node.leads);
-        if wanted(leads) || Instant::now() > deadline {
-            return Ok(leads);
+        if let Some(found) = find(&servers.view().await?) {
+            return Ok(found);
         }
+        ensure!(
+            Instant::now() < deadline,
+            "timed out after {LEADS_WITHIN:?}"
+        );
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -36,7 +36,7 @@ pub(crate) async fn requests<W: Workload>(
 }
 
 /// Returns the client counts of `--clients`, or else `clients`.
-fn chosen<'a>(arguments: &'a BenchArguments, clients: &'a [u32]) -> &'a [u32] {
+pub(super) fn chosen<'a>(arguments: &'a BenchArguments, clients: &'a [u32]) -> &'a [u32] {
     if arguments.clients.is_empty() {
         clients
     } else {

@@ -2,6 +2,7 @@
 
 pub(super) mod background;
 pub(super) mod console;
+pub(super) mod curves;
 pub(super) mod failover;
 pub(super) mod faults;
 pub(super) mod isolation;
@@ -9,5 +10,5 @@ pub(super) mod load;
 pub(super) mod migrate;
 pub(super) mod overload;
 pub(super) mod past;
-pub(super) mod scaling;
+pub(super) mod scale;
 pub(super) mod start;

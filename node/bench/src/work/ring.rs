@@ -96,6 +96,7 @@ impl<'a> Ring<'a> {
             work: "hop in a ring".to_owned(),
             nodes: settings.nodes,
             shards: settings.shards,
+            groups: self.servers.groups,
             direct: settings.direct,
             clients: self.tokens,
             per_second: count / spent.took.as_secs_f64(),

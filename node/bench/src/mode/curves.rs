@@ -1,4 +1,4 @@
-//! Measures how cost scales with the number of instances, messages per instance, and shards.
+//! Measures how cost grows with the number of instances, messages per instance, and shards.
 
 use std::time::Duration;
 
@@ -145,8 +145,10 @@ pub(crate) async fn messages(
 pub(crate) async fn shards(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Row>> {
     let mut rows = Vec::new();
     for count in powers(4, arguments.up_to.unwrap_or(SHARDS_UP_TO)) {
+        let shards = u32::try_from(count)?;
         let settings = Settings {
-            shards: u32::try_from(count)?,
+            shards,
+            groups: arguments.groups.map(|groups| groups.min(shards)),
             ..Settings::new(arguments, nodes)
         };
         let servers = Servers::start(&settings).await?;
