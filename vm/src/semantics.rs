@@ -129,5 +129,7 @@ predicates! {
         attaches_starts,
         /// A service can stream numbered chunks, which the caller receives without loss.
         streams_chunks,
+        /// Every leader serves reads by the short lease, so followers can replace a killed leader when that lease ends.
+        shortens_leases,
     }
 }

@@ -1,12 +1,15 @@
 //! One raft group on this node: a wrapper around openraft with the group's log, state machine and network.
 //!
-//! Only committed entries are applied. The leader of a single-member group disables ticks and heartbeats. Snapshots are
-//! triggered by the number of bytes applied as well as by the number of entries.
+//! Only committed entries are applied. This module, not openraft, decides when elections start and when the log is
+//! purged.
 
+mod elections;
+mod housekeeping;
 mod members;
 pub mod opener;
 pub mod proposer;
 pub mod replica;
+pub(crate) mod retention;
 pub mod timing;
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,7 +24,6 @@ use openraft::errors::{
 use openraft::storage::RaftLogStorage;
 use openraft::{
     Instant as _, LinearizerOption, LogIdOptionExt, RaftLogReader, RaftMetrics, ReadPolicy,
-    ServerState,
 };
 use tokio::task::JoinHandle;
 
@@ -32,10 +34,12 @@ use crate::replication::Network;
 use crate::replication::client::Clients;
 use crate::replication::commit_notices::Awaited;
 use crate::replication::lease_guard::LeaseGuard;
+use crate::replication::leases::Lease;
 use crate::replication::messages::ReplicaAddress;
-use crate::replication::repairs::Repairs;
 use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId};
+use elections::Elections;
+use retention::{Retention, Share};
 use timing::Timing;
 
 /// openraft's metrics for a group.
@@ -60,6 +64,8 @@ struct Inner {
     silence_max: Duration,
     /// How long after a quorum's acknowledgement the leader serves reads without confirming its leadership.
     read_lease: Duration,
+    /// How long a read without a lease waits for a quorum.
+    read_wait: Duration,
     lease_guard: LeaseGuard,
     housekeeper: Mutex<Option<JoinHandle<()>>>,
 }
@@ -94,10 +100,11 @@ impl Group {
     ///
     /// # Errors
     /// `Stopped` if the log or the store cannot be read.
-    pub async fn open<L>(
+    pub(crate) async fn open<L>(
         address: ReplicaAddress,
         timing: &Timing,
         network: &Arc<Network>,
+        retention: &Arc<Retention>,
         mut log: L,
         host: Arc<Host>,
     ) -> Result<Self, GroupError>
@@ -112,8 +119,7 @@ impl Group {
             reason: error.to_string(),
         })?;
         let lease_guard = LeaseGuard::of(vote, own, timing.lease_guard);
-        let mut config = timing.raft_config(id);
-        config.enable_elect = !lease_guard.is_active() && !network.repairs.is_running(address);
+        let config = timing.raft_config(id);
         let awaited = Awaited::default();
         let clients = Clients::new(Arc::clone(network), address, awaited.clone());
         host.set_payloads(&network.payloads);
@@ -121,16 +127,23 @@ impl Group {
         let raft = Raft::new(own, Arc::new(config), clients, log, machine)
             .await
             .map_err(|error| stopped(id, &error))?;
-        network.attach(address, raft.clone(), Arc::clone(&host), lease_guard);
-        let repairs = (Arc::clone(&network.repairs), address);
-        let task = housekeeping(
-            raft.clone(),
-            Arc::clone(&host),
-            timing.clone(),
+        let lease = Arc::new(Lease::new(timing.long_lease()));
+        let leases = (Arc::clone(&lease), lease_guard);
+        network.attach(address, raft.clone(), Arc::clone(&host), leases);
+        let elections = Elections {
+            raft: raft.clone(),
+            network: Arc::clone(network),
+            address,
+            timing: timing.clone(),
+            lease,
             lease_guard,
-            repairs,
-        );
-        let housekeeper = tokio::spawn(task);
+        };
+        let share = Share::new(Arc::clone(retention), id);
+        let chores = housekeeping::run(raft.clone(), Arc::clone(&host), timing.clone(), share);
+        let housekeeper = tokio::spawn(async move {
+            // Both end when the replica stops, and `failure` reports the cause.
+            let _ = tokio::join!(biased; elections.run(), chores);
+        });
         let inner = Inner {
             id,
             address,
@@ -141,6 +154,7 @@ impl Group {
             awaited,
             silence_max: Duration::from_millis(timing.election_timeout_min_ms),
             read_lease: timing.read_lease,
+            read_wait: timing.long_lease(),
             lease_guard,
             housekeeper: Mutex::new(Some(housekeeper)),
         };
@@ -220,8 +234,8 @@ impl Group {
         leader.map(ReplicaId::node)
     }
 
-    /// Replicates and applies an entry, and returns the state machine's encoded response. Retries while a new leader
-    /// has no lease yet, which is safe because openraft rejects the entry without appending it.
+    /// Replicates and applies an entry, and returns the state machine's encoded response. Retries while the leader
+    /// has no lease, which is safe because openraft rejects the entry without appending it.
     ///
     /// # Errors
     /// `NotLeader`, `Stopped`, `Deadline`. The entry may still be committed, unless the error has `unsent` set.
@@ -268,7 +282,9 @@ impl Group {
     /// `NotLeader`, `Stopped`, `Deadline`.
     pub async fn linearise(&self, deadline: Duration) -> Result<(), GroupError> {
         let mut result = Ok(());
-        for option in [self.by_lease(), ReadPolicy::ReadIndex.into()] {
+        let by_quorum = LinearizerOption::from(ReadPolicy::ReadIndex);
+        let by_quorum = by_quorum.with_wait_timeout(self.inner.read_wait);
+        for option in [self.by_lease(), by_quorum] {
             let read = self.inner.raft.ensure_linearizable(option);
             let done = tokio::time::timeout(deadline, read).await;
             result = match done {
@@ -496,40 +512,5 @@ fn stopped(group: GroupId, error: &Fatal<Config>) -> GroupError {
     GroupError::Stopped {
         group,
         reason: error.to_string(),
-    }
-}
-
-/// Runs a group's housekeeping: enables elections once any read lease from before a restart has expired, disables ticks
-/// for a single-member leader, and triggers a snapshot when enough bytes have been applied.
-async fn housekeeping(
-    raft: Raft,
-    host: Arc<Host>,
-    timing: Timing,
-    lease_guard: LeaseGuard,
-    (repairs, address): (Arc<Repairs>, ReplicaAddress),
-) {
-    lease_guard.expired().await;
-    raft.runtime_config().elect(!repairs.is_running(address));
-    let mut metrics = raft.server_metrics();
-    let mut ticking = true;
-    loop {
-        let alone = {
-            let now = metrics.borrow_and_update();
-            let nodes = now.membership_config.membership().nodes().count();
-            now.state == ServerState::Leader && nodes == 1
-        };
-        if alone == ticking {
-            ticking = !alone;
-            raft.runtime_config().tick(ticking);
-        }
-        let changed = tokio::time::timeout(timing.snapshot_check, metrics.changed()).await;
-        if matches!(changed, Ok(Err(_))) {
-            return;
-        }
-        if host.bytes_since_snapshot() >= timing.snapshot_bytes
-            && raft.trigger().snapshot().await.is_err()
-        {
-            return;
-        }
     }
 }

@@ -11,6 +11,7 @@ use transport::span::SpanSink;
 
 use super::Group;
 use super::proposer::{Pacer, Proposer, ProposerParts};
+use super::retention::Retention;
 use super::timing::Timing;
 use crate::clock::ShardTime;
 use crate::errors::GroupError;
@@ -35,6 +36,7 @@ pub struct Opener {
     pub(crate) network: Arc<Network>,
     /// Raft's timeouts.
     pub(crate) timing: Timing,
+    pub(crate) retention: Arc<Retention>,
     pub(crate) limits: Arc<ProposerLimits>,
     pub(crate) clock: Arc<dyn Clock>,
     /// The source of each entry's random seed.
@@ -81,7 +83,15 @@ impl Opener {
                 reason: error.to_string(),
             })?;
         }
-        Group::open(address, &self.timing, &self.network, log, host).await
+        Group::open(
+            address,
+            &self.timing,
+            &self.network,
+            &self.retention,
+            log,
+            host,
+        )
+        .await
     }
 
     /// Records that a damaged replica, which must be closed, is to be rebuilt. [`Opener::prepare`] discards its data.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -220,6 +221,35 @@ impl Log {
         let state = self.shared.lock();
         let group = state.groups.get(&group);
         group.map_or_else(BTreeSet::new, |group| group.index.payloads().collect())
+    }
+
+    /// Returns the size of a group's entries in `range`, counting each as at least `entry_bytes_min`.
+    #[must_use]
+    pub fn bytes_of(&self, group: GroupId, range: Range<u64>, entry_bytes_min: u32) -> u64 {
+        let state = self.shared.lock();
+        let Some(Group { index, .. }) = state.groups.get(&group) else {
+            return 0;
+        };
+        let locations = range.filter_map(|at| index.get(at));
+        locations
+            .map(|one| u64::from(one.length.max(entry_bytes_min)))
+            .sum()
+    }
+
+    /// Returns whether the disk has space for entries that could be purged: eight times the reserve, so that they are
+    /// gone long before appends or snapshots are rejected.
+    #[must_use]
+    pub fn has_ample_space(&self) -> bool {
+        let wanted = self
+            .shared
+            .config
+            .limits
+            .free_bytes_reserve
+            .saturating_mul(8);
+        self.shared
+            .disk
+            .free_bytes()
+            .is_ok_and(|free| free >= wanted)
     }
 
     /// Checks whether appends are accepted. Call it before proposing, because rejecting an append that raft has

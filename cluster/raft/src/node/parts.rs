@@ -14,6 +14,7 @@ use crate::backup::{Backups, Holds};
 use crate::fatal::Fatal;
 use crate::group::opener::Opener;
 use crate::group::replica::OpenReplicas;
+use crate::group::retention::Retention;
 use crate::heartbeat::ReportTrigger;
 use crate::records::identity::IdentityStore;
 use crate::records::incarnations::Incarnations;
@@ -50,6 +51,7 @@ pub(super) fn router(
 ) -> Arc<Router> {
     let board = Arc::clone(&prepared.heartbeats.board);
     board.time().follow(states.clone());
+    prepared.network.follow(states.clone());
     Arc::new(Router {
         endpoint: Arc::clone(&prepared.network.endpoint),
         board,
@@ -142,6 +144,7 @@ fn opener(config: &Config, ports: &Ports, prepared: &Prepared) -> Opener {
         log: prepared.log.clone(),
         network: Arc::clone(&prepared.network),
         timing: config.timing.clone(),
+        retention: Retention::new(prepared.log.clone(), &config.timing),
         limits: Arc::new(config.proposer_limits.clone()),
         clock: Arc::clone(&ports.clock),
         entropy: Arc::clone(&ports.entropy),

@@ -279,6 +279,12 @@ impl Client {
         request: Request,
         option: &RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
+        // A candidate counts its own vote, so its lease binds it like any other voter.
+        let is_transfer = matches!(&request, Request::Vote(vote) if vote.is_transfer());
+        let member = self.network.member(self.group);
+        if !is_transfer && member.is_some_and(|member| self.network.is_bound(&member)) {
+            return Err(network_error("the leader's lease has not expired"));
+        }
         match self.control(request, option.soft_ttl()).await? {
             Response::Vote(response) => {
                 let mut response: VoteResponse<Config> = response.into_response();

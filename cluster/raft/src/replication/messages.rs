@@ -125,6 +125,11 @@ pub struct WireAppend {
 }
 
 impl WireAppend {
+    /// Returns the leader's vote.
+    pub(super) fn vote(&self) -> Vote {
+        self.vote.into()
+    }
+
     /// Converts from openraft's request.
     pub fn new<C: RaftConfig>(request: AppendEntriesRequest<C>) -> Self {
         Self {
@@ -228,6 +233,11 @@ pub struct WireTransfer {
 }
 
 impl WireTransfer {
+    /// Returns the vote of the leader that gives up its role.
+    pub(super) fn vote(&self) -> Vote {
+        self.from.into()
+    }
+
     /// Converts from openraft's request.
     pub fn new<C: RaftConfig>(request: &TransferLeaderRequest<C>) -> Self {
         Self {

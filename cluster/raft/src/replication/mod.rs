@@ -9,6 +9,7 @@ pub(crate) mod commit_notices;
 mod eager;
 mod failures;
 pub(crate) mod lease_guard;
+pub mod leases;
 pub mod messages;
 mod quorum;
 mod release;
@@ -34,6 +35,7 @@ use crate::types::NodeId;
 use batching::{BatchOptions, Batcher};
 pub use failures::CallError;
 use lease_guard::LeaseGuard;
+use leases::{LeaderProbes, Lease};
 use messages::{ReplicaAddress, Request, Response};
 use quorum::Liveness;
 use repairs::Repairs;
@@ -74,6 +76,9 @@ pub struct NetworkTiming {
     /// The free space that incoming snapshots must leave. It is at least twice the log's reserve, because both often
     /// share a disk.
     pub spool_free_bytes_min: u64,
+    /// A seeded bug for the simulation.
+    #[cfg(feature = "mutants")]
+    pub mutant: Option<leases::LeaseMutant>,
 }
 
 /// The timeout of a probe. It is longer than that of a heartbeat, because even a late response shows that the node is
@@ -85,6 +90,7 @@ const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 struct Member {
     raft: Raft,
     host: Arc<Host>,
+    lease: Arc<Lease>,
     lease_guard: LeaseGuard,
 }
 
@@ -95,6 +101,7 @@ pub struct Network {
     groups: RwLock<BTreeMap<ReplicaAddress, Member>>,
     batchers: Mutex<BTreeMap<(NodeId, RaftChannel), Batcher>>,
     liveness: Liveness,
+    leader_probes: LeaderProbes,
     incoming: Mutex<BTreeMap<ReplicaAddress, Incoming>>,
     pieces: Pieces,
     /// The files that store commands too large for the log.
@@ -119,6 +126,7 @@ impl Network {
         let outgoing = Outgoing::new(timing.snapshots_at_a_time, timing.snapshot_bytes_per_second);
         Arc::new(Self {
             liveness: Liveness::new(timing.quorum_silence),
+            leader_probes: LeaderProbes::default(),
             outgoing,
             endpoint,
             timing,
@@ -132,13 +140,13 @@ impl Network {
         })
     }
 
-    /// Routes requests for `group` to `raft` from now on. Vote requests are rejected while `lease_guard` is active.
+    /// Routes requests for `group` to `raft` from now on. Vote requests are rejected during either lease.
     pub(crate) fn attach(
         &self,
         group: ReplicaAddress,
         raft: Raft,
         host: Arc<Host>,
-        lease_guard: LeaseGuard,
+        (lease, lease_guard): (Arc<Lease>, LeaseGuard),
     ) {
         let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
         groups.insert(
@@ -146,6 +154,7 @@ impl Network {
             Member {
                 raft,
                 host,
+                lease,
                 lease_guard,
             },
         );

@@ -10,7 +10,9 @@ use tokio::task::JoinHandle;
 use transport::{BusError, BusMessage, Headers, RaftChannel, SubscribeOptions, Subscription};
 
 use super::eager::{PendingFuture, poll_once};
-use super::messages::{ReplicaAddress, Request, Response, WireVoteResponse};
+use super::messages::{
+    ReplicaAddress, Request, Response, WireChunk, WireVoteRequest, WireVoteResponse,
+};
 use super::{Member, Network};
 use crate::rpc::{encoding, subscribe_with_retry};
 use crate::state_machine::host::{Host, Raft};
@@ -140,48 +142,75 @@ async fn handle(
     member: Member,
     request: Request,
 ) -> Response {
-    let Member {
-        raft,
-        host,
-        lease_guard,
-    } = member;
+    let Member { raft, host, .. } = &member;
     match request {
-        Request::Vote(vote) if lease_guard.is_active() && !vote.is_transfer() => reject_vote(&raft),
-        Request::PreVote(_) if lease_guard.is_active() => reject_vote(&raft),
-        Request::Vote(vote) | Request::PreVote(vote)
-            if !network.repairs.allows_vote(group, vote.last()) =>
-        {
-            reject_vote(&raft)
+        Request::Append(append) => {
+            member.renew_lease(append.vote());
+            match append.into_request() {
+                Ok(request) => {
+                    append_entries(&network, (channel, group), raft, host, request).await
+                }
+                Err(error) => Response::Failed(error.to_string()),
+            }
         }
+        Request::Vote(request) => vote(&network, (group, &member), request, false).await,
+        Request::PreVote(request) => vote(&network, (group, &member), request, true).await,
         Request::Transfer(_) if network.repairs.is_running(group) => {
             Response::Transfer(Err("the replica is being rebuilt".to_owned()))
         }
-        Request::Append(append) => match append.into_request() {
-            Ok(request) => append_entries(&network, (channel, group), &raft, &host, request).await,
-            Err(error) => Response::Failed(error.to_string()),
-        },
-        Request::Vote(vote) => match raft.vote(vote.into_request()).await {
-            Ok(response) => Response::Vote(WireVoteResponse::new(&response)),
-            Err(error) => Response::Failed(error.to_string()),
-        },
-        Request::PreVote(vote) => match raft.pre_vote(vote.into_request()).await {
-            Ok(response) => Response::Vote(WireVoteResponse::new(&response)),
-            Err(error) => Response::Failed(error.to_string()),
-        },
         Request::Transfer(transfer) => {
+            member.lease.release(transfer.vote());
             match raft.handle_transfer_leader(transfer.into_request()).await {
                 Ok(result) => Response::Transfer(result.map_err(|error| error.to_string())),
                 Err(error) => Response::Failed(error.to_string()),
             }
         }
-        Request::Chunk(chunk) => super::snapshots::receive(&network, group, &raft, chunk).await,
+        Request::Chunk(chunk) => receive_chunk(&network, (group, &member), chunk).await,
         Request::Piece(piece) => match network.accept_piece(&piece) {
             Ok((whole, Request::Chunk(chunk))) if whole == group => {
-                super::snapshots::receive(&network, group, &raft, chunk).await
+                receive_chunk(&network, (group, &member), chunk).await
             }
             Ok(_) => Response::Failed("only snapshot chunks may be sent in pieces".to_owned()),
             Err(response) => response,
         },
+    }
+}
+
+async fn receive_chunk(
+    network: &Arc<Network>,
+    (group, member): (ReplicaAddress, &Member),
+    chunk: WireChunk,
+) -> Response {
+    // The leader counts an installed snapshot as an acknowledgement. Only the last chunk reaches openraft.
+    if chunk.is_last {
+        member.renew_lease(chunk.vote.into());
+    }
+    super::snapshots::receive(network, group, &member.raft, chunk).await
+}
+
+async fn vote(
+    network: &Network,
+    (group, member): (ReplicaAddress, &Member),
+    request: WireVoteRequest,
+    is_pre_vote: bool,
+) -> Response {
+    let (raft, respects_leases) = (&member.raft, !request.is_transfer());
+    let is_bound = || respects_leases && network.is_bound(member);
+    if is_bound()
+        || (respects_leases && member.holds_lease())
+        || !network.repairs.allows_vote(group, request.last())
+    {
+        return reject_vote(raft);
+    }
+    let response = match is_pre_vote {
+        true => raft.pre_vote(request.into_request()).await,
+        false => raft.vote(request.into_request()).await,
+    };
+    match response {
+        // An append may have overtaken the request and renewed the lease.
+        Ok(_) if is_bound() => reject_vote(raft),
+        Ok(response) => Response::Vote(WireVoteResponse::new(&response)),
+        Err(error) => Response::Failed(error.to_string()),
     }
 }
 
@@ -222,12 +251,9 @@ async fn append_entries(
             if let Err(error) = repairs.begin_after_reversion(replica, previous, committed) {
                 return Response::Failed(error.to_string());
             }
-            raft.runtime_config().elect(false);
         }
-        Response::Appended | Response::AppendedAwaited
-            if repairs.advance(replica, last.or(previous)) =>
-        {
-            raft.runtime_config().elect(true);
+        Response::Appended | Response::AppendedAwaited => {
+            repairs.advance(replica, last.or(previous));
         }
         _ => {}
     }

@@ -23,6 +23,7 @@ fn tiny(label: u64) -> Config {
     let mut config = config(label, Discovery::Expect(3), SHARDS);
     config.timing.snapshot_entries = 20;
     config.timing.keep_entries = 2;
+    config.timing.keep_bytes = 0;
     config.timing.network.chunk_bytes = 2 << 10;
     config.timing.network.snapshots_at_a_time = AT_A_TIME as usize;
     // Slow enough that each transfer appears in at least one report.

@@ -22,6 +22,7 @@ fn short_log(label: u64) -> Config {
     let mut config = settings(label);
     config.timing.snapshot_entries = 64;
     config.timing.keep_entries = 0;
+    config.timing.keep_bytes = 0;
     config
 }
 

@@ -19,6 +19,7 @@ async fn a_transferring_leader_serves_no_lease_reads() {
     let nodes = start_with(&machines, |label| {
         let mut config = config(label, Discovery::Expect(3), 1);
         config.timing.election_timeout_max_ms = HOUR_MS;
+        config.timing.short_lease_ms = HOUR_MS;
         config.timing.read_lease = Duration::from_millis(HOUR_MS);
         config.timing.network.release_after = Duration::from_millis(2 * HOUR_MS);
         config

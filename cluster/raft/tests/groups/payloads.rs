@@ -20,6 +20,7 @@ fn short_log(label: u64) -> Config {
     config.log_limits.write_bytes_max = 2 << 20;
     config.timing.snapshot_entries = 40;
     config.timing.keep_entries = 4;
+    config.timing.keep_bytes = 0;
     config
 }
 

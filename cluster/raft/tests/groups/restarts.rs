@@ -16,7 +16,7 @@ use transport_memory::MemoryNetwork;
 const LONG: Duration = Duration::from_secs(3_600);
 
 /// Sends a node a pre-vote request for the system group from a candidate with a longer log than any.
-async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
+pub(crate) async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
     let bus = network.bus(NodeId(99));
     let subjects = Subjects::new(&ClusterName::new("test").unwrap());
     let term = 1_000;

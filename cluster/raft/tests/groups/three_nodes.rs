@@ -173,6 +173,7 @@ async fn a_replica_that_missed_purged_entries_gets_a_snapshot() {
         let mut config = config(label, Discovery::Expect(3), 1);
         config.timing.snapshot_entries = 40;
         config.timing.keep_entries = 4;
+        config.timing.keep_bytes = 0;
         config
     };
     let mut nodes = start_with(&machines, small).await;

@@ -1,0 +1,50 @@
+//! Tests that a leader keeps its log for an absent member, unless that exceeds its limit or fills its disk.
+
+use crate::common::{agree, config, machines, start_with, write};
+use cluster_raft::membership::discovery::Discovery;
+use transport::ShardId;
+use transport_memory::MemoryNetwork;
+
+/// Stops the leader, writes many snapshots' worth of entries, and returns whether it needs a snapshot on its return.
+async fn needs_snapshot(keep_bytes: u64, disk_bytes: u64) -> bool {
+    let network = MemoryNetwork::default();
+    let machines = machines(&network, 3);
+    let small = |label: u64| {
+        let mut config = config(label, Discovery::Expect(3), 1);
+        config.timing.snapshot_entries = 40;
+        config.timing.keep_entries = 4;
+        config.timing.keep_bytes = keep_bytes;
+        config
+    };
+    for machine in &machines {
+        machine.resize_log_disk(disk_bytes);
+    }
+    let mut nodes = start_with(&machines, small).await;
+    write(&nodes[0], 0, 0).await;
+    let late = nodes.iter().position(|node| node.leads(ShardId(0)));
+    let late = late.unwrap();
+    nodes.remove(late).shutdown().await;
+    for number in 1..500 {
+        write(&nodes[0], 0, number).await;
+    }
+    let back = machines[late].start(small(machines[late].label.0)).await;
+    let back = back.unwrap();
+    write(&back, 0, 1_000).await;
+    agree(&[&nodes[0], &nodes[1], &back]).await;
+    machines[late].spool().counters().written_bytes > 0
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_absent_member_catches_up_from_the_log() {
+    assert!(!needs_snapshot(256 << 20, 1 << 30).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_beyond_the_limit_gets_a_snapshot() {
+    assert!(needs_snapshot(32 << 10, 1 << 30).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_nearly_full_disk_keeps_no_log_for_others() {
+    assert!(needs_snapshot(256 << 20, 300 << 20).await);
+}
