@@ -9,6 +9,7 @@ import contextlib
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import ssl
@@ -36,7 +37,10 @@ class Unavailable(Exception):
 
 
 def main(test: Callable[[Testbed], None]) -> NoReturn:
-    """Runs a test, and exits with 0 if it passed, 1 if it failed, or 3 if a tool is not available."""
+    """Runs a test, and exits with 0 if it passed, 1 if it failed, or 3 if a tool is not available.
+
+    If TROUPE_TEST_LOGS names a directory, the servers' logs are copied there.
+    """
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory(prefix="troupe-operations-") as directory:
         testbed = Testbed(Path(directory))
@@ -124,6 +128,13 @@ class Server:
         self.process.kill()
         self.process.wait()
 
+    def stop(self) -> None:
+        """Stops the process with SIGTERM, which must succeed."""
+        self.process.terminate()
+        until(f"{self.log.stem} to stop", lambda: self.process.poll() is not None)
+        if self.process.returncode != 0:
+            raise Failure(f"{self.log.stem} exited with status {self.process.returncode} after SIGTERM")
+
 
 class Testbed:
     """The temporary directory, the ports and the servers of one test."""
@@ -147,6 +158,10 @@ class Testbed:
     def close(self) -> None:
         for server in reversed(self.servers):
             server.kill()
+        if logs := os.environ.get("TROUPE_TEST_LOGS"):
+            Path(logs).mkdir(parents=True, exist_ok=True)
+            for server in self.servers:
+                shutil.copy(server.log, logs)
         for path in self.litter:
             path.unlink(missing_ok=True)
 
@@ -195,13 +210,16 @@ class Node:
 
 
 class Cluster:
-    """Three nodes with HTTPS, access rules and an authenticating NATS server, set up as docs/security.md describes."""
+    """Nodes with HTTPS, access rules and an authenticating NATS server, set up as docs/security.md describes.
+
+    It starts with three nodes, or as many as the setting `expect` specifies.
+    """
 
     NAME = "shop"
     SHARDS = 4
 
     def __init__(self, testbed: Testbed, troupe: Path, settings: Mapping[str, Any], env: Mapping[str, str]) -> None:
-        self.troupe = troupe.resolve()
+        self.testbed, self.troupe, self.env = testbed, troupe.resolve(), env
         self.secrets = testbed.directory / "secrets"
         self.token_file = testbed.directory / "admin.token"
         self.token_file.write_text(run(self.troupe, "secrets", "new", self.secrets, "--admin", "admin"))
@@ -214,17 +232,23 @@ class Cluster:
         testbed.start("nats", [tool("nats.sh"), "--addr", HOST, "--port", str(bus_port), "--config", bus])
         until("NATS", lambda: socket.create_connection((HOST, bus_port))).close()
 
-        shared = {"cluster": self.NAME, "bus": f"nats://{HOST}:{bus_port}", "secrets": str(self.secrets), "expect": 3}
+        shared = {"cluster": self.NAME, "bus": f"nats://{HOST}:{bus_port}", "secrets": str(self.secrets)}
         # Longer election timeouts keep the leaders in place on a busy machine.
-        shared.update({"shards": self.SHARDS, "round_trip_ms": 200, **settings})
+        self.shared = {**shared, "expect": 3, "shards": self.SHARDS, "round_trip_ms": 200, **settings}
         self.nodes: list[Node] = []
-        for name in ("node-1", "node-2", "node-3"):
-            port, data, file = next(testbed.ports), testbed.directory / name, testbed.directory / f"{name}.toml"
-            own = {"name": name, "data": str(data), "http": f"{HOST}:{port}", **shared}
-            file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in own.items()))
-            server = testbed.start(name, [self.troupe, "node", "--config", file], env)
-            self.nodes.append(Node(name, port, data, file, server))
+        for number in range(self.shared["expect"]):
+            self.add(f"node-{number + 1}")
         until("the nodes to be ready", self.is_ready)
+
+    def add(self, name: str) -> Node:
+        """Starts a node, without waiting for it. Its data directory is `name` in the testbed's directory."""
+        testbed = self.testbed
+        port, data, file = next(testbed.ports), testbed.directory / name, testbed.directory / f"{name}.toml"
+        own = {"name": name, "data": str(data), "http": f"{HOST}:{port}", **self.shared}
+        file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in own.items()))
+        server = testbed.start(name, [self.troupe, "node", "--config", file], self.env)
+        self.nodes.append(Node(name, port, data, file, server))
+        return self.nodes[-1]
 
     def issue_certificate(self, directory: Path) -> None:
         request = ["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
@@ -262,6 +286,15 @@ class Cluster:
             "TROUPE_TOKEN_FILE": str(self.token_file),
         }
         return run(self.troupe, *arguments, env=env)
+
+    def status(self) -> Any:
+        """Returns the cluster's status, as the first node sees it."""
+
+        def read() -> Any:
+            status, text = self.request(self.nodes[0], "GET", "/v1/cluster")
+            return status == 200 and json.loads(text)
+
+        return until("the cluster's status", read)
 
     def metrics(self, node: Node) -> dict[str, float]:
         """Returns a node's metrics by name, each summed over its labels."""

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import http.client
 import http.server
 import itertools
 import json
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Callable
 
@@ -45,7 +47,7 @@ class Client:
 
     def __init__(self, cluster: Cluster) -> None:
         self.authorization = cluster.authorization
-        self.connections = itertools.cycle([cluster.connect(node) for node in cluster.nodes])
+        self.connections: Iterator[http.client.HTTPSConnection] = itertools.cycle(map(cluster.connect, cluster.nodes))
 
     def request(self, method: str, path: str, body: object = None, key: str | None = None) -> Any:
         """Returns the body of a successful response, or `None` if it was rejected for now or may be lost."""

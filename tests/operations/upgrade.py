@@ -1,0 +1,78 @@
+#!/usr/bin/env python3
+"""Upgrades three nodes from the last release, one at a time, under a load of transfers between shards.
+
+After each node's upgrade, another node is killed, so that each release follows the other's leaders and reads their log.
+Every transfer must be applied exactly once, also in a backup of the old cluster that is restored as one group. Exit
+code: 0 if the test passed, 1 if it failed, 3 if a tool or the release is not available.
+"""
+
+from __future__ import annotations
+
+import argparse
+import subprocess
+from pathlib import Path
+
+from steps import await_redundancy, back_up, check_logs, crash, restore, settle
+from testbed import Cluster, Failure, Testbed, Unavailable, main, until
+from transfers import Transfers
+
+SHARDS = 8
+RATE = 40
+
+
+def released_binary() -> Path:
+    result = subprocess.run([Path(__file__).with_name("released.sh")], stdout=subprocess.PIPE, text=True)
+    if result.returncode != 0:
+        raise (Unavailable if result.returncode == 3 else Failure)("the last release could not be built")
+    return Path(result.stdout.splitlines()[-1])
+
+
+def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
+    cluster = Cluster(testbed, options.old or released_binary(), {"shards": SHARDS}, {})
+    transfers, semantics = Transfers(cluster, RATE), cluster.status()["semantics"]
+    transfers.start()
+    with transfers.phase(f"the old release, semantics version {semantics}"):
+        settle(cluster, SHARDS)
+        transfers.proceed()
+        backup = back_up(cluster)
+    cluster.troupe = options.troupe.resolve()
+    for position, node in enumerate(cluster.nodes):
+        if (active := cluster.status()["semantics"]) != semantics:
+            raise Failure(f"semantics version {active} became active before {node.name} was upgraded")
+        with transfers.phase(f"{node.name} upgraded"):
+            node.server.stop()
+            transfers.proceed()
+            node.server.command = [cluster.troupe, *node.server.command[1:]]
+            node.server.start()
+            await_redundancy(cluster, node)
+            settle(cluster, SHARDS)
+        other = cluster.nodes[position - 1]
+        with transfers.phase(f"{other.name} killed"):
+            crash(cluster, transfers, other)
+            settle(cluster, SHARDS)
+    newest = max(node["semantics"][1] for node in cluster.status()["nodes"])
+    with transfers.phase(f"semantics version {newest}, a node killed"):
+        until(f"semantics version {newest}", lambda: cluster.status()["semantics"] == newest)
+        transfers.proceed()
+        crash(cluster, transfers, cluster.nodes[0])
+        settle(cluster, SHARDS)
+    transfers.stop()
+    print(f"each of {transfers.verify()} transfers was applied exactly once")
+    restore(cluster, transfers, backup, 1)
+    check_logs(cluster)
+
+
+def read_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--troupe", type=Path, required=True, help="the new binary")
+    parser.add_argument("--old", type=Path, help="the old binary (default: the one that released.sh builds)")
+    options = parser.parse_args()
+    for path in (options.troupe, options.old):
+        if path and not path.is_file():
+            parser.error(f"{path} is not a file")
+    return options
+
+
+if __name__ == "__main__":
+    arguments = read_options()
+    main(lambda testbed: upgrade(testbed, arguments))
