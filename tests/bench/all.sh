@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Measures the figures in docs/performance.md and prints them as Markdown tables.
 #
-#   tests/bench/all.sh                         run the default sections: about 15 minutes on two idle cores
+#   tests/bench/all.sh                         run the default sections: about 20 minutes on two idle cores
 #   tests/bench/all.sh SECTION…                run only these sections
 #   TROUPE_BENCH_PEER=DIR tests/bench/all.sh   also compare with Restate, using the harness in DIR
 #
-# Default sections: one-node three-nodes secured start idle failover overload curves million.
+# Default sections: one-node three-nodes one-shard secured start idle failover overload curves million.
 # Other sections: `machine` benchmarks the VM (`cargo bench -p troupe-compiler`); `peer` requires TROUPE_BENCH_PEER and root.
+# `scale` (root) measures 3, 6 and 9 nodes with equal CPU quotas, and draws docs/images/scale.svg.
+# `elections` counts spurious elections on a busy machine, also for the binary in TROUPE_BENCH_OLD if that is set.
 # `services` compares the service socket with NATS, and `services-restate` (root) a workflow of service calls with
 # Restate; both require wrk, Node.js and access to the npm and Python package registries.
 # Tables go to standard output, progress to standard error.
@@ -28,7 +30,7 @@ rounds=${ROUNDS:-3}
 kills=${KILLS:-20}
 sections=("$@")
 if [ $# = 0 ]; then
-  sections=(one-node three-nodes secured start idle failover overload curves million)
+  sections=(one-node three-nodes one-shard secured start idle failover overload curves million)
   [ -n "${TROUPE_BENCH_PEER:-}" ] && sections+=(peer)
 fi
 
@@ -47,6 +49,8 @@ bench() { # arguments of troupe bench
   "$TROUPE" bench "$@" --output markdown
 }
 
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
 load=(--seconds "$seconds" --rounds "$rounds")
 
 one_node() {
@@ -61,6 +65,32 @@ three_nodes() {
   bench adds ring workflow workflow-across --nodes 3 "${load[@]}"
   printf '\n### Three nodes with direct connections\n'
   bench adds ring workflow workflow-across --nodes 3 --direct "${load[@]}"
+}
+
+# Measures the cost of having shards. The two configurations alternate, and each ratio is from one pair of runs.
+one_shard() {
+  local round run=(adds ring workflow-across --nodes 3 --clients 64 --seconds "$seconds" --rounds 1)
+  printf '\n### Three nodes against three nodes with one shard\n\n'
+  for round in $(seq 1 "$rounds"); do
+    "$TROUPE" bench "${run[@]}" --shards 1 --save "$scratch/one-shard.json" >&2
+    "$TROUPE" bench "${run[@]}" --compare "$scratch/one-shard.json" --save "$scratch/pair-$round.json" >&2
+  done
+  python3 "$here/paired.py" "$scratch"/pair-*.json
+}
+
+scale() {
+  printf '\n### More nodes\n'
+  # Throttled nodes complete few operations, so their measurements are longer.
+  local options=(--seconds $((seconds * 2)) --rounds "$rounds")
+  # shellcheck disable=SC2016 # The backticks are Markdown.
+  printf '\n`troupe bench scale %s`\n\n' "${options[*]}"
+  "$TROUPE" bench scale "${options[@]}" --output markdown --save "$scratch/scale.json"
+  "$here/plot_scale.py" "$scratch/scale.json" docs/images/scale.svg
+}
+
+elections() {
+  printf '\n### Elections on a busy machine\n\n'
+  "$here/elections.py" ${TROUPE_BENCH_OLD:+"$TROUPE_BENCH_OLD"} "$TROUPE"
 }
 
 # Measures the cost of authorization and HTTPS: the same adds on an unsecured node and on a secured one.
@@ -101,7 +131,7 @@ overload() {
 }
 
 curves() {
-  printf '\n### Scaling\n'
+  printf '\n### Instances, messages and shards\n'
   bench workers messages --seconds 2 --rounds 1
   bench shards --seconds 2 --rounds 1
 }
@@ -136,7 +166,7 @@ services_restate() {
 for section in "${sections[@]}"; do
   case $section in
     one-node | three-nodes | secured | start | idle | failover | overload | curves | million | machine | peer | \
-      services | services-restate)
+      one-shard | scale | elections | services | services-restate)
       echo "== $section" >&2
       "${section/-/_}"
       ;;
