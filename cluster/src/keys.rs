@@ -86,6 +86,9 @@ pub(crate) const CONTROLS: [u8; 2] = [ISOLATION, 3];
 pub(crate) const QUOTAS: [u8; 2] = [ISOLATION, 4];
 pub(crate) const POOL: [u8; 2] = [ISOLATION, 5];
 
+/// The end of a group's range, stored with its first shard once the group has split.
+pub(crate) const GROUP_END: [u8; 1] = [b'0'];
+
 pub(crate) const SYSTEM_MEMBER: u8 = b'A';
 pub(crate) const SYSTEM_SHARD: u8 = b'B';
 pub(crate) const SYSTEM_PROGRAM: u8 = b'C';
@@ -94,6 +97,7 @@ pub(crate) const SYSTEM_REPLICAS: u8 = b'E';
 pub(crate) const SYSTEM_JOB: u8 = b'1';
 pub(crate) const SYSTEM_DEPLOYER: u8 = b'2';
 pub(crate) const SYSTEM_ZONE: u8 = b'4';
+pub(crate) const SYSTEM_LAYOUT: u8 = b'0';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {

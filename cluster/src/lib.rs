@@ -36,6 +36,7 @@ pub use entries::entry::{Entry, EntryStamp};
 pub use entries::outcome::{Outcome, Progress, Receipt, Rejection, StateHash};
 pub use entries::{action, agreement, command, cut, dispatch, entry, outcome};
 pub use message::{Body, Message, Parcel, ProgramId};
+pub use shard::group::ShardGroup;
 pub use shard::{Shard, ShardError, ShardIdentity};
 pub use system::{System, SystemCommand, SystemEntry, SystemOutcome, SystemState};
 pub use wording::parse_attempt_note;

@@ -9,12 +9,14 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use transport::{NodeId, ShardId};
 
+mod layout;
 mod rebalance;
 mod requests;
 #[cfg(test)]
 mod tests;
 mod zones;
 
+pub use layout::{Layout, groups_for};
 pub use rebalance::balance_by_load;
 pub use requests::{MoveReason, Placement, PlacementReason};
 pub use zones::Zones;

@@ -1,4 +1,4 @@
-//! A shard: the deterministic state machine of one raft group.
+//! A shard: the deterministic state machine of one partition of the instances. A raft group replicates a range of them.
 //!
 //! Only `apply` changes the state, and it depends on nothing but that state and the entry. Equal entries therefore give
 //! equal state on every replica. The leader performs the resulting actions.
@@ -6,6 +6,7 @@
 mod apply;
 mod commands;
 mod cuts;
+pub mod group;
 mod history;
 mod reactive;
 mod requests;
@@ -16,6 +17,7 @@ mod turns;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use transport::{Address, HybridTime, Incarnation, MessageId, Namespace, ShardId};
 
 pub use crate::record::ShardIdentity;
@@ -36,7 +38,7 @@ use crate::entries::agreement::Agreement;
 use crate::entries::outcome::{Progress, Rejection, StateHash};
 use crate::keys::{self, decode};
 use crate::limits::{CHANNEL_BATCH_BYTES, ShardLimits};
-use crate::message::Message;
+use crate::message::{Message, Parcel};
 use crate::query;
 use crate::record::{ControlRecord, LaneRecord, Meta, QuotaRecord};
 use crate::store::{Pair, StateRead, StateStore, StoreError, successor};
@@ -118,6 +120,7 @@ pub(crate) struct Outbox {
     /// Operator controls, by name.
     pub(crate) controls: Table<Address, ControlRecord>,
     pub(crate) channels: state::channels::Channels,
+    pub(crate) neighbours: state::channels::Neighbours,
     pub(crate) incarnations: Incarnations,
     pub(crate) programs: runs::programs::Programs,
 }
@@ -130,16 +133,27 @@ impl Outbox {
             lanes: Table::load(store, keys::LANES)?,
             controls: Table::load(store, keys::CONTROLS)?,
             channels: state::channels::Channels::load(store)?,
+            neighbours: state::channels::Neighbours::default(),
             incarnations: Incarnations::read(store)?,
             programs: runs::programs::Programs::load(engine, store)?,
             records,
         })
     }
 
-    /// Returns the latest known incarnation of another shard, to which parcels are addressed. Each shard is assumed to
-    /// be in its first incarnation until a handshake reports a later one.
-    fn incarnation_of(&self, shard: ShardId) -> Incarnation {
-        self.incarnations.of(shard)
+    /// Adds an encoded parcel to the channel to the latest known incarnation of another shard.
+    fn add_to_channel(&mut self, target: ShardId, parcel: Bytes) {
+        let incarnation = self.incarnations.of(target);
+        self.channels
+            .put(&mut *self.records.store, target, incarnation, parcel);
+    }
+
+    /// Queues a parcel from another shard.
+    fn receive(&mut self, parcel: Parcel) {
+        let records = &mut self.records;
+        let seen = parcel.stamp().time;
+        records.meta.hybrid = records.meta.hybrid.merge(seen, records.now_ms);
+        records.mark_withdrawal(&parcel);
+        self.push(Job::Parcel(parcel));
     }
 }
 

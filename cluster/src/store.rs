@@ -11,6 +11,7 @@ mod keys;
 mod layer;
 pub mod memory;
 pub mod merge;
+mod prefixed;
 mod range;
 mod unit;
 
@@ -22,6 +23,7 @@ pub use error::StoreError;
 pub use key_range::{KeyRange, check_split};
 pub use keys::{KEY_BYTES_MAX, VALUE_BYTES_MAX, check_pair, prefix_end, successor};
 pub use layer::{Key, Layer};
+pub use prefixed::{KeyPrefix, Prefixed, SharedStore};
 pub use unit::Unit;
 
 /// A raft group: 0 is the system group, and a group of shards has the number of its first shard plus one.

@@ -16,7 +16,7 @@ mod state;
 mod tests;
 
 pub use command::{
-    ActivateNames, DeployedBy, Initialise, SystemCommand, SystemEntry, SystemOutcome,
+    ActivateNames, DeployedBy, Initialise, NewGroup, SystemCommand, SystemEntry, SystemOutcome,
 };
 pub use job::{Job, JobStatus, JobUpdate, NewJob};
 pub use restored::Restored;
@@ -71,7 +71,13 @@ impl System {
     fn apply_command(&mut self, command: &SystemCommand) -> Result<(), Rejection> {
         let store = &mut *self.store;
         match command {
-            SystemCommand::Initialise(first) => members::initialise(&mut self.state, store, first),
+            SystemCommand::Initialise(first) => {
+                members::initialise(&mut self.state, store, first, None)
+            }
+            SystemCommand::InitialiseGroups(first, groups) => {
+                members::initialise(&mut self.state, store, first, Some(*groups))
+            }
+            SystemCommand::RecordSplit(group) => shards::add_group(&mut self.state, store, group),
             SystemCommand::Join(member) => members::join(&mut self.state, store, member),
             SystemCommand::SetMemberState { node, state } => {
                 members::set_state(&mut self.state, store, *node, *state)

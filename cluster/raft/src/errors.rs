@@ -63,6 +63,12 @@ pub enum MachineError {
     Broken(String),
 }
 
+impl MachineError {
+    pub(crate) fn broken(error: impl std::fmt::Display) -> Self {
+        Self::Broken(error.to_string())
+    }
+}
+
 /// An error from proposing commands.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum ProposeError {
@@ -162,7 +168,7 @@ pub fn propose_error(group: GroupId, error: GroupError) -> ProposeError {
     }
 }
 
-/// Returns a group's display name.
+/// Returns a group's display name: that of its first shard.
 #[must_use]
 pub fn group_name(group: GroupId) -> String {
     match group.0 {

@@ -47,8 +47,12 @@ impl Default for Latencies {
 impl Latencies {
     /// Records the turns of one entry. The state machine has no clock, so the time to apply the entry is divided among
     /// its turns in proportion to their instructions.
-    pub(crate) fn observe_turns(&self, actions: &[Action], apply_nanos: u64) {
-        let weights = actions.iter().filter_map(|action| match action {
+    pub(crate) fn observe_turns<'a>(
+        &self,
+        actions: impl Iterator<Item = &'a Action> + Clone,
+        apply_nanos: u64,
+    ) {
+        let weights = actions.filter_map(|action| match action {
             Action::Turn(turn) => Some((turn.instructions + TURN_OVERHEAD_INSTRUCTIONS) as f64),
             _ => None,
         });

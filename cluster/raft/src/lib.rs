@@ -1,6 +1,6 @@
-//! Runs the raft groups of one node on openraft: the system group and one group per shard.
+//! Runs the raft groups of one node on openraft: the system group, and groups that each carry a range of shards.
 //!
-//! Commands enter as opaque entries and reach the shard's `apply` once a quorum has flushed them. Nothing is
+//! Commands enter as opaque entries and reach the group's `apply` once a quorum has flushed them. Nothing is
 //! acknowledged before it is flushed. The `cluster` crate defines the commands.
 //!
 //! The modules are layered, from `types` and `ports` up to `node`; see `ARCHITECTURE.md`.

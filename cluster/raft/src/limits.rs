@@ -178,7 +178,7 @@ impl Default for ProposerLimits {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DriverLimits {
     /// The number of events by which a subscriber may lag before it loses the oldest and must read the state. Default
-    /// 512, preallocated per shard.
+    /// 2,048, preallocated per group.
     pub event_capacity: usize,
     /// The buffer size for messages to each other shard; further ones are read from the store. Default 4 MiB.
     pub channel_memory_bytes: usize,
@@ -226,6 +226,8 @@ pub struct DriverLimits {
     pub history_check_ms: u64,
     /// The delay before the driver retries a failed proposal. Default 50 ms.
     pub propose_retry_ms: u64,
+    /// The cores of this node, which bound how far its groups split under load. Default 0: they never do.
+    pub split_cores: usize,
     /// The script execution limits that the leader proposes to its shard. By default they are left unchanged.
     pub turn: Option<vm::Limits>,
 }
@@ -233,7 +235,7 @@ pub struct DriverLimits {
 impl Default for DriverLimits {
     fn default() -> Self {
         Self {
-            event_capacity: 512,
+            event_capacity: 2_048,
             channel_memory_bytes: 4 << 20,
             channel_deadline_ms: 2_000,
             channel_retry_ms: 50,
@@ -255,6 +257,7 @@ impl Default for DriverLimits {
             history_floor_steps: 100,
             history_check_ms: 1_000,
             propose_retry_ms: 50,
+            split_cores: 0,
             turn: None,
         }
     }
@@ -278,6 +281,9 @@ pub struct ClusterLimits {
     pub first_try_ms: u64,
     /// The interval of the placement controller. Default 200 ms.
     pub placement_ms: u64,
+    /// How long the cluster must have had the nodes for more groups before they split; `None` for never. Default
+    /// 600,000 ms, because a split cannot be undone and replacing nodes raises their number for a while.
+    pub split_after_ms: Option<u64>,
     /// The maximum number of concurrent shard moves. Default 2, because a move copies a whole shard.
     pub moves_max: usize,
     /// The time after which a move is abandoned. Default 120,000 ms.
@@ -298,6 +304,7 @@ impl Default for ClusterLimits {
             request_ms: 2_000,
             first_try_ms: 400,
             placement_ms: 200,
+            split_after_ms: Some(600_000),
             moves_max: 2,
             move_deadline_ms: 120_000,
             caught_up_entries: 64,

@@ -39,6 +39,15 @@ pub struct Agreement {
 }
 
 impl Agreement {
+    /// The value before the first verdict.
+    pub(crate) const NONE: Agreement = Agreement {
+        count: 0,
+        unit: 0,
+        hash: None,
+        reported: Vec::new(),
+        chain: [0; 32],
+    };
+
     /// Returns whether the shard has stopped because no state has a majority.
     #[must_use]
     pub fn is_stopped(&self) -> bool {

@@ -102,6 +102,32 @@ pub enum Command {
     StartOnce(StartRequest),
     /// Apply the report of a service that is connected to a node. Requires semantics version 4.
     HostReport(super::dispatch::HostReport),
+    /// Address the entry's next commands to this shard of the group, instead of the first. If the shard is not in the
+    /// group, this command and those are rejected without effect. Requires semantics version 4.
+    Select(ShardId),
+    /// Make the group's upper shards a new group. Requires semantics version 4.
+    Split(Split),
+}
+
+/// The division of a group. It has no effect unless `at` is in the group and not its first shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Split {
+    /// The first shard of the new group.
+    pub at: ShardId,
+    /// Whether a recovery repeats a split that the surviving log lacks. The new group then exists already, and the upper
+    /// shards here are not a state of it.
+    pub is_repeated: bool,
+}
+
+impl Split {
+    /// Returns the split that creates the group at `at`.
+    #[must_use]
+    pub const fn at(at: ShardId) -> Split {
+        Split {
+            at,
+            is_repeated: false,
+        }
+    }
 }
 
 /// One step of erasing an instance. Each step may be repeated.

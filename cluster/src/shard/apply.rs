@@ -8,7 +8,7 @@ use crate::codes;
 use crate::entries::action::{Action, Applied};
 use crate::entries::agreement::Verdict;
 use crate::entries::command::Command;
-use crate::entries::entry::Entry;
+use crate::entries::entry::{Entry, EntryStamp};
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys;
 use crate::shard::commands;
@@ -24,33 +24,35 @@ impl Shard {
     /// Fails if the store fails or a record is corrupt, which stops the group. An invalid command is rejected in its
     /// outcome instead.
     pub fn apply(&mut self, index: u64, entry: &Entry) -> Result<Applied, ShardError> {
-        let records = &mut self.workers.outbox.records;
         debug_assert!(
-            index > records.store.committed(),
+            index > self.store().committed(),
             "entries are applied in order"
         );
-        records.now_ms = entry.stamp.time_ms.max(records.meta.time_ms);
+        self.begin_entry(entry.stamp)?;
+        let outcomes = entry.commands.iter().map(|it| self.apply_command(it));
+        Ok(Applied {
+            outcomes: outcomes.collect::<Result<_, _>>()?,
+            actions: self.end_entry()?,
+        })
+    }
+
+    /// Sets the time and randomness for the commands that follow.
+    pub(super) fn begin_entry(&mut self, stamp: EntryStamp) -> Result<(), ShardError> {
+        let records = &mut self.workers.outbox.records;
+        records.now_ms = stamp.time_ms.max(records.meta.time_ms);
         records.close_minute()?;
         records.meta.time_ms = records.now_ms;
-        records.entropy = entry.stamp.entropy;
+        records.entropy = stamp.entropy;
         #[cfg(feature = "mutants")]
         if let Some(crate::shard::Mutant::ForeignEntropy(salt)) = records.mutant {
             records.entropy[0] ^= salt;
         }
-        let mut outcomes = Vec::with_capacity(entry.commands.len());
-        for command in &entry.commands {
-            self.workers.outbox.records.spent = 0;
-            self.workers.outbox.records.slice = None;
-            outcomes.push(self.apply_command(command)?);
-        }
-        self.write()?;
-        Ok(Applied {
-            outcomes,
-            actions: std::mem::take(&mut self.workers.outbox.records.actions),
-        })
+        Ok(())
     }
 
-    fn apply_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
+    pub(super) fn apply_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
+        let records = &mut self.workers.outbox.records;
+        (records.spent, records.slice) = (0, None);
         let is_about_agreement = matches!(
             command,
             Command::Agreed(_) | Command::Checkpoint | Command::BeginIncarnation(_)
@@ -59,10 +61,28 @@ impl Shard {
             return Ok(Outcome::Rejected(self.stopped()));
         }
         let outcome = self.execute_command(command)?;
+        self.end_command()?;
+        Ok(outcome)
+    }
+
+    /// Runs the run queue as part of another shard's command, which has spent `spent` instructions and may be a slice
+    /// with its own budget. Returns the instructions spent afterwards.
+    pub(super) fn continue_command(
+        &mut self,
+        spent: u64,
+        slice: Option<u64>,
+    ) -> Result<u64, ShardError> {
+        let records = &mut self.workers.outbox.records;
+        (records.spent, records.slice) = (spent, slice);
+        self.workers.run_queue()?;
+        self.end_command()?;
+        Ok(self.spent())
+    }
+
+    fn end_command(&mut self) -> Result<(), ShardError> {
         self.workers.send_error_replies()?;
         self.workers.arm_lane_timer();
-        self.workers.outbox.records.trim_messages()?;
-        Ok(outcome)
+        self.workers.outbox.records.trim_messages()
     }
 
     fn execute_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
@@ -126,16 +146,21 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
+            Command::Select(_) | Command::Split(_) => Ok(Outcome::Rejected(Rejection::new(
+                codes::MALFORMED,
+                "the command is for a group, not for a shard",
+            ))),
         }
     }
 
-    /// Writes the entry's changes to the store, without committing them.
-    fn write(&mut self) -> Result<(), ShardError> {
+    /// Writes the entry's changes to the store, without committing them, and returns its actions.
+    pub(super) fn end_entry(&mut self) -> Result<Vec<Action>, ShardError> {
         self.workers.write(self.last_cut)?;
+        let mut actions = std::mem::take(&mut self.workers.outbox.records.actions);
         if self.agreement.is_stopped() || self.awaits_incarnation() {
-            self.workers.outbox.records.actions.clear();
+            actions.clear();
         }
-        Ok(())
+        Ok(actions)
     }
 
     /// Stores the result of comparing the replicas' state hashes, unless a later result is already stored.

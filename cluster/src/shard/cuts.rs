@@ -48,31 +48,26 @@ impl Shard {
         entry: &Entry,
         number: u64,
     ) -> Result<bool, ShardError> {
+        let (before, is_cut) = self.before_cut(entry, number);
+        self.apply(index, &before)?;
+        Ok(is_cut)
+    }
+
+    /// Returns the part of an entry before the backup cut `number`, and whether the entry contains that cut.
+    pub(super) fn before_cut(&self, entry: &Entry, number: u64) -> (Entry, bool) {
         let makes = |command: &Command| matches!(command, Command::Cut(cut) if *cut >= number);
+        let at = entry.commands.iter().position(makes);
+        let end = at.unwrap_or(entry.commands.len());
         #[cfg(feature = "mutants")]
-        if self
-            .workers
-            .outbox
-            .records
-            .is_mutant(crate::shard::Mutant::DropTail)
-        {
-            let nothing = Entry {
-                stamp: entry.stamp,
-                commands: Vec::new(),
-            };
-            self.apply(index, &nothing)?;
-            return Ok(entry.commands.iter().any(makes));
-        }
-        let Some(at) = entry.commands.iter().position(makes) else {
-            self.apply(index, entry)?;
-            return Ok(false);
+        let end = match self.workers.outbox.records.mutant {
+            Some(crate::shard::Mutant::DropTail) => 0,
+            _ => end,
         };
         let before = Entry {
             stamp: entry.stamp,
-            commands: entry.commands[..at].to_vec(),
+            commands: entry.commands[..end].to_vec(),
         };
-        self.apply(index, &before)?;
-        Ok(true)
+        (before, at.is_some())
     }
 
     /// Changes the state's cluster id to that of a restored cluster. The shard must still start a new incarnation.

@@ -1,5 +1,5 @@
 //! The commands of the system group and their outcomes. Variants may only be appended, because logs store their
-//! numbers.
+//! numbers. A command names a group by its first shard.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -175,6 +175,21 @@ pub enum SystemCommand {
         /// Its zone.
         zone: Option<String>,
     },
+    /// Like [`SystemCommand::Initialise`], with the shards in this many groups. Requires semantics version 4.
+    InitialiseGroups(Initialise, u32),
+    /// Add a group that a split created, unless the map has it. Requires semantics version 4.
+    RecordSplit(NewGroup),
+}
+
+/// A group as a split left it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewGroup {
+    /// Its first shard.
+    pub first: ShardId,
+    /// The incarnation of the group that split.
+    pub incarnation: Incarnation,
+    /// The voters of the group that split: each node with the number of its replica.
+    pub replicas: Vec<(NodeId, u16)>,
 }
 
 /// The result of one command.

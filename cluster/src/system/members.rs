@@ -9,6 +9,7 @@ use super::replicas;
 use super::shards;
 use super::state::{
     Member, MemberState, ShardAssignment, SystemSettings, SystemState, require_cluster,
+    set_founding_groups,
 };
 use crate::codes;
 use crate::entries::outcome::Rejection;
@@ -21,6 +22,7 @@ pub(super) fn initialise(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     first: &Initialise,
+    groups: Option<u32>,
 ) -> Result<(), Rejection> {
     if let Some(cluster) = state.cluster {
         return Err(Rejection::new(
@@ -35,6 +37,9 @@ pub(super) fn initialise(
         ));
     }
     check_settings(&first.settings)?;
+    if let Some(groups) = groups {
+        set_founding_groups(state, store, groups.clamp(1, first.shard_count));
+    }
     state.cluster = Some(first.cluster);
     state.name.clone_from(&first.name);
     state.shard_count = first.shard_count;
@@ -44,9 +49,9 @@ pub(super) fn initialise(
         put_member(state, store, member.clone());
     }
     let nodes: Vec<NodeId> = state.members.keys().copied().collect();
-    for (shard, replicas) in
-        placement::initial(&nodes, state.shard_count, state.settings.replicas as usize)
-    {
+    let count = state.founding_groups.unwrap_or(state.shard_count);
+    let placed = placement::initial(&nodes, count, state.settings.replicas as usize);
+    for (shard, (_, replicas)) in state.layout().founding_groups().zip(placed) {
         let assignment = ShardAssignment {
             incarnation: Incarnation(1),
             recovered_from: None,
@@ -136,7 +141,7 @@ pub(super) fn remove(
 ) -> Result<(), Rejection> {
     known(state, node)?;
     let holds = |assignment: &ShardAssignment| assignment.replicas.contains(&node);
-    if let Some((shard, _)) = state.shards.iter().find(|(_, shard)| holds(shard)) {
+    if let Some((shard, _)) = state.groups.iter().find(|(_, shard)| holds(shard)) {
         return Err(Rejection::new(
             codes::MEMBER_IN_USE,
             format!("node {node} still holds a replica of shard {shard}; drain it first"),

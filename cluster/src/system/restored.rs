@@ -1,14 +1,15 @@
 //! Converts the system state of a backup to that of a new cluster.
 //!
-//! Programs, names and settings remain. The old members are replaced by one node, and every shard gets a new
-//! incarnation.
+//! Programs, names and settings remain. The old members are replaced by one node, and the shards are regrouped
+//! in a new incarnation.
 
 use transport::{ClusterId, Incarnation, NodeId};
 
 use super::members::{delete_member, put_member};
 use super::shards::put_shard;
-use super::state::{Member, ShardAssignment, SystemState};
+use super::state::{Member, ShardAssignment, SystemState, set_founding_groups};
 use super::{jobs, replicas};
+use crate::keys;
 use crate::store::StateStore;
 
 /// The identity of a restored cluster.
@@ -20,6 +21,8 @@ pub struct Restored {
     pub name: String,
     /// The new cluster's only member.
     pub member: Member,
+    /// The number of groups, at most one per shard.
+    pub groups: u32,
 }
 
 pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restored: &Restored) {
@@ -37,9 +40,17 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
         jobs::cancel(state, store, job);
     }
     put_member(state, store, restored.member.clone());
-    for (shard, old) in state.shards.clone() {
+    // A log is never replayed across the restore, so it counts as the founding. Groups need the latest semantics.
+    set_founding_groups(state, store, 1);
+    state.semantics = state.semantics.max(restored.member.semantics.latest);
+    let mut incarnation = Incarnation(1);
+    for (shard, old) in std::mem::take(&mut state.groups) {
+        incarnation = incarnation.max(Incarnation(old.incarnation.0 + 1));
+        store.delete(&keys::system_shard(shard));
+    }
+    for shard in state.layout().even(restored.groups) {
         let assignment = ShardAssignment {
-            incarnation: Incarnation(old.incarnation.0 + 1),
+            incarnation,
             recovered_from: Some(node),
             replicas: vec![node],
             preferred_leader: node,

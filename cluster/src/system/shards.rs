@@ -2,6 +2,7 @@
 
 use transport::{Incarnation, NodeId, ShardId};
 
+use super::command::NewGroup;
 use super::replicas;
 use super::state::{ShardAssignment, SystemState, require_cluster};
 use crate::codes;
@@ -140,6 +141,36 @@ pub(super) fn recover(
     Ok(())
 }
 
+/// Adds a group that a split created. Every replica of the group that split may report it.
+pub(super) fn add_group(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    group: &NewGroup,
+) -> Result<(), Rejection> {
+    let parent = known(state, state.group_of(group.first))?;
+    let nodes: Vec<NodeId> = group.replicas.iter().map(|(node, _)| *node).collect();
+    let leader = nodes.iter().find(|node| **node == parent.preferred_leader);
+    let leader = leader.or(nodes.first());
+    let Some(leader) = leader.filter(|_| !state.groups.contains_key(&group.first)) else {
+        return Ok(());
+    };
+    let assignment = ShardAssignment {
+        incarnation: group.incarnation,
+        recovered_from: None,
+        replicas: ascending(&nodes),
+        preferred_leader: *leader,
+        created: true,
+        step: None,
+        reason: None,
+        placement: None,
+    };
+    put_shard(state, store, group.first, assignment);
+    for (node, number) in &group.replicas {
+        replicas::record(state, store, (group.first, *node), *number);
+    }
+    Ok(())
+}
+
 /// Sets the requested placements of several shards. If any is invalid, none is changed.
 pub(super) fn set_placements(
     state: &mut SystemState,
@@ -192,13 +223,13 @@ pub(super) fn clear_placements(state: &mut SystemState, store: &mut dyn StateSto
     let names = |placement: &Placement| {
         placement.leader == Some(node) || placement.replicas.contains(&node)
     };
-    let of_node = state.shards.iter();
+    let of_node = state.groups.iter();
     let of_node: Vec<ShardId> = of_node
         .filter(|(_, one)| one.placement.as_ref().is_some_and(names))
         .map(|(shard, _)| *shard)
         .collect();
     for shard in of_node {
-        if let Some(mut assignment) = state.shards.get(&shard).cloned() {
+        if let Some(mut assignment) = state.groups.get(&shard).cloned() {
             assignment.placement = None;
             put_shard(state, store, shard, assignment);
         }
@@ -260,7 +291,7 @@ pub(super) fn ascending(replicas: &[NodeId]) -> Vec<NodeId> {
 }
 
 fn known(state: &SystemState, shard: ShardId) -> Result<&ShardAssignment, Rejection> {
-    state.shards.get(&shard).ok_or_else(|| {
+    state.groups.get(&shard).ok_or_else(|| {
         Rejection::new(
             codes::SHARD_UNKNOWN,
             format!(
@@ -281,5 +312,5 @@ pub(super) fn put_shard(
         &keys::system_shard(shard),
         keys::encode_record(&(shard, &assignment)),
     );
-    state.shards.insert(shard, assignment);
+    state.groups.insert(shard, assignment);
 }

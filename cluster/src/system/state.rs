@@ -1,6 +1,8 @@
 //! The state of the system group, and its storage.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Range;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -11,7 +13,7 @@ use super::job::Job;
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
-use crate::placement::{Move, MoveReason, Placement, Zones};
+use crate::placement::{Layout, Move, MoveReason, Placement, Zones};
 use crate::store::{StateRead, StateStore, StoreError};
 
 /// An error that stops the system group on this node.
@@ -113,7 +115,7 @@ impl std::fmt::Display for Semantics {
     }
 }
 
-/// A shard's entry in the shard map.
+/// A group's entry in the shard map, which applies to all its shards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardAssignment {
     /// The shard's incarnation.
@@ -175,8 +177,10 @@ pub struct SystemState {
     pub time_ms: u64,
     /// Members by id.
     pub members: BTreeMap<NodeId, Member>,
-    /// Shards by id.
-    pub shards: BTreeMap<ShardId, ShardAssignment>,
+    /// The number of founding groups; see [`Layout::groups`].
+    pub founding_groups: Option<u32>,
+    /// The shard map: the groups by their first shard. Each group ends where the next begins.
+    pub groups: BTreeMap<ShardId, ShardAssignment>,
     /// Programs by hash.
     pub programs: BTreeMap<ProgramId, ProgramInfo>,
     /// The program of each deployed worker, by namespace and name.
@@ -204,6 +208,44 @@ struct Meta {
 }
 
 impl SystemState {
+    /// Returns the groups with which the cluster was founded.
+    #[must_use]
+    pub const fn layout(&self) -> Layout {
+        Layout {
+            shard_count: self.shard_count,
+            groups: self.founding_groups,
+        }
+    }
+
+    /// Returns the first shard of the group that has `shard`.
+    #[must_use]
+    pub fn group_of(&self, shard: ShardId) -> ShardId {
+        let group = self.groups.range(..=shard).next_back();
+        let group = group.filter(|_| shard.0 < self.shard_count);
+        group.map_or(shard, |(first, _)| *first)
+    }
+
+    /// Returns the shards of the group that starts at `first`.
+    #[must_use]
+    pub fn shards_of(&self, first: ShardId) -> Range<u32> {
+        let next = self.groups.range((Excluded(first), Unbounded)).next();
+        first.0..next.map_or(self.shard_count, |(next, _)| next.0)
+    }
+
+    /// Returns the map entry of the group that has `shard`.
+    #[must_use]
+    pub fn assignment_of(&self, shard: ShardId) -> Option<&ShardAssignment> {
+        self.groups.get(&self.group_of(shard))
+    }
+
+    /// Returns the middle of the widest group, or `None` if every group has one shard.
+    #[must_use]
+    pub fn next_split(&self) -> Option<ShardId> {
+        let ranges = self.groups.keys().rev().map(|first| self.shards_of(*first));
+        let widest = ranges.max_by_key(ExactSizeIterator::len)?;
+        (widest.len() > 1).then(|| ShardId(widest.start.midpoint(widest.end)))
+    }
+
     /// Returns the number that distinguishes a node's latest replica of a shard from its earlier ones, each of which
     /// had its own log. The first replica has number 0.
     #[must_use]
@@ -231,7 +273,7 @@ impl SystemState {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&keys::encode_record(&self.meta()));
         hasher.update(&keys::encode_record(&self.members));
-        hasher.update(&keys::encode_record(&self.shards));
+        hasher.update(&keys::encode_record(&self.groups));
         hasher.update(&keys::encode_record(&self.programs));
         hasher.update(&keys::encode_record(&self.names));
         if !self.replicas.is_empty() {
@@ -242,6 +284,9 @@ impl SystemState {
         }
         if !self.zones.0.is_empty() {
             hasher.update(&keys::encode_record(&self.zones.0));
+        }
+        if let Some(groups) = self.founding_groups {
+            hasher.update(&keys::encode_record(&groups));
         }
         StateHash(*hasher.finalize().as_bytes())
     }
@@ -255,6 +300,11 @@ pub(super) fn require_cluster(state: &SystemState) -> Result<(), Rejection> {
             "the cluster is not initialised yet",
         )),
     }
+}
+
+pub(super) fn set_founding_groups(state: &mut SystemState, store: &mut dyn StateStore, count: u32) {
+    state.founding_groups = Some(count);
+    store.put(&[keys::SYSTEM_LAYOUT], keys::encode_record(&count));
 }
 
 pub(super) fn save_meta(
@@ -279,7 +329,11 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         time_ms: meta.time_ms,
         semantics: meta.semantics,
         members: load_family(store, keys::SYSTEM_MEMBER)?,
-        shards: load_family(store, keys::SYSTEM_SHARD)?,
+        founding_groups: store
+            .get(&[keys::SYSTEM_LAYOUT])?
+            .map(|bytes| decode(&[keys::SYSTEM_LAYOUT], &bytes))
+            .transpose()?,
+        groups: load_family(store, keys::SYSTEM_SHARD)?,
         programs: load_family(store, keys::SYSTEM_PROGRAM)?,
         names: load_family(store, keys::SYSTEM_NAME)?,
         replicas: load_family(store, keys::SYSTEM_REPLICAS)?,

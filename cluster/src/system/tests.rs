@@ -81,7 +81,7 @@ impl Bench {
         match self.apply(command) {
             SystemOutcome::Rejected(rejection) => {
                 assert_eq!(self.system.state().version, before.version);
-                assert_eq!(self.system.state().shards, before.shards);
+                assert_eq!(self.system.state().groups, before.groups);
                 rejection.code
             }
             SystemOutcome::Done { .. } => panic!("it was not rejected"),
@@ -108,8 +108,8 @@ fn a_cluster_is_made_once_with_all_its_shards() {
     );
     let mut bench = Bench::new();
     let state = bench.system.state();
-    assert_eq!(state.shards.len(), 4);
-    assert!(state.shards.values().all(|shard| shard.replicas.len() == 3));
+    assert_eq!(state.groups.len(), 4);
+    assert!(state.groups.values().all(|shard| shard.replicas.len() == 3));
     let again = SystemCommand::Initialise(Initialise {
         cluster: ClusterId([2; 16]),
         name: "other".into(),
@@ -175,8 +175,8 @@ fn moves_change_the_map_when_they_are_done() {
         done: true,
     };
     bench.done(added.clone());
-    assert_eq!(bench.system.state().shards[&shard].replicas.len(), 4);
-    let first = bench.system.state().shards[&shard].preferred_leader;
+    assert_eq!(bench.system.state().groups[&shard].replicas.len(), 4);
+    let first = bench.system.state().groups[&shard].preferred_leader;
     let remove = Move::RemoveReplica { shard, node: first };
     bench.done(SystemCommand::BeginMove {
         step: remove,
@@ -184,7 +184,7 @@ fn moves_change_the_map_when_they_are_done() {
     });
     // A late duplicate of the previous move's `EndMove` changes nothing.
     assert_eq!(bench.rejected(added), "E-move-unknown");
-    let under_way = &bench.system.state().shards[&shard];
+    let under_way = &bench.system.state().groups[&shard];
     assert_eq!(under_way.step, Some(remove));
     assert!(under_way.replicas.contains(&first));
     let removed = SystemCommand::EndMove {
@@ -192,7 +192,7 @@ fn moves_change_the_map_when_they_are_done() {
         done: true,
     };
     bench.done(removed.clone());
-    let after = &bench.system.state().shards[&shard];
+    let after = &bench.system.state().groups[&shard];
     assert!(after.replicas.contains(&after.preferred_leader));
     assert!(!after.replicas.contains(&first));
     let twice = bench.rejected(removed);
@@ -203,7 +203,7 @@ fn moves_change_the_map_when_they_are_done() {
 fn a_move_that_failed_changes_nothing() {
     let mut bench = Bench::new();
     let shard = ShardId(1);
-    let before = bench.system.state().shards[&shard].replicas.clone();
+    let before = bench.system.state().groups[&shard].replicas.clone();
     let remove = Move::RemoveReplica {
         shard,
         node: before[0],
@@ -216,7 +216,7 @@ fn a_move_that_failed_changes_nothing() {
         step: remove,
         done: false,
     });
-    assert_eq!(bench.system.state().shards[&shard].replicas, before);
+    assert_eq!(bench.system.state().groups[&shard].replicas, before);
     let impossible = Move::AddReplica {
         shard,
         node: before[0],
@@ -364,7 +364,7 @@ fn placements_are_set_atomically_and_end_with_their_node() {
     };
     assert_eq!(rejected(placement(4, &[])), "E-move-impossible");
     assert_eq!(rejected(placement(9, &[1, 9])), "E-member-unknown");
-    assert!(bench.system.state().shards[&ShardId(1)].placement.is_none());
+    assert!(bench.system.state().groups[&ShardId(1)].placement.is_none());
     let with_fourth = placement(4, &[1, 2, 4]);
     bench.done(SystemCommand::SetPlacements(vec![(
         shard,
@@ -372,11 +372,11 @@ fn placements_are_set_atomically_and_end_with_their_node() {
     )]));
     let mut bench = bench.reopen();
     assert_eq!(
-        bench.system.state().shards[&shard].placement,
+        bench.system.state().groups[&shard].placement,
         Some(with_fourth)
     );
     bench.done(SystemCommand::Remove { node: NodeId(4) });
-    assert_eq!(bench.system.state().shards[&shard].placement, None);
+    assert_eq!(bench.system.state().groups[&shard].placement, None);
     bench.reopen();
 }
 
@@ -384,7 +384,7 @@ fn placements_are_set_atomically_and_end_with_their_node() {
 fn a_requested_leader_ends_with_its_replica() {
     let mut bench = Bench::new();
     let shard = ShardId(0);
-    let node = bench.system.state().shards[&shard].replicas[1];
+    let node = bench.system.state().groups[&shard].replicas[1];
     let placement = Placement {
         leader: Some(node),
         replicas: Vec::new(),
@@ -394,9 +394,9 @@ fn a_requested_leader_ends_with_its_replica() {
     let step = Move::RemoveReplica { shard, node };
     let reason = MoveReason::NodeLeaving;
     bench.done(SystemCommand::BeginMove { step, reason });
-    assert_eq!(bench.system.state().shards[&shard].reason, Some(reason));
+    assert_eq!(bench.system.state().groups[&shard].reason, Some(reason));
     bench.done(SystemCommand::EndMove { step, done: true });
-    let after = &bench.system.state().shards[&shard];
+    let after = &bench.system.state().groups[&shard];
     assert_eq!((after.reason, after.placement.clone()), (None, None));
 }
 

@@ -82,6 +82,7 @@ pub async fn restore(
         clock: Arc::new(SystemClock),
     };
     let new = NewCluster {
+        groups: None,
         name: cluster,
         info: NodeInfo {
             name: Config::default().name,

@@ -195,6 +195,7 @@ impl Machine {
         );
         self.discovery = Discovery::Alone;
         let new = NewCluster {
+            groups: None,
             name: None,
             info: NodeInfo::default(),
             log_limits: self.config().log_limits,

@@ -74,7 +74,7 @@ impl Operator {
             return None;
         }
         let node = members[self.random.below(members.len())];
-        let shards: Vec<ShardId> = state.shards.keys().copied().collect();
+        let shards: Vec<ShardId> = state.groups.keys().copied().collect();
         if self.replicas < NODES && self.random.below(2) == 0 {
             return self.move_replicas(members, &shards);
         }
@@ -135,7 +135,7 @@ pub(crate) fn revert_all(state: &SystemState) -> Vec<SystemCommand> {
         state: MemberState::Active,
     });
     let placed = state
-        .shards
+        .groups
         .iter()
         .filter(|(_, one)| one.placement.is_some());
     let forgotten: Vec<_> = placed.map(|(shard, _)| (*shard, None)).collect();
@@ -145,7 +145,7 @@ pub(crate) fn revert_all(state: &SystemState) -> Vec<SystemCommand> {
 
 /// Returns the commands that force the recovery of each shard with a replica on node `from`, using that replica.
 pub(crate) fn recover(state: &SystemState, from: NodeId) -> Vec<SystemCommand> {
-    let held = state.shards.iter();
+    let held = state.groups.iter();
     let held = held.filter(|(_, one)| one.replicas.contains(&from));
     held.map(|(shard, one)| SystemCommand::Recover {
         shard: *shard,

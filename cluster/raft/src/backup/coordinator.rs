@@ -4,6 +4,7 @@
 //! The system group is read after the cut, so no shard refers to system state that the backup lacks.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,8 +16,8 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use transport::ShardId;
 
-use super::format::{Header, Record, frame, preamble};
-use super::hold::{HoldError, Holds};
+use super::format::{Header, Record, VERSION, VERSION_OF_SHARDS, frame, preamble};
+use super::hold::{HoldError, Holds, split_meanwhile};
 use super::unfinished::ResumePoint;
 use crate::errors::ProposeError;
 use crate::operation::{Operation, OperationKind};
@@ -25,7 +26,7 @@ use crate::routing::Router;
 use crate::rpc::{self, Request, Response};
 use crate::types::{HoldRequest, HoldStep, NodeId, SYSTEM, group_of};
 
-/// The number of attempts to start a backup. A leader change or a log compaction can fail an attempt.
+/// The number of attempts to start a backup. A leader change, a split or a log compaction can fail an attempt.
 const ATTEMPTS: usize = 5;
 const PAUSE: Duration = Duration::from_millis(300);
 /// The timeout for committing the backup's marker to a log, and for each request to a node.
@@ -182,8 +183,9 @@ impl Backups {
             stage: Stage::Failed,
             operation: None,
         };
-        let shards = state.shards.keys();
-        let held = try_join_all(shards.map(|shard| self.hold(number, *shard))).await?;
+        let shards = state.groups.keys();
+        let held =
+            try_join_all(shards.map(|shard| self.hold(number, state.shards_of(*shard)))).await?;
         self.cut(number, &held).await?;
         let system = (SYSTEM, self.router.endpoint.local);
         let groups = held.iter().map(|(shard, node)| (group_of(*shard), *node));
@@ -236,16 +238,22 @@ impl Backups {
         version.map_err(HoldError::new)
     }
 
-    /// Retains a view of `shard` for the backup, on this node if it has a replica and otherwise on the leader.
-    async fn hold(&self, backup: u64, shard: ShardId) -> Result<(ShardId, NodeId), HoldError> {
-        let node = match self.router.local(shard).is_some() {
+    /// Retains a view of a group for the backup, on this node if it has a replica and otherwise on the leader.
+    async fn hold(&self, backup: u64, shards: Range<u32>) -> Result<(ShardId, NodeId), HoldError> {
+        let shard = ShardId(shards.start);
+        let node = match self.router.open.group(shard).is_some() {
             true => Some(self.router.endpoint.local),
             false => self.router.leader_of(shard),
         };
         let node = node.ok_or_else(|| HoldError::new(format!("shard {shard} has no leader")))?;
         let step = HoldStep::View(shard);
-        self.call_holder(node, HoldRequest { backup, step }).await?;
-        Ok((shard, node))
+        let end = self.call_holder(node, HoldRequest { backup, step }).await?;
+        // Older releases do not report the end, and have one shard in each group.
+        let end = (*end).try_into().map_or(shard.0 + 1, u32::from_be_bytes);
+        match end == shards.end {
+            true => Ok((shard, node)),
+            false => Err(split_meanwhile()),
+        }
     }
 
     async fn cut_shard(&self, backup: u64, shard: ShardId) -> Result<(), HoldError> {
@@ -323,7 +331,11 @@ impl Backup {
             Stage::Done | Stage::Failed => return Ok(None),
             Stage::Begin => {
                 self.stage = Stage::Groups;
-                let mut bytes = preamble().to_vec();
+                let version = match self.backups.router.states.borrow().founding_groups {
+                    Some(_) => VERSION,
+                    None => VERSION_OF_SHARDS,
+                };
+                let mut bytes = preamble(version).to_vec();
                 bytes.extend_from_slice(&frame(&Record::Header(self.head.clone())));
                 Bytes::from(bytes)
             }

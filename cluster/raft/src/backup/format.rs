@@ -1,7 +1,7 @@
 //! The backup file format. The reader detects corruption, reports its offset, and holds one frame in memory at a time.
 //!
 //! A file starts with a magic string and a version byte, followed by frames: length, checksum, one record. The first
-//! record is the header. Each group, from 0 up, then has a start record, key-value pairs, log entries and an end
+//! record is the header. Each group, ascending from 0, then has a start record, key-value pairs, log entries and an end
 //! record. The last record contains a hash of all preceding bytes.
 
 use std::io::{self, Read};
@@ -13,8 +13,11 @@ use transport::{ClusterId, Incarnation};
 
 /// The first bytes of a backup file.
 pub const MAGIC: &[u8; 8] = b"TROUPEBK";
-/// The format version that this build reads and writes.
-pub const VERSION: u8 = 1;
+/// The format version in which every shard has a section. Clusters with one group per shard still write it, so that
+/// older releases can restore their backups.
+pub const VERSION_OF_SHARDS: u8 = 1;
+/// The format version in which a section has the shards up to the next section's, and keys and commands name their shard.
+pub const VERSION: u8 = 2;
 
 /// The size of a frame's length and checksum.
 const FRAME_HEAD_BYTES: usize = 8;
@@ -81,8 +84,8 @@ pub enum FormatError {
     Foreign,
     /// The format version is unsupported.
     #[error(
-        "E-backup-version: the backup has format version {found}, but this build reads version {VERSION}; restore \
-         it with the Troupe version that wrote it"
+        "E-backup-version: the backup has format version {found}, but this build reads versions 1 to {VERSION}; \
+         restore it with the Troupe version that wrote it"
     )]
     Version {
         /// The file's version.
@@ -106,9 +109,9 @@ pub enum FormatError {
 
 /// Returns the magic string and the version byte.
 #[must_use]
-pub fn preamble() -> Bytes {
+pub fn preamble(version: u8) -> Bytes {
     let mut bytes = MAGIC.to_vec();
-    bytes.push(VERSION);
+    bytes.push(version);
     Bytes::from(bytes)
 }
 
@@ -150,6 +153,7 @@ enum Expected {
 pub struct Reader<R> {
     from: R,
     hasher: blake3::Hasher,
+    version: u8,
     offset: u64,
     expected: Expected,
     head: Option<Header>,
@@ -176,16 +180,16 @@ impl<R: Read> Reader<R> {
                 },
             );
         }
-        if magic[MAGIC.len()] != VERSION {
-            return Err(FormatError::Version {
-                found: magic[MAGIC.len()],
-            });
+        let version = magic[MAGIC.len()];
+        if !matches!(version, VERSION_OF_SHARDS | VERSION) {
+            return Err(FormatError::Version { found: version });
         }
         let mut hasher = blake3::Hasher::new();
         hasher.update(&magic);
         Ok(Self {
             from,
             hasher,
+            version,
             offset: magic.len() as u64,
             expected: Expected::Header,
             head: None,
@@ -261,15 +265,18 @@ impl<R: Read> Reader<R> {
         before: &blake3::Hasher,
     ) -> Result<(), FormatError> {
         let groups = self.head.as_ref().map_or(0, |head| head.shard_count + 1);
+        // The sections of the system group and of the first shard are always there.
+        let may_skip = self.version == VERSION && self.next_group > 1;
+        let is_next = |group: u32| group == self.next_group || may_skip && group > self.next_group;
         self.expected = match (record, self.expected) {
             (Record::Header(head), Expected::Header) => {
                 self.head = Some(head.clone());
                 Expected::Group
             }
             (Record::Group { group, .. }, Expected::Group)
-                if *group == self.next_group && *group < groups =>
+                if is_next(*group) && *group < groups =>
             {
-                self.next_group += 1;
+                self.next_group = group + 1;
                 self.counted = (0, 0);
                 Expected::Content
             }
@@ -289,7 +296,7 @@ impl<R: Read> Reader<R> {
                 Expected::Group
             }
             (Record::End { hash }, Expected::Group)
-                if self.next_group == groups && before.finalize().as_bytes() == hash =>
+                if is_next(groups) && before.finalize().as_bytes() == hash =>
             {
                 Expected::Nothing
             }

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::shard::group::stored_shards;
 use cluster::store::{GroupId, StoreView};
 use cluster::{Command, Entry, query};
 use tokio::time::Instant;
@@ -121,16 +122,24 @@ impl Holds {
     }
 }
 
+pub(super) fn split_meanwhile() -> HoldError {
+    HoldError::new("a group split while the backup was starting")
+}
+
 fn not_held() -> HoldError {
     HoldError::new("the node no longer holds data for this backup")
 }
 
 impl Holds {
-    /// Handles a request from the node that coordinates a backup. Only `HoldStep::Read` returns data.
+    /// Handles a request from the node that coordinates a backup. `HoldStep::Read` returns data, and
+    /// `HoldStep::View` the end of the view's range of shards.
     pub(crate) async fn handle(self: &Arc<Self>, request: HoldRequest) -> Result<Bytes, HoldError> {
         let backup = request.backup;
         match request.step {
-            HoldStep::View(shard) => self.hold(backup, shard).await?,
+            HoldStep::View(shard) => {
+                let end = self.hold(backup, shard).await?;
+                return Ok(Bytes::copy_from_slice(&end.to_be_bytes()));
+            }
             HoldStep::Tail(shard) => self.hold_tail(backup, shard).await?,
             HoldStep::Read { group, offset } => {
                 return self.read(backup, GroupId(group), offset).await;
@@ -143,23 +152,26 @@ impl Holds {
 
     /// Returns whether a local replica has ever applied a backup marker, which proves that all members support them.
     pub(crate) fn has_applied_cut(&self) -> Result<bool, HoldError> {
-        for local in self.router.locals() {
-            if query::last_cut(&*local.reader).map_err(HoldError::new)? > 0 {
+        for reader in self.router.locals().iter().flat_map(|it| it.readers()) {
+            if query::last_cut(&*reader).map_err(HoldError::new)? > 0 {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Retains a view of the local replica of `shard`, which must not have applied the backup's marker yet.
-    async fn hold(self: &Arc<Self>, backup: u64, shard: ShardId) -> Result<(), HoldError> {
+    /// Retains a view of the local replica of the group at `shard`, which must not have applied the backup's marker
+    /// yet. Returns the end of its range.
+    async fn hold(self: &Arc<Self>, backup: u64, shard: ShardId) -> Result<u32, HoldError> {
         // The read waits until the replica is up to date, so that the backup contains no data that was erased earlier.
         let read = self.router.read(shard, true).await;
         read.map_err(HoldError::new)?;
-        let local = self.router.local(shard);
+        let local = self.router.open.group(shard);
         let local = local.ok_or_else(|| HoldError::new("this node has no replica of the shard"))?;
         let view = view(&local.group).await?;
-        let cut = query::last_cut(&*view).map_err(HoldError::new)?;
+        let layout = local.extent.layout();
+        let cut = query::last_cut(&layout.prefix(shard).within(&*view)).map_err(HoldError::new)?;
+        let shards = stored_shards(&*view, layout, shard).map_err(HoldError::new)?;
         if cut >= backup {
             return Err(HoldError::new("a newer backup has started"));
         }
@@ -169,17 +181,17 @@ impl Holds {
             group,
             Section::new(group.0, local.incarnation, view),
         );
-        Ok(())
+        Ok(shards.end)
     }
 
     /// Waits until the backup's marker is applied locally, then retains the entries between the view and the marker.
     async fn hold_tail(&self, backup: u64, shard: ShardId) -> Result<(), HoldError> {
         let section = self.section(backup, group_of(shard))?;
-        let local = self.router.local(shard);
+        let local = self.router.open.group(shard);
         let local = local
             .ok_or_else(|| HoldError::new("this node no longer has a replica of the shard"))?;
         let mut applied = local.group.host().watch_applied();
-        let reader = Arc::clone(&local.reader);
+        let reader = local.reader(shard);
         let made = applied.wait_for(|_| query::last_cut(&*reader).is_ok_and(|cut| cut >= backup));
         let late = |_| {
             HoldError::new(format!(
@@ -297,9 +309,17 @@ fn inline_payload(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldErr
     Ok(Bytes::from([stamp, &payload].concat()))
 }
 
-/// Returns whether `entry` contains the marker of backup number `cut` or of a later backup.
+/// Returns whether `entry` contains the marker of backup number `cut` or of a later backup. Fails at a split,
+/// after which the upper shards would make their cut in another log.
 fn contains_cut(entry: &[u8], cut: u64) -> Result<bool, HoldError> {
     let entry = Entry::decode(entry).map_err(HoldError::new)?;
+    if entry
+        .commands
+        .iter()
+        .any(|it| matches!(it, Command::Split(_)))
+    {
+        return Err(split_meanwhile());
+    }
     let contains_cut =
         |command: &Command| matches!(command, Command::Cut(number) if *number >= cut);
     Ok(entry.commands.iter().any(contains_cut))

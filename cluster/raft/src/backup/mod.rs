@@ -8,6 +8,7 @@ pub mod format;
 mod hold;
 mod restore;
 mod section;
+mod source;
 mod unfinished;
 
 pub use coordinator::Backup;

@@ -1,31 +1,34 @@
 //! Restores a backup into an empty data directory as a new single-node cluster.
 //!
-//! Each shard gets its state as of the backup, plus any deploys that had not reached it yet. Every group gets a new
-//! incarnation number, so messages in flight between shards are delivered once and messages from the old cluster are
+//! Each shard gets its state as of the backup, plus any deploys that had not reached it yet. The shards are regrouped in
+//! a new incarnation, so messages in flight between shards are delivered once and messages from the old cluster are
 //! ignored. The caller must prevent a node from starting on a partially restored directory.
 
 use std::io::Read;
+use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use cluster::command::Split;
 use cluster::engine::Engine;
-use cluster::store::{GroupId, Pair, StateStore, StoreError, StoreProvider};
+use cluster::placement::Layout;
+use cluster::store::{GroupId, KeyPrefix, SharedStore, StateStore, StoreError, StoreProvider};
 use cluster::system::{Member, MemberState, SystemError};
-use cluster::{Entry, EntryStamp, Outcome, Shard, ShardError, ShardIdentity, System};
+use cluster::{Command, Entry, EntryStamp, Outcome, ShardError, ShardGroup, ShardIdentity, System};
+use openraft::storage::RaftLogStorage;
 use openraft_rt_tokio::TokioRuntime;
-use tokio::sync::oneshot;
 use transport::{ClusterId, Incarnation, NodeId as MemberId, ShardId};
 
 use super::format::{FormatError, Header, Reader, Record, Summary};
+use super::source::{Section, Source};
 use crate::errors::MachineError;
 use crate::limits::LogLimits;
-use crate::log::{self, GroupLog, Log, LogConfig, LogError, encode_log_id};
+use crate::log::{self, GroupLog, Log, LogConfig, LogError};
 use crate::ports::disk::Disk;
 use crate::ports::{Clock, Entropy};
 use crate::records::identity::{Identity, IdentityError, IdentityFile};
 use crate::records::incarnations::{Incarnations, IncarnationsError};
-use crate::state_machine::host;
-use crate::types::{LogId, NodeInfo, SYSTEM};
+use crate::state_machine::applied::Applied;
+use crate::types::{NodeInfo, SYSTEM, group_of};
 
 /// An error from restoring a backup.
 #[derive(Debug, thiserror::Error)]
@@ -60,6 +63,16 @@ pub enum RestoreError {
     /// The incarnation file cannot be read or written.
     #[error(transparent)]
     Incarnations(#[from] IncarnationsError),
+    /// The shards cannot be divided into the requested number of groups.
+    #[error(
+        "E-setting: cannot restore {shards} shards into {groups} groups; expected 1 to {shards}"
+    )]
+    Groups {
+        /// The requested number of groups.
+        groups: u32,
+        /// The number of shards in the backup.
+        shards: u32,
+    },
     /// The file passes its checksums, but its content is inconsistent.
     #[error("E-backup-damaged: the backup is inconsistent: {0}")]
     Content(String),
@@ -87,6 +100,8 @@ pub struct RestorePorts {
 pub struct NewCluster {
     /// The cluster name. Defaults to the name in the backup.
     pub name: Option<String>,
+    /// The number of groups. Defaults to 1, whatever the backup has.
+    pub groups: Option<u32>,
     /// The first node.
     pub info: NodeInfo,
     /// The log limits.
@@ -128,7 +143,6 @@ pub async fn restore<R: Read>(
     let (log, threads) = Log::start(Arc::clone(&ports.log_disk), config)?;
     let mut source = Source {
         reader: Reader::new(from)?,
-        put_back: None,
         progress,
     };
     let Some(Record::Header(head)) = source.next()? else {
@@ -144,11 +158,15 @@ pub async fn restore<R: Read>(
         node: identity.node,
         info: new.info,
     };
-    let system = restorer.system(&mut source, &name).await?;
-    for shard in (0..head.shard_count).map(ShardId) {
-        restorer.shard(&mut source, shard, &system).await?;
+    let groups = new.groups.unwrap_or(1);
+    if !(1..=head.shard_count).contains(&groups) {
+        let shards = head.shard_count;
+        return Err(RestoreError::Groups { groups, shards });
     }
-    while source.next()?.is_some() {}
+    let (system, has_prefixes) = restorer.system(&mut source, &name, groups).await?;
+    restorer
+        .shards(&mut source, (&system, has_prefixes))
+        .await?;
     drop((restorer, system));
     threads.close();
     IdentityFile::new(Arc::clone(&ports.identity_disk)).save(&identity)?;
@@ -174,21 +192,28 @@ struct Restorer<'a> {
 }
 
 impl Restorer<'_> {
+    /// Restores the system group. Also returns whether the backup's keys name their shards.
     async fn system<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
         name: &str,
-    ) -> Result<System, RestoreError> {
-        let (store, _, unit) = self.load_pairs(source, SYSTEM)?;
+        groups: u32,
+    ) -> Result<(System, bool), RestoreError> {
+        let mut store = self.ports.stores.open(SYSTEM)?;
+        let unit = match source.load_system(&mut *store)??.as_slice() {
+            [section] if !section.tail.is_empty() => {
+                return Err(inconsistent("the system group has log entries"));
+            }
+            [section] if section.unit > 0 => section.unit + 1,
+            _ => return Err(inconsistent("a group is missing")),
+        };
         let mut system = System::open(store)?;
-        if source.entries()?.is_some() {
-            return Err(inconsistent("the system group has log entries"));
-        }
-        if system.state().shards.len() != self.head.shard_count as usize {
+        if system.state().shard_count != self.head.shard_count {
             return Err(inconsistent(
                 "the shard count in the header differs from the shard map",
             ));
         }
+        let has_prefixes = system.state().founding_groups.is_some();
         system.restore(&cluster::system::Restored {
             cluster: self.cluster,
             name: name.to_owned(),
@@ -199,66 +224,107 @@ impl Restorer<'_> {
                 state: MemberState::Active,
                 semantics: cluster::system::Semantics::default(),
             },
+            groups,
         })?;
-        self.close(SYSTEM, system.store_mut(), unit + 1).await?;
-        Ok(system)
+        let position = self.position(unit)?;
+        let store = system.store_mut();
+        position.write(store, KeyPrefix::NONE);
+        store.commit(unit)?;
+        store.flush()?;
+        self.start_log(SYSTEM, &position).await?;
+        Ok((system, has_prefixes))
     }
 
-    async fn shard<R: Read, P: FnMut(u64)>(
+    /// Loads all shards into one store, brings them to the cut, and then splits the store into the new groups.
+    async fn shards<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
-        shard: ShardId,
-        system: &System,
+        (system, has_prefixes): (&System, bool),
     ) -> Result<(), RestoreError> {
-        let group = crate::types::group_of(shard);
-        let (store, incarnation, mut unit) = self.load_pairs(source, group)?;
+        let (state, count) = (system.state(), self.head.shard_count);
+        let mut store = SharedStore::new(self.ports.stores.open(group_of(ShardId(0)))?);
+        let sections = source.load_shards(&mut store, has_prefixes)??;
+        let ends = sections.iter().skip(1).map(|next| next.group - 1);
+        // The new logs continue after all old ones, because shards remember the position of their last checkpoint.
+        let mut unit = 0;
+        for (section, end) in sections.iter().zip(ends.chain([count])) {
+            let shards = (section.group - 1..end, section.incarnation);
+            let mut group = self.open(shards, state.layout(), &store)?;
+            unit = unit.max(self.apply_tail(&mut group, section)?);
+        }
+        let mut all = self.open((0..count, Incarnation(1)), state.layout(), &store)?;
+        all.each_mut().for_each(|shard| shard.adopt(self.cluster));
+        self.complete(&mut all, system)?;
+        let position = self.position(unit.max(store.committed()) + 1)?;
+        for first in state.groups.keys() {
+            position.write(&mut store, KeyPrefix::of(*first));
+        }
+        store.commit(position.units())?;
+        store.flush()?;
+        for (first, assignment) in state.groups.iter().rev() {
+            let group = group_of(*first);
+            if first.0 > 0 {
+                let at = KeyPrefix::of(*first).key(&[]);
+                store.split(&at, Some((group, position.units())))?;
+            }
+            self.start_log(group, &position).await?;
+            self.incarnations.record(group, assignment.incarnation)?;
+        }
+        Ok(())
+    }
+
+    fn open(
+        &self,
+        (shards, incarnation): (Range<u32>, Incarnation),
+        layout: Layout,
+        store: &SharedStore,
+    ) -> Result<ShardGroup, ShardError> {
         let identity = ShardIdentity {
             cluster: self.head.cluster,
-            shard,
+            shard: ShardId(shards.start),
             incarnation,
             shard_count: self.head.shard_count,
         };
-        let engine = Arc::clone(&self.ports.engine);
-        let mut core = Shard::open_with(identity, store, engine)?;
-        let mut is_cut = false;
-        while let Some(entries) = source.entries()? {
-            for (number, bytes) in entries {
-                if is_cut || number <= unit {
-                    return Err(inconsistent("a shard has an unexpected log entry"));
-                }
-                let entry = Entry::decode(&bytes);
-                let entry = entry.map_err(|error| inconsistent(&error.to_string()))?;
-                unit = number;
-                is_cut = core.apply_until_cut(unit, &entry, self.head.cut)?;
-                core.store_mut().commit(unit)?;
-            }
-        }
-        if !is_cut {
-            return Err(inconsistent("a shard's entries do not reach the cut"));
-        }
-        core.adopt(self.cluster);
-        self.complete(&mut core, unit + 1, system)?;
-        let assignment = system.state().shards.get(&shard);
-        let assignment =
-            assignment.ok_or_else(|| inconsistent("a shard is missing from the shard map"))?;
-        self.close(group, core.store_mut(), unit + 1).await?;
-        Ok(self.incarnations.record(group, assignment.incarnation)?)
+        let engine = &self.ports.engine;
+        ShardGroup::open_until(shards.end, identity, layout, store.clone(), engine)
     }
 
-    /// Applies the deploys that had not yet reached the shard when the backup was taken.
-    fn complete(&self, core: &mut Shard, unit: u64, system: &System) -> Result<(), RestoreError> {
-        let commands = core.missing_deploys(system)?;
-        if commands.is_empty() {
-            return Ok(());
+    /// Applies a section's entries up to the cut. Returns the position of the last one in the old log.
+    fn apply_tail(&self, group: &mut ShardGroup, section: &Section) -> Result<u64, RestoreError> {
+        let (mut unit, mut is_cut) = (section.unit, false);
+        for (number, bytes) in &section.tail {
+            if is_cut || *number <= unit {
+                return Err(inconsistent("a shard has an unexpected log entry"));
+            }
+            let entry = Entry::decode(bytes).map_err(|error| inconsistent(&error.to_string()))?;
+            unit = *number;
+            is_cut = group.apply_until_cut(&entry, self.head.cut)?;
+            let store = group.store_mut();
+            store.commit(store.committed() + 1)?;
         }
+        match is_cut {
+            true => Ok(unit),
+            false => Err(inconsistent("a shard's entries do not reach the cut")),
+        }
+    }
+
+    /// Applies the deploys that had not yet reached a shard when the backup was taken, and the splits into new groups.
+    fn complete(&self, all: &mut ShardGroup, system: &System) -> Result<(), RestoreError> {
+        let mut commands = Vec::new();
+        for shard in all.each() {
+            commands.push(Command::Select(shard.identity().shard));
+            commands.extend(shard.missing_deploys(system)?);
+        }
+        commands.push(Command::Select(ShardId(0)));
+        let groups = system.state().groups.keys().rev();
+        commands.extend(groups.map(|first| Command::Split(Split::at(*first))));
         let mut entropy = [0; 16];
         self.ports.entropy.fill(&mut entropy);
         let stamp = EntryStamp {
-            time_ms: core.time_ms(),
+            time_ms: all.time_ms(),
             entropy,
         };
-        let applied = core.apply(unit, &Entry { stamp, commands })?;
-        for outcome in applied.outcomes {
+        for outcome in all.apply(&Entry { stamp, commands })?.outcomes {
             if let Outcome::Rejected(refusal) = outcome {
                 return Err(inconsistent(&refusal.message));
             }
@@ -266,121 +332,19 @@ impl Restorer<'_> {
         Ok(())
     }
 
-    /// Loads a group's key-value pairs from the backup into its store.
-    fn load_pairs<R: Read, P: FnMut(u64)>(
-        &self,
-        source: &mut Source<R, P>,
-        wanted: GroupId,
-    ) -> Result<(Box<dyn StateStore>, Incarnation, u64), RestoreError> {
-        let Some(Record::Group {
-            group,
-            incarnation,
-            unit,
-        }) = source.next()?
-        else {
-            return Err(inconsistent("a group is missing"));
-        };
-        // Earlier releases could back up a new replica, which has no state and all of its entries.
-        if group != wanted.0 || (unit == 0 && wanted == SYSTEM) {
-            return Err(inconsistent("a group is missing"));
-        }
-        let mut store = self.ports.stores.open(wanted)?;
-        let mut pairs = Pairs {
-            source,
-            page: Vec::new().into_iter(),
-            failed: None,
-        };
-        let replaced = store.replace(unit, &mut pairs);
-        if let Some(error) = pairs.failed {
-            return Err(error.into());
-        }
-        replaced?;
-        Ok((store, incarnation, unit))
+    /// Returns the raft position of a group that has applied `unit` entries, with this node as its only member.
+    fn position(&self, unit: u64) -> Result<Applied, MachineError> {
+        Applied::of_single_member(unit, (self.node.into(), self.info.clone()))
     }
 
-    /// Commits the restored state as of `unit` entries and starts a log there, with this node as the only member.
-    async fn close(
-        &self,
-        group: GroupId,
-        store: &mut dyn StateStore,
-        unit: u64,
-    ) -> Result<(), RestoreError> {
-        let last = host::init_single_member(store, unit, (self.node.into(), self.info.clone()))?;
-        store.commit(unit)?;
-        store.flush()?;
+    /// Starts a group's log after `position`.
+    async fn start_log(&self, group: GroupId, position: &Applied) -> Result<(), RestoreError> {
         let number = log::GroupId(u64::from(group.0));
-        self.purge(number, last).await?;
         let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number);
+        if let Some(last) = position.last {
+            log.purge(last).await.map_err(RestoreError::Claim)?;
+        }
         let claimed = log.claim(self.node.into(), self.info.clone()).await;
         claimed.map_err(RestoreError::Claim)
-    }
-
-    async fn purge(&self, group: log::GroupId, last: LogId) -> Result<(), RestoreError> {
-        let (sender, flushed) = oneshot::channel();
-        let done = Box::new(move |outcome| {
-            // The receiver is awaited below.
-            let _ = sender.send(outcome);
-        });
-        let marker = encode_log_id(&last);
-        self.log.purge(group, last.index, marker, done)?;
-        Ok(flushed.await.unwrap_or(Err(LogError::Closed))?)
-    }
-}
-
-/// A record stream with one record of lookahead.
-struct Source<R, P> {
-    reader: Reader<R>,
-    put_back: Option<Record>,
-    progress: P,
-}
-
-impl<R: Read, P: FnMut(u64)> Source<R, P> {
-    fn next(&mut self) -> Result<Option<Record>, FormatError> {
-        if let Some(record) = self.put_back.take() {
-            return Ok(Some(record));
-        }
-        let record = self.reader.read()?;
-        (self.progress)(self.reader.offset());
-        Ok(record)
-    }
-
-    /// Returns the group's next entries, or `None` after consuming its end record.
-    fn entries(&mut self) -> Result<Option<Vec<(u64, Bytes)>>, RestoreError> {
-        match self.next()? {
-            Some(Record::Entries(entries)) => Ok(Some(entries)),
-            Some(Record::GroupEnd { .. }) => Ok(None),
-            _ => Err(inconsistent("a group has no end record")),
-        }
-    }
-}
-
-/// An iterator over the pairs of one group.
-struct Pairs<'a, R, P> {
-    source: &'a mut Source<R, P>,
-    page: std::vec::IntoIter<Pair>,
-    failed: Option<FormatError>,
-}
-
-impl<R: Read, P: FnMut(u64)> Iterator for Pairs<'_, R, P> {
-    type Item = Result<Pair, StoreError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some(pair) = self.page.next() {
-                return Some(Ok(pair));
-            }
-            match self.source.next() {
-                Ok(Some(Record::Pairs(pairs))) => self.page = pairs.into_iter(),
-                Ok(other) => {
-                    self.source.put_back = other;
-                    return None;
-                }
-                Err(error) => {
-                    let reason = error.to_string().into();
-                    self.failed = Some(error);
-                    return Some(Err(StoreError::Source { reason }));
-                }
-            }
-        }
     }
 }

@@ -153,7 +153,7 @@ mod tests {
     use cluster::store::{GroupId, StoreProvider};
     use transport::ClusterId;
 
-    use super::super::format::{Header, Reader, preamble};
+    use super::super::format::{Header, Reader, VERSION_OF_SHARDS, preamble};
     use super::*;
 
     fn section(group: u32) -> Section {
@@ -197,7 +197,7 @@ mod tests {
             unix_ms: 0,
             program: String::new(),
         };
-        let mut file = preamble().to_vec();
+        let mut file = preamble(VERSION_OF_SHARDS).to_vec();
         file.extend_from_slice(&frame(&Record::Header(head)));
         for group in 0..2 {
             let bytes = bytes_of(&mut section(group), group == 1);

@@ -10,6 +10,7 @@ pub mod opener;
 pub mod proposer;
 pub mod replica;
 pub(crate) mod retention;
+pub mod shard_proposer;
 pub mod timing;
 
 use std::sync::{Arc, Mutex, PoisonError};

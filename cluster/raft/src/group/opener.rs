@@ -26,7 +26,7 @@ use crate::state_machine::activity::Activity;
 use crate::state_machine::host::Host;
 use crate::state_machine::machine::Protocol;
 use crate::state_machine::memory::Memory;
-use crate::types::{NodeInfo, ReplicaId, units};
+use crate::types::{LogId, NodeInfo, ReplicaId, Vote, units};
 
 /// Opens groups, all with the same log, network and settings.
 pub struct Opener {
@@ -172,6 +172,27 @@ impl Opener {
             group: id,
             reason: error.to_string(),
         })
+    }
+
+    /// Starts the log of a group that a split created, after the parent's entry `last`. Can be repeated after a crash.
+    ///
+    /// The replica gets a vote in that entry's term, because openraft takes the next term from the vote alone. The vote
+    /// is saved last, so [`Opener::has_vote`] says whether this is done.
+    ///
+    /// # Errors
+    /// `Stopped` if the log has failed.
+    pub(crate) async fn continue_after(&self, id: GroupId, last: LogId) -> Result<(), GroupError> {
+        let failed = |error| stopped(id, &error);
+        let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
+        log.purge(last).await.map_err(failed)?;
+        let leader = last.committed_leader_id();
+        let vote = Vote::new(leader.term, leader.node_id);
+        log.save_vote(&vote).await.map_err(failed)
+    }
+
+    /// Returns whether this node has ever voted in the group, or followed its leader.
+    pub(crate) fn has_vote(&self, id: GroupId) -> bool {
+        self.log.group_state(number(id)).vote.is_some()
     }
 
     /// Returns whether the log has a vote, an entry or a purge marker for the group.

@@ -1,6 +1,7 @@
-//! The registry of replicas that are open on this node. A shard's background tasks end when its last handle is dropped.
+//! The registry of replicas that are open on this node. A group's background tasks end when its last handle is dropped.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -12,11 +13,13 @@ use transport::{Incarnation, ShardId};
 
 use super::Group;
 use super::proposer::Proposer;
+use super::shard_proposer::ShardProposer;
 use crate::errors::{GroupError, MachineError, ProposeError};
 use crate::state_machine::agreement::AgreementStatus;
 use crate::state_machine::events::{EventBoard, ShardEvent, Topic, TopicSubscription};
+use crate::state_machine::extent::Extent;
 use crate::state_machine::load::Load;
-use crate::state_machine::shard::ShardProtocol;
+use crate::state_machine::splits::Splits;
 use crate::state_machine::system::SystemProtocol;
 
 /// The system group on this node.
@@ -30,18 +33,23 @@ pub struct LocalSystem {
     pub proposer: Proposer<SystemProtocol>,
 }
 
-/// A shard on this node.
-pub struct LocalShard {
-    /// The shard's id.
+/// A group of shards on this node.
+pub struct LocalGroup {
+    /// The group's first shard.
     pub id: ShardId,
-    /// The shard's incarnation.
+    /// The group's incarnation.
     pub incarnation: Incarnation,
     /// The raft group.
     pub group: Group,
     /// The proposer for shard commands.
-    pub proposer: Proposer<ShardProtocol>,
-    /// Read access to the state.
-    pub reader: Arc<dyn StateReader>,
+    pub proposer: ShardProposer,
+    /// The shards in this replica's state.
+    pub(crate) extent: Arc<Extent>,
+    /// The end of the group in the shard map, which is lower than the state's while this replica lags behind a split.
+    pub(crate) mapped_end: AtomicU32,
+    pub(crate) splits: Arc<Splits>,
+    /// Read access to the whole store.
+    pub(crate) store: Arc<dyn StateReader>,
     /// Whether this replica's state hash matches those of the other replicas.
     pub agreement_status: Arc<AgreementStatus>,
     /// The load counters.
@@ -51,7 +59,7 @@ pub struct LocalShard {
     pub(crate) tasks: Vec<JoinHandle<()>>,
 }
 
-impl Drop for LocalShard {
+impl Drop for LocalGroup {
     fn drop(&mut self) {
         for task in &self.tasks {
             task.abort();
@@ -59,8 +67,36 @@ impl Drop for LocalShard {
     }
 }
 
-impl LocalShard {
-    /// Subscribes to all future events of the shard. Works on any replica.
+impl LocalGroup {
+    /// Returns the shards that this replica stands for: at least the first, even before it has any state.
+    pub fn shards(&self) -> impl Iterator<Item = ShardId> + use<> {
+        (self.id.0..self.end()).map(ShardId)
+    }
+
+    fn end(&self) -> u32 {
+        let mapped_end = self.mapped_end.load(Ordering::Relaxed);
+        self.extent.shards().end.min(mapped_end).max(self.id.0 + 1)
+    }
+
+    /// Returns whether the replica's state has `shard`.
+    #[must_use]
+    pub fn has_state_of(&self, shard: ShardId) -> bool {
+        self.extent.shards().contains(&shard.0)
+    }
+
+    /// Returns read access to the state of `shard`.
+    #[must_use]
+    pub fn reader(&self, shard: ShardId) -> Arc<dyn StateReader> {
+        self.extent.reader(&self.store, shard)
+    }
+
+    /// Returns read access to the state of each shard.
+    pub(crate) fn readers(&self) -> impl Iterator<Item = Arc<dyn StateReader>> {
+        let shards = self.shards().filter(|shard| self.has_state_of(*shard));
+        shards.map(|shard| self.reader(shard))
+    }
+
+    /// Subscribes to all future events of the group, until it splits. Works on any replica.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<ShardEvent> {
         self.events.subscribe()
@@ -114,7 +150,7 @@ impl LocalShard {
 #[derive(Default)]
 pub struct OpenReplicas {
     system: RwLock<Option<LocalSystem>>,
-    shards: RwLock<BTreeMap<ShardId, Arc<LocalShard>>>,
+    groups: RwLock<BTreeMap<ShardId, Arc<LocalGroup>>>,
 }
 
 impl OpenReplicas {
@@ -130,32 +166,45 @@ impl OpenReplicas {
 
     /// Returns the local replica of `shard`.
     #[must_use]
-    pub fn shard(&self, shard: ShardId) -> Option<Arc<LocalShard>> {
-        let shards = self.shards.read().unwrap_or_else(PoisonError::into_inner);
-        shards.get(&shard).cloned()
+    pub fn shard(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
+        self.at_or_below(shard)
+            .filter(|local| shard.0 < local.end())
     }
 
-    /// Returns all local shard replicas.
+    /// Returns the local replica of the group that starts at `first`.
     #[must_use]
-    pub fn shards(&self) -> Vec<Arc<LocalShard>> {
-        let shards = self.shards.read().unwrap_or_else(PoisonError::into_inner);
-        shards.values().cloned().collect()
+    pub fn group(&self, first: ShardId) -> Option<Arc<LocalGroup>> {
+        self.at_or_below(first).filter(|local| local.id == first)
     }
 
-    pub(crate) fn add(&self, shard: Arc<LocalShard>) {
-        let mut shards = self.shards.write().unwrap_or_else(PoisonError::into_inner);
-        shards.insert(shard.id, shard);
+    /// Returns the last local group that starts at or below `shard`.
+    pub(crate) fn at_or_below(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
+        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let (_, local) = groups.range(..=shard).next_back()?;
+        Some(Arc::clone(local))
+    }
+
+    /// Returns the local replicas of all groups of shards.
+    #[must_use]
+    pub fn groups(&self) -> Vec<Arc<LocalGroup>> {
+        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        groups.values().cloned().collect()
+    }
+
+    pub(crate) fn add(&self, shard: Arc<LocalGroup>) {
+        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        groups.insert(shard.id, shard);
     }
 
     pub(crate) fn remove(&self, shard: ShardId) {
-        let mut shards = self.shards.write().unwrap_or_else(PoisonError::into_inner);
-        let removed = shards.remove(&shard);
-        drop(shards);
+        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        let removed = groups.remove(&shard);
+        drop(groups);
         drop(removed);
     }
 
-    pub(crate) fn take_shards(&self) -> Vec<Arc<LocalShard>> {
-        let mut shards = self.shards.write().unwrap_or_else(PoisonError::into_inner);
-        std::mem::take(&mut *shards).into_values().collect()
+    pub(crate) fn take_groups(&self) -> Vec<Arc<LocalGroup>> {
+        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        std::mem::take(&mut *groups).into_values().collect()
     }
 }

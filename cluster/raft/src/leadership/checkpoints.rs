@@ -46,7 +46,7 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
         let before = parts.group.applied();
         if parts.group.leads() && !parts.agreement_status.is_stopped() && before != hashed {
             // A failed proposal is retried at the next interval.
-            let _ = parts.proposer.propose(vec![Command::Checkpoint]).await;
+            let _ = parts.try_propose(Command::Checkpoint).await;
             hashed = own_unit(&parts, before);
         }
     }

@@ -7,30 +7,38 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Command;
+use cluster::command::Split;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use transport::Incarnation;
+use transport::ShardId;
 
+use super::DriverParts;
 use crate::group::Group;
-use crate::group::proposer::Proposer;
-use crate::state_machine::agreement::AgreementStatus;
+use crate::heartbeat::ReportTrigger;
 use crate::state_machine::host::Host;
-use crate::state_machine::shard::ShardProtocol;
 
 /// How long a new leader waits for its first entry to be applied before checking again.
 const LEADERSHIP_TIMEOUT: Duration = Duration::from_millis(500);
 const LEADERSHIP_RETRY: Duration = Duration::from_millis(10);
 const LEADERSHIP_CHECK: Duration = Duration::from_secs(3600);
 
-/// Proposes the shard's new incarnation number, assigned by a recovery or restore, until it is applied.
-pub(crate) async fn begin_incarnation(
-    proposer: Proposer<ShardProtocol>,
-    agreement_status: Arc<AgreementStatus>,
-    incarnation: Incarnation,
-) {
-    while agreement_status.awaits_incarnation() {
-        let command = Command::BeginIncarnation(incarnation);
-        if let Err(error) = proposer.propose(vec![command]).await {
+/// Proposes the group's new incarnation number, assigned by a recovery or restore, until it is applied.
+///
+/// The surviving log may lack splits that the shard map has. Those are repeated first, or two groups would run the same
+/// shards.
+pub(crate) async fn begin_incarnation(parts: Arc<DriverParts>) {
+    while parts.agreement_status.awaits_incarnation() {
+        let state = Arc::clone(&parts.router.states.borrow());
+        let shards = parts.extent.shards().map(ShardId).skip(1).rev();
+        let splits = shards.filter(|at| state.groups.contains_key(at)).map(|at| {
+            Command::Split(Split {
+                at,
+                is_repeated: true,
+            })
+        });
+        let commands = splits.chain([Command::BeginIncarnation(parts.incarnation)]);
+        let proposed = parts.proposer.propose(parts.shard, commands.collect());
+        if let Err(error) = proposed.await {
             tracing::debug!(%error, "failed to start the shard's incarnation; retrying");
             tokio::time::sleep(LEADERSHIP_RETRY).await;
         }
@@ -39,7 +47,7 @@ pub(crate) async fn begin_incarnation(
 
 /// Forwards leadership changes to the state machine. A new leader first applies all committed entries, because it
 /// derives its unfinished work from the state.
-pub(crate) async fn watch_leadership(group: Group, host: Arc<Host>) {
+pub(crate) async fn watch_leadership(group: Group, host: Arc<Host>, report: ReportTrigger) {
     let mut metrics = group.raft().server_metrics();
     let mut leading_term = None;
     loop {
@@ -57,6 +65,8 @@ pub(crate) async fn watch_leadership(group: Group, host: Arc<Host>) {
                     return;
                 }
                 leading_term = wanted;
+                // Nodes without a replica learn of the new leader from its report.
+                report.trigger();
             }
         }
         let behind = wanted != leading_term;

@@ -1,8 +1,9 @@
-//! Keeps a shard's history within its share of the node's size limit.
+//! Keeps each shard's history within its share of the node's size limit.
 //!
 //! The leader prunes the oldest history through log commands, one at a time, so that all replicas retain the same
 //! records. If nothing more can be pruned, it warns and backs off.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use cluster::command::{Prune, PruneFrom};
 use cluster::outcome::Pruned;
 use cluster::{Command, Outcome, query};
 use tokio::time::Instant;
+use transport::ShardId;
 
 use super::{DriverParts, settings};
 
@@ -25,35 +27,41 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
         return;
     }
     let check_interval = Duration::from_millis(parts.limits.history_check_ms);
-    let mut backoff_until = Instant::now();
+    let mut backoffs: BTreeMap<ShardId, Instant> = BTreeMap::new();
     loop {
         tokio::time::sleep(check_interval).await;
-        if !parts.group.leads() || Instant::now() < backoff_until {
-            continue;
-        }
-        let part = part(&parts);
-        match query::history_size(&*parts.reader) {
-            Ok(size) if size.bytes > part => {
-                if !prune(&parts, part).await {
-                    tracing::warn!(
-                        shard = %parts.shard, bytes = size.bytes, part,
-                        "history exceeds the shard's share of the size limit, and nothing more can be pruned"
-                    );
-                    backoff_until = Instant::now() + BACKOFF;
-                }
-            }
-            Ok(_) => {}
-            Err(error) => {
-                tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size");
+        backoffs.retain(|_, until| Instant::now() < *until);
+        for shard in parts.extent.shards().map(ShardId) {
+            if parts.group.leads()
+                && !backoffs.contains_key(&shard)
+                && !limit(&parts.of_shard(shard)).await
+            {
+                backoffs.insert(shard, Instant::now() + BACKOFF);
             }
         }
     }
 }
 
-/// Returns each local shard's share of the history limit, in bytes.
-fn part(parts: &DriverParts) -> u64 {
-    let shards = parts.router.locals().len().max(1) as u64;
-    parts.limits.history_bytes_max / shards
+/// Prunes a shard whose history exceeds its share of the limit. Returns false if that is impossible.
+async fn limit(parts: &DriverParts) -> bool {
+    let locals = parts.router.locals();
+    let shards = locals.iter().flat_map(|local| local.shards()).count();
+    let part = parts.limits.history_bytes_max / shards.max(1) as u64;
+    drop(locals);
+    match query::history_size(&*parts.reader) {
+        Ok(size) if size.bytes > part && !prune(parts, part).await => {
+            tracing::warn!(
+                shard = %parts.shard, bytes = size.bytes, part,
+                "history exceeds the shard's share of the size limit, and nothing more can be pruned"
+            );
+            return false;
+        }
+        Ok(_) => {}
+        Err(error) => {
+            tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size");
+        }
+    }
+    true
 }
 
 /// Prunes until the history is small enough. Returns false if nothing more can be pruned.
@@ -68,7 +76,7 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
             from: from.take(),
         });
         let command = settings::background(parts, command);
-        let pruned = match parts.proposer.propose(vec![command]).await {
+        let pruned = match parts.try_propose(command).await {
             Ok(outcomes) => match outcomes.into_iter().next() {
                 Some(Outcome::Pruned(pruned)) => pruned,
                 // The shard has stopped.

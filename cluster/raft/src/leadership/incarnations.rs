@@ -54,6 +54,6 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
 /// Returns a shard's current or upcoming incarnation according to the shard map.
 fn incarnation_of(parts: &DriverParts, shard: ShardId) -> Incarnation {
     let state = parts.router.states.borrow();
-    let assignment = state.shards.get(&shard);
+    let assignment = state.assignment_of(shard);
     assignment.map_or(Incarnation(1), |assignment| assignment.incarnation)
 }

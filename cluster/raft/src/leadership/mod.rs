@@ -1,4 +1,4 @@
-//! The driver, which performs the side effects of a shard's committed entries on the leader.
+//! The driver, which performs the side effects of a group's committed entries on the leader.
 //!
 //! It sends messages to other shards, fires timers, calls services, publishes outputs and continues queued work. A new
 //! leader derives the pending actions from the state, so no work is lost on failover.
@@ -13,6 +13,7 @@ mod outbox;
 mod requests;
 mod services;
 mod settings;
+mod splitting;
 mod timers;
 pub(crate) mod transfer;
 
@@ -22,7 +23,7 @@ use std::time::Duration;
 
 use cluster::query::QueryError;
 use cluster::store::{StateReader, StoreError};
-use cluster::{Action, Command};
+use cluster::{Action, Command, Outcome};
 use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use transport::span::SpanSink;
@@ -31,7 +32,7 @@ use transport::{Incarnation, ShardId};
 use crate::clock::ShardTime;
 use crate::errors::ProposeError;
 use crate::group::Group;
-use crate::group::proposer::Proposer;
+use crate::group::shard_proposer::ShardProposer;
 use crate::latencies::Latencies;
 use crate::limits::DriverLimits;
 use crate::ports::Clock;
@@ -41,11 +42,14 @@ use crate::routing::Router;
 use crate::spans;
 use crate::state_machine::activity::Activity;
 use crate::state_machine::agreement::AgreementStatus;
-use crate::state_machine::shard::{DriverEvent, ShardProtocol};
+use crate::state_machine::extent::Extent;
+use crate::state_machine::load::Load;
+use crate::state_machine::shard::DriverEvent;
 use channels::Announced;
 use requests::Requests;
 
 /// The dependencies of the driver, which performs a shard's side effects on its leader.
+#[derive(Clone)]
 pub struct DriverParts {
     /// The shard.
     pub shard: ShardId,
@@ -54,7 +58,13 @@ pub struct DriverParts {
     /// The raft group.
     pub group: Group,
     /// The proposer for the driver's own commands.
-    pub proposer: Proposer<ShardProtocol>,
+    pub proposer: ShardProposer,
+    /// The shards of the group.
+    pub extent: Arc<Extent>,
+    /// The load counters of the group.
+    pub load: Arc<Load>,
+    /// Read access to the store of the whole group.
+    pub store: Arc<dyn StateReader>,
     /// Read access to the shard's state.
     pub reader: Arc<dyn StateReader>,
     /// The router to other shards.
@@ -80,6 +90,20 @@ pub struct DriverParts {
 }
 
 impl DriverParts {
+    /// Returns the dependencies of another shard of the group.
+    fn of_shard(&self, shard: ShardId) -> Arc<Self> {
+        Arc::new(Self {
+            shard,
+            reader: self.extent.reader(&self.store, shard),
+            ..self.clone()
+        })
+    }
+
+    /// Proposes a command to the shard once.
+    async fn try_propose(&self, command: Command) -> Result<Vec<Outcome>, ProposeError> {
+        self.proposer.propose(self.shard, vec![command]).await
+    }
+
     /// Proposes a command until it is committed or leadership is lost. The command must be idempotent.
     async fn propose(&self, command: Command) {
         self.propose_all(&[command]).await;
@@ -88,7 +112,7 @@ impl DriverParts {
     /// Like [`DriverParts::propose`], for several commands in one entry.
     async fn propose_all(&self, commands: &[Command]) {
         loop {
-            match self.proposer.propose(commands.to_vec()).await {
+            match self.proposer.propose(self.shard, commands.to_vec()).await {
                 Ok(_) => return,
                 Err(ProposeError::NotLeader { .. }) if !self.group.leads() => return,
                 Err(error) => {
@@ -110,41 +134,63 @@ fn log_unreadable(shard: ShardId, what: &str, error: &QueryError) {
     }
 }
 
-/// Processes a shard's driver events until its state machine is dropped.
+/// Processes a group's driver events until its state machine is dropped. `parts` are those of its first shard.
 pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<DriverEvent>) {
-    let mut leadership = None;
+    let mut shards = BTreeMap::new();
+    let mut tasks = JoinSet::new();
     while let Some(event) = events.recv().await {
         match event {
             DriverEvent::BecameLeader(pending) => {
-                tracing::debug!(shard = %parts.shard, pending = pending.len(), "shard driver started");
-                let now = parts.clock.unix_nanos();
-                let started = leadership.insert(Leadership::start(&parts));
-                started.perform(pending, (now, now));
+                tracing::debug!(shard = %parts.shard, "group driver started");
+                let (now, more) = (parts.clock.unix_nanos(), Arc::new(Notify::new()));
+                tasks = JoinSet::new();
+                tasks.spawn(continue_queued_work(Arc::clone(&parts), Arc::clone(&more)));
+                tasks.spawn(splitting::run(Arc::clone(&parts)));
+                for (shard, actions) in pending {
+                    let mut started = Leadership::start(&parts.of_shard(shard), Arc::clone(&more));
+                    started.perform(actions, (now, now));
+                    shards.insert(shard, started);
+                }
             }
             DriverEvent::Actions {
                 actions,
                 start_unix_nanos,
                 end_unix_nanos,
             } => {
-                if let Some(leadership) = &mut leadership {
-                    leadership.perform(actions, (start_unix_nanos, end_unix_nanos));
+                for (shard, actions) in actions {
+                    if let Some(leadership) = shards.get_mut(&shard) {
+                        leadership.perform(actions, (start_unix_nanos, end_unix_nanos));
+                    }
                 }
             }
-            DriverEvent::LostLeadership => leadership = None,
+            DriverEvent::Split(at) => drop(shards.split_off(&at)),
+            DriverEvent::LostLeadership => {
+                shards.clear();
+                tasks.abort_all();
+            }
         }
     }
 }
 
-/// Proposes `Continue`, which runs queued work, whenever `more` is notified. Concurrent notifications coalesce.
+/// Proposes `Continue`, which runs the queued work of all shards, whenever `more` is notified. Concurrent notifications
+/// coalesce.
 async fn continue_queued_work(parts: Arc<DriverParts>, more: Arc<Notify>) {
-    loop {
+    for round in 0_usize.. {
         more.notified().await;
+        // A long turn can use up the budget, so each shard goes first in turn.
+        let mut shards = parts.extent.shards();
+        let first = shards.nth(round % shards.len().max(1));
+        let first = first.map_or(parts.shard, ShardId);
         let command = settings::background(&parts, Command::Continue);
-        parts.propose(command).await;
+        if let Err(error) = parts.proposer.propose(first, vec![command]).await {
+            tracing::debug!(shard = %first, %error, "driver proposal failed; retrying");
+            tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
+            more.notify_one();
+        }
     }
 }
 
-/// The tasks of one term of leadership. Dropping it aborts them.
+/// The tasks of one shard in one term of leadership. Dropping it aborts them.
 struct Leadership {
     parts: Arc<DriverParts>,
     tasks: JoinSet<()>,
@@ -158,7 +204,7 @@ struct Leadership {
 }
 
 impl Leadership {
-    fn start(parts: &Arc<DriverParts>) -> Self {
+    fn start(parts: &Arc<DriverParts>, more: Arc<Notify>) -> Self {
         let mut tasks = JoinSet::new();
         let (timer, due) = watch::channel(None);
         tasks.spawn(timers::run(Arc::clone(parts), due));
@@ -167,8 +213,6 @@ impl Leadership {
         tasks.spawn(outbox::run(Arc::clone(parts), emitted));
         let (ordered, in_order) = mpsc::unbounded_channel();
         tasks.spawn(effects::run_ordered(Arc::clone(parts), in_order));
-        let more = Arc::new(Notify::new());
-        tasks.spawn(continue_queued_work(Arc::clone(parts), Arc::clone(&more)));
         Self {
             parts: Arc::clone(parts),
             tasks,

@@ -217,7 +217,7 @@ async fn record(parts: &DriverParts, request: MessageId, report: RequestEvent) -
         event: report,
     });
     loop {
-        match parts.proposer.propose(vec![command.clone()]).await {
+        match parts.try_propose(command.clone()).await {
             Ok(outcomes) => {
                 let wanted = |outcome: &Outcome| matches!(outcome, Outcome::Wanted(true));
                 return Some(outcomes.iter().any(wanted));

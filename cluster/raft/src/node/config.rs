@@ -54,6 +54,7 @@ impl Config {
         let founding = Founding {
             name: cluster.as_str().to_owned(),
             shard_count: 16,
+            groups: None,
             settings: cluster::system::SystemSettings::default(),
             semantics: cluster::system::Semantics::default(),
         };

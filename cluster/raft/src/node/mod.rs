@@ -31,6 +31,7 @@ use transport::{Address, ClusterId, Incarnation, Namespace, ShardId, Subjects};
 
 use crate::backup::{Backup, HoldError};
 use crate::errors::ProposeError;
+use crate::group::replica::LocalGroup;
 use crate::latencies::Latencies;
 use crate::leadership::transfer::{self, ClockRequirement};
 use crate::log::LogStatistics;
@@ -72,7 +73,7 @@ struct Inner {
 impl Drop for Inner {
     fn drop(&mut self) {
         // Break the reference cycle between the router and the shards.
-        drop(self.parts.router.open.take_shards());
+        drop(self.parts.router.open.take_groups());
     }
 }
 
@@ -209,7 +210,7 @@ impl Groups {
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
         let local = self.router().local(shard);
-        local.is_some_and(|local| !local.group.is_being_repaired())
+        local.is_some_and(|local| local.has_state_of(shard) && !local.group.is_being_repaired())
     }
 
     /// Returns a reader for the local replica of `shard`. If `linearisable` is set, it sees everything committed before
@@ -225,7 +226,8 @@ impl Groups {
         Box::pin(self.router().read(shard, linearisable))
     }
 
-    /// Subscribes to the events of a local shard replica. Subscribe before proposing the command that causes the event.
+    /// Subscribes to the events of the local group that has `shard`, until it splits. Subscribe before proposing the
+    /// command that causes the event.
     #[must_use]
     pub fn subscribe(&self, shard: ShardId) -> Option<broadcast::Receiver<ShardEvent>> {
         let local = self.router().local(shard)?;
@@ -269,8 +271,8 @@ impl Groups {
     #[must_use]
     pub fn history(&self) -> (HistorySize, u64) {
         let mut sum = HistorySize::default();
-        for local in self.router().locals() {
-            let size = query::history_size(&*local.reader).unwrap_or_default();
+        for reader in readers(&self.router().locals()) {
+            let size = query::history_size(&*reader).unwrap_or_default();
             sum.bytes += size.bytes;
             sum.pruned_steps += size.pruned_steps;
             sum.message_records += size.message_records;
@@ -318,8 +320,8 @@ impl Groups {
     #[must_use]
     pub fn instance_counts(&self) -> BTreeMap<Address, InstanceCounts> {
         let mut all = BTreeMap::<Address, InstanceCounts>::new();
-        for local in self.router().led() {
-            let counted = query::instance_counts(&*local.reader, None, None);
+        for reader in readers(&self.router().led()) {
+            let counted = query::instance_counts(&*reader, None, None);
             for (name, instance_counts) in counted.ok().flatten().unwrap_or_default() {
                 all.entry(name).or_default().add(&instance_counts);
             }
@@ -342,8 +344,8 @@ impl Groups {
     /// Sums `count` over the shards that this node leads. Unreadable shards are skipped.
     fn sums(&self, count: fn(&dyn StateRead) -> Counted) -> BTreeMap<Address, u64> {
         let mut all = BTreeMap::<Address, u64>::new();
-        for local in self.router().led() {
-            for (name, number) in count(&*local.reader).unwrap_or_default() {
+        for reader in readers(&self.router().led()) {
+            for (name, number) in count(&*reader).unwrap_or_default() {
                 *all.entry(name).or_default() += number;
             }
         }
@@ -367,8 +369,8 @@ impl Groups {
     pub fn is_ready(&self) -> bool {
         let router = self.router();
         let state = router.states.borrow();
-        let led = |shard: &ShardId| router.leader_of(*shard).is_some();
-        state.cluster.is_some() && !state.shards.is_empty() && state.shards.keys().all(led)
+        let led = |shard| router.leader_of(ShardId(shard)).is_some();
+        state.cluster.is_some() && (0..state.shard_count).all(led)
     }
 
     /// Waits until `is_ready`. Returns false on a timeout.
@@ -463,7 +465,7 @@ impl Groups {
         })
     }
 
-    /// Transfers the leadership of `shard` to another of its replicas.
+    /// Transfers the leadership of the group that has `shard` to another of its replicas.
     ///
     /// # Errors
     /// `NotLeader` if this node is not the leader; `Unavailable` if the transfer fails.
@@ -481,6 +483,14 @@ impl Groups {
                 reason: error.to_string(),
             })
         })
+    }
+
+    /// Makes `at` the first shard of a group, and waits until that group has a leader. This cannot be undone.
+    ///
+    /// # Errors
+    /// As for `submit`. The split may still take effect.
+    pub fn split(&self, at: ShardId) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(placement::splits::split(self.router(), at))
     }
 
     /// Transfers every leadership that another node can take.
@@ -519,7 +529,7 @@ impl Groups {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
-        drop(self.router().open.take_shards());
+        drop(self.router().open.take_groups());
         drop(running);
     }
 
@@ -567,6 +577,10 @@ impl Groups {
     pub fn report_soon(&self) {
         self.inner.parts.reporter.trigger.trigger();
     }
+}
+
+fn readers(groups: &[Arc<LocalGroup>]) -> impl Iterator<Item = Arc<dyn StateReader>> {
+    groups.iter().flat_map(|local| local.readers())
 }
 
 const READY_PAUSE: Duration = Duration::from_millis(2);

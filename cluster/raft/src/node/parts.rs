@@ -114,7 +114,7 @@ impl Parts {
             serving: AtomicBool::new(false),
         };
         let replicas = Arc::new(Replicas {
-            opener: replica_opener(config, ports, &opener, &router),
+            opener: replica_opener(config, ports, &opener, &router, soon.clone()),
             open: Arc::clone(&router.open),
             router: Arc::clone(&router),
             groups: Arc::clone(&opener),
@@ -161,6 +161,7 @@ fn replica_opener(
     ports: &Ports,
     groups: &Arc<Opener>,
     router: &Arc<Router>,
+    report: ReportTrigger,
 ) -> ReplicaOpener {
     ReplicaOpener {
         groups: Arc::clone(groups),
@@ -173,5 +174,7 @@ fn replica_opener(
         router: Arc::clone(router),
         limits: Arc::new(config.driver_limits.clone()),
         alarm: Arc::default(),
+        shrunk: Arc::default(),
+        report,
     }
 }

@@ -11,7 +11,7 @@ use crate::health;
 use crate::heartbeat::HeartbeatListener;
 use crate::log::LogThreads;
 use crate::membership::rivals;
-use crate::placement::moves;
+use crate::placement::{moves, splits};
 use crate::ports::blocking;
 use crate::replicas::{quarantine, reconcile};
 use crate::replication::server::Server;
@@ -32,7 +32,7 @@ impl Running {
     pub(super) async fn close(self, router: &Router) {
         self.tasks.stop().await;
         self.requests.stop().await;
-        let locals = router.open.take_shards();
+        let locals = router.open.take_groups();
         let system = router.system().map(|system| system.group);
         let groups = locals.iter().map(|local| local.group.clone());
         let all: Vec<Group> = groups.chain(system).collect();
@@ -74,6 +74,7 @@ impl Tasks {
         ));
         self.spawn(health::payloads::run(payloads, log(), router()));
         self.spawn(moves::run(router()));
+        self.spawn(splits::run(router()));
         self.spawn(health::removal::watch(router()));
     }
 

@@ -5,6 +5,7 @@
 //! and `moves` executes them.
 
 pub(crate) mod moves;
+pub(crate) mod splits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use cluster::system::{Initialise, Member, MemberState, Semantics, SystemSettings
 use cluster::{SystemCommand, SystemState};
 use tokio::time::Instant;
 use transport::{NodeId, ShardId};
+use vm::semantics::schedules_fairly;
 
 use crate::errors::GroupError;
 use crate::group::Group;
@@ -32,6 +34,8 @@ pub struct Founding {
     pub name: String,
     /// The number of shards.
     pub shard_count: u32,
+    /// The number of groups; by default it follows the number of founding members.
+    pub groups: Option<u32>,
     /// The initial settings.
     pub settings: SystemSettings,
     /// The semantics versions that this build supports.
@@ -129,7 +133,13 @@ pub(crate) async fn initialise_cluster(
         settings: founding.settings.clone(),
         semantics: founding.semantics.latest,
     };
-    let command = SystemCommand::Initialise(first);
+    let by_size = placement::groups_for(first.members.len(), first.shard_count);
+    let groups = founding.groups.unwrap_or(by_size);
+    // A group runs the backlogs of its shards in slices.
+    let command = match groups < first.shard_count && schedules_fairly(first.semantics) {
+        true => SystemCommand::InitialiseGroups(first, groups),
+        false => SystemCommand::Initialise(first),
+    };
     if let Err(error) = router.propose_system(vec![command]).await {
         tracing::debug!(%error, "failed to initialise the cluster; will retry");
     }
@@ -219,11 +229,11 @@ fn abandoned_moves(
     let deadline = Duration::from_millis(overview.router.limits.move_deadline_ms);
     let now = Instant::now();
     move_starts.retain(|shard, (step, _)| {
-        let in_progress = state.shards.get(shard).and_then(|one| one.step);
+        let in_progress = state.groups.get(shard).and_then(|one| one.step);
         in_progress == Some(*step)
     });
     let mut commands = Vec::new();
-    for (shard, assignment) in &state.shards {
+    for (shard, assignment) in &state.groups {
         let Some(step) = assignment.step else {
             continue;
         };
@@ -255,7 +265,7 @@ fn wrong_clocks(overview: &Overview) -> Vec<NodeId> {
 
 /// Builds the placement algorithm's view of the cluster.
 fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health>) -> View {
-    let shards = state.shards.iter().map(|(shard, assignment)| ShardView {
+    let shards = state.groups.iter().map(|(shard, assignment)| ShardView {
         shard: *shard,
         replicas: assignment.replicas.clone(),
         leader: overview.router.leader_of(*shard).map(NodeId),
@@ -280,8 +290,9 @@ fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health
 pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Placement)> {
     let state = Arc::clone(&overview.router.states.borrow());
     let view = view(overview, &state, health(overview, &state));
-    let loads = state.shards.keys();
-    let loads = loads.map(|shard| (*shard, overview.router.load_of(*shard)));
+    let load = |shard| overview.router.load_of(ShardId(shard));
+    let loads = state.groups.keys();
+    let loads = loads.map(|first| (*first, state.shards_of(*first).map(load).sum()));
     placement::balance_by_load(&view, &loads.collect())
 }
 
@@ -299,13 +310,13 @@ fn reached(view: &View) -> Option<SystemCommand> {
 }
 
 fn next_moves(overview: &Overview, state: &SystemState, view: &View) -> Vec<SystemCommand> {
-    let in_progress = state.shards.values().filter(|one| one.step.is_some());
+    let in_progress = state.groups.values().filter(|one| one.step.is_some());
     let free = overview
         .router
         .limits
         .moves_max
         .saturating_sub(in_progress.count());
-    let all_created = state.shards.values().all(|one| one.created);
+    let all_created = state.groups.values().all(|one| one.created);
     if free == 0 || !all_created {
         return Vec::new();
     }

@@ -16,7 +16,7 @@ use transport::ShardId;
 
 use crate::errors::GroupError;
 use crate::group::Group;
-use crate::group::replica::LocalShard;
+use crate::group::replica::LocalGroup;
 use crate::leadership::transfer::{self, ClockRequirement};
 use crate::operation::{Operation, OperationKind};
 use crate::routing::Router;
@@ -30,8 +30,8 @@ pub(crate) async fn run(router: Arc<Router>) {
     loop {
         let state = Arc::clone(&states.borrow_and_update());
         spans.end_stale(&router, &state);
-        for (shard, assignment) in &state.shards {
-            let Some(local) = router.local(*shard) else {
+        for (shard, assignment) in &state.groups {
+            let Some(local) = router.open.group(*shard) else {
                 continue;
             };
             let known = LocalAssignment {
@@ -52,7 +52,7 @@ pub(crate) async fn run(router: Arc<Router>) {
                 _ => {}
             }
         }
-        let moving = state.shards.values().any(|one| one.step.is_some());
+        let moving = state.groups.values().any(|one| one.step.is_some());
         let pause = if moving { SOON } else { LATER };
         if let Ok(Err(_)) = tokio::time::timeout(pause, states.changed()).await {
             return;
@@ -114,9 +114,10 @@ impl MoveSpans {
     fn end_stale(&mut self, router: &Router, state: &SystemState) {
         self.0.retain(|shard, (step, operation)| {
             let is_leader = router
-                .local(*shard)
+                .open
+                .group(*shard)
                 .is_some_and(|local| local.group.leads());
-            let is_listed = state.shards.get(shard).and_then(|one| one.step) == Some(*step);
+            let is_listed = state.groups.get(shard).and_then(|one| one.step) == Some(*step);
             if is_leader && is_listed {
                 return true;
             }
@@ -191,7 +192,7 @@ async fn is_current(router: &Router, known: LocalAssignment<'_>) -> bool {
     let Ok(Ok(state)) = tokio::time::timeout(deadline, current).await else {
         return false;
     };
-    let Some(assignment) = state.shards.get(&known.shard) else {
+    let Some(assignment) = state.groups.get(&known.shard) else {
         return false;
     };
     let now = LocalAssignment {
@@ -207,7 +208,7 @@ async fn is_current(router: &Router, known: LocalAssignment<'_>) -> bool {
 /// Makes one attempt at a move. Returns whether the move is complete.
 async fn execute(
     router: &Router,
-    local: &LocalShard,
+    local: &LocalGroup,
     (known, step): (LocalAssignment<'_>, Move),
     logged: &mut LoggedFailures,
 ) -> Result<bool, GroupError> {

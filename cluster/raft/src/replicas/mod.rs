@@ -2,6 +2,7 @@
 //!
 //! A replica participates only with the log and state of the current incarnation, and never while it is quarantined.
 
+mod children;
 pub(crate) mod open;
 pub(crate) mod quarantine;
 mod rebuild;
@@ -17,7 +18,7 @@ use cluster::store::StoreProvider;
 use tokio::time::Instant;
 use transport::ShardId;
 
-use crate::errors::GroupError;
+use crate::errors::{GroupError, MachineError};
 use crate::group::opener::Opener;
 use crate::group::replica::OpenReplicas;
 use crate::heartbeat::ReportTrigger;
@@ -55,6 +56,9 @@ pub enum ReplicaError {
     /// Its incarnation cannot be recorded.
     #[error(transparent)]
     Incarnation(#[from] IncarnationsError),
+    /// The state that a split left for it cannot be read or set aside.
+    #[error(transparent)]
+    Machine(#[from] MachineError),
     /// Its state cannot be read.
     #[error("E-system-state: cannot read the system group's state: {0}")]
     State(String),

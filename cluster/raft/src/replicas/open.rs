@@ -1,17 +1,22 @@
-//! Opens a shard replica: its state machine, group, proposer and leader tasks.
+//! Opens a replica of a group of shards: its state machine, group, proposer and leader tasks.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 
 use cluster::ShardIdentity;
 use cluster::engine::Engine;
+use cluster::placement::Layout;
 use cluster::store::{StateReader, StoreProvider};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
+use transport::ShardId;
 
 use crate::clock::{NodeTime, ShardTime};
 use crate::errors::{GroupError, MachineError};
 use crate::group::opener::Opener;
-use crate::group::replica::LocalShard;
+use crate::group::replica::LocalGroup;
+use crate::group::shard_proposer::ShardProposer;
+use crate::heartbeat::ReportTrigger;
 use crate::leadership::{self, DriverParts, election};
 use crate::limits::DriverLimits;
 use crate::ports::bus_permissions::BusPermissions;
@@ -21,10 +26,12 @@ use crate::routing::Router;
 use crate::state_machine::agreement::AgreementStatus;
 use crate::state_machine::apply_threads::{ApplyThreads, Lane};
 use crate::state_machine::events::EventBoard;
+use crate::state_machine::extent::Extent;
 use crate::state_machine::host::Host;
 use crate::state_machine::load::Load;
 use crate::state_machine::shard::{DriverEvent, MachineParts, ShardMachine};
-use crate::types::group_of;
+use crate::state_machine::splits::Splits;
+use crate::types::{ReplicaId, group_of};
 
 /// The dependencies shared by all shard replicas of a node.
 pub(crate) struct ReplicaOpener {
@@ -40,6 +47,9 @@ pub(crate) struct ReplicaOpener {
     pub(crate) limits: Arc<DriverLimits>,
     /// Notified when a replica diverges.
     pub(crate) alarm: Arc<Notify>,
+    /// Notified when a replica's range has shrunk.
+    pub(crate) shrunk: Arc<Notify>,
+    pub(crate) report: ReportTrigger,
 }
 
 impl ReplicaOpener {
@@ -47,60 +57,77 @@ impl ReplicaOpener {
     pub(crate) async fn open(
         &self,
         identity: ShardIdentity,
+        layout: Layout,
         number: u16,
-    ) -> Result<Arc<LocalShard>, GroupError> {
+    ) -> Result<Arc<LocalGroup>, GroupError> {
         let address =
             ReplicaAddress::new(group_of(identity.shard), identity.incarnation).numbered(number);
         self.groups.prepare(address).await?;
-        let board = EventBoard::new(self.limits.event_capacity);
         let (driver_events, driven) = mpsc::unbounded_channel();
-        let local = self.router.endpoint.local;
-        let agreement_status = AgreementStatus::new(identity.shard, local, Arc::clone(&self.alarm));
-        let time = ShardTime::new(Arc::clone(&self.time));
-        let load = Load::new();
-        let machine = MachineParts {
-            load: Arc::clone(&load),
-            latencies: self.groups.latencies.clone(),
-            engine: Arc::clone(&self.engine),
-            driver_events,
-            events: Arc::clone(&board),
-            clock: Arc::clone(&self.groups.clock),
-            time: Arc::clone(&time),
-            agreement_status: Arc::clone(&agreement_status),
-            memory: Arc::clone(&self.groups.memory),
-        };
-        let (host, reader) = self.open_machine(identity, machine).await?;
-        host.set_event_board(&board);
+        let own = ReplicaId::new(self.router.endpoint.local, number);
+        let machine = self.machine_parts((identity.shard, own), layout, driver_events);
+        let (host, store) = self.open_machine(identity, machine.clone()).await?;
+        host.set_event_board(&machine.events);
         let group = self.groups.open(address, Arc::clone(&host)).await?;
-        let proposer = self.groups.start_proposer(&group, &time);
+        let proposer = ShardProposer {
+            proposer: self.groups.start_proposer(&group, &machine.time),
+            layout,
+        };
         let parts = DriverParts {
             shard: identity.shard,
             incarnation: identity.incarnation,
             group: group.clone(),
             proposer: proposer.clone(),
-            reader: Arc::clone(&reader),
+            extent: Arc::clone(&machine.extent),
+            load: Arc::clone(&machine.load),
+            store: Arc::clone(&store),
+            reader: machine.extent.reader(&store, identity.shard),
             router: Arc::clone(&self.router),
             limits: Arc::clone(&self.limits),
             clock: Arc::clone(&self.groups.clock),
             http: Arc::clone(&self.http),
             bus_permissions: Arc::clone(&self.bus_permissions),
-            time,
+            time: machine.time,
             spans: Arc::clone(&self.groups.spans),
-            agreement_status: Arc::clone(&agreement_status),
+            agreement_status: Arc::clone(&machine.agreement_status),
             activity: Arc::clone(&self.groups.activity),
             latencies: self.groups.latencies.clone(),
         };
-        Ok(Arc::new(LocalShard {
+        Ok(Arc::new(LocalGroup {
             id: identity.shard,
             incarnation: identity.incarnation,
             group,
             proposer,
-            reader,
-            agreement_status,
-            load,
-            events: board,
-            tasks: spawn_tasks(Arc::new(parts), driven, host),
+            extent: machine.extent,
+            mapped_end: AtomicU32::new(layout.shard_count),
+            splits: machine.splits,
+            store,
+            agreement_status: machine.agreement_status,
+            load: machine.load,
+            events: machine.events,
+            tasks: spawn_tasks(Arc::new(parts), driven, host, self.report.clone()),
         }))
+    }
+
+    fn machine_parts(
+        &self,
+        (first, own): (ShardId, ReplicaId),
+        layout: Layout,
+        driver_events: mpsc::UnboundedSender<DriverEvent>,
+    ) -> MachineParts {
+        MachineParts {
+            extent: Extent::new(layout, first),
+            splits: Splits::new(first, own, Arc::clone(&self.shrunk)),
+            load: Load::new(),
+            latencies: self.groups.latencies.clone(),
+            engine: Arc::clone(&self.engine),
+            driver_events,
+            events: EventBoard::new(self.limits.event_capacity),
+            clock: Arc::clone(&self.groups.clock),
+            time: ShardTime::new(Arc::clone(&self.time)),
+            agreement_status: AgreementStatus::new(first, own.node(), Arc::clone(&self.alarm)),
+            memory: Arc::clone(&self.groups.memory),
+        }
     }
 
     async fn open_machine(
@@ -134,18 +161,14 @@ fn spawn_tasks(
     parts: Arc<DriverParts>,
     driven: mpsc::UnboundedReceiver<DriverEvent>,
     host: Arc<Host>,
+    report: ReportTrigger,
 ) -> Vec<JoinHandle<()>> {
-    let (group, proposer) = (parts.group.clone(), parts.proposer.clone());
-    let (agreement_status, incarnation) = (Arc::clone(&parts.agreement_status), parts.incarnation);
+    let group = parts.group.clone();
     vec![
         tokio::spawn(leadership::checkpoints::run(Arc::clone(&parts))),
         tokio::spawn(leadership::history::run(Arc::clone(&parts))),
-        tokio::spawn(leadership::run(parts, driven)),
-        tokio::spawn(election::watch_leadership(group, host)),
-        tokio::spawn(election::begin_incarnation(
-            proposer,
-            agreement_status,
-            incarnation,
-        )),
+        tokio::spawn(leadership::run(Arc::clone(&parts), driven)),
+        tokio::spawn(election::watch_leadership(group, host, report)),
+        tokio::spawn(election::begin_incarnation(parts)),
     ]
 }

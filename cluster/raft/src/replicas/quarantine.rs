@@ -9,7 +9,7 @@ use std::time::Duration;
 use transport::ShardId;
 
 use super::Replicas;
-use crate::group::replica::LocalShard;
+use crate::group::replica::LocalGroup;
 use crate::types::{Divergence, group_of};
 
 /// How often to check for replicas that diverged while opening, whose notification is missed.
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) async fn run(replicas: Arc<Replicas>) {
     loop {
         let _ = tokio::time::timeout(POLL_INTERVAL, replicas.opener.alarm.notified()).await;
-        for local in replicas.open.shards() {
+        for local in replicas.open.groups() {
             if let Some(divergence) = local.agreement_status.divergence() {
                 replicas.isolate(&local, &divergence).await;
             }
@@ -29,7 +29,7 @@ pub(crate) async fn run(replicas: Arc<Replicas>) {
 
 impl Replicas {
     /// Quarantines and closes a diverged replica, whose state machine has already stopped.
-    async fn isolate(&self, local: &Arc<LocalShard>, divergence: &Divergence) {
+    async fn isolate(&self, local: &Arc<LocalGroup>, divergence: &Divergence) {
         let shard = local.id;
         let flushed = local.group.host().with(|machine| machine.store().flush());
         if !matches!(flushed.await, Ok(Ok(()))) {

@@ -35,7 +35,7 @@ impl Replicas {
         if is_replaced || repairs.is_backing_off(id) {
             return;
         }
-        let open = self.open.shard(shard).map(|local| local.group.clone());
+        let open = self.open.group(shard).map(|local| local.group.clone());
         if let Some(group) = &open {
             step_down(&self.router, group).await;
         }

@@ -3,6 +3,7 @@
 //! Only a shard's preferred leader initialises it. A replica is closed only after its group has removed this node.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 use transport::{NodeId as MemberId, ShardId};
 
 use super::{ReplicaError, Replicas};
-use crate::group::replica::LocalShard;
+use crate::group::replica::LocalGroup;
 use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 
 /// How long a replica that was removed from the shard map waits to see its removal in its own raft membership. The map
@@ -23,33 +24,36 @@ use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replicas {
-    fn local(&self) -> MemberId {
+    pub(super) fn local(&self) -> MemberId {
         MemberId(self.router.endpoint.local)
     }
 
     /// Opens the missing replicas concurrently, so that they share flushes, and closes the unassigned ones.
     pub(crate) async fn reconcile(&self) {
         let state = Arc::clone(&self.router.states.borrow());
+        for local in self.open.groups() {
+            set_mapped_end(&local, &state);
+        }
         let wanted: Vec<(ShardId, &ShardAssignment)> = state
-            .shards
+            .groups
             .iter()
             .filter(|(_, assignment)| self.belongs_here(assignment))
             .map(|(shard, assignment)| (*shard, assignment))
             .collect();
         self.release(|shard| {
-            let assignment = state.shards.get(&shard);
+            let assignment = state.groups.get(&shard);
             assignment.is_some_and(|assignment| !self.belongs_here(assignment))
         })
         .await;
-        for (shard, assignment) in &state.shards {
+        for (shard, assignment) in &state.groups {
             match self.belongs_here(assignment) {
                 true => self.close_if_damaged(*shard, assignment).await,
-                false if self.open.shard(*shard).is_some() => {}
+                false if self.open.group(*shard).is_some() => {}
                 false => self.groups.network.repairs.clear(group_of(*shard), None),
             }
         }
         for (shard, assignment) in &wanted {
-            let Some(local) = self.open.shard(*shard) else {
+            let Some(local) = self.open.group(*shard) else {
                 continue;
             };
             let number = state.replica_number(*shard, self.local());
@@ -63,14 +67,11 @@ impl Replicas {
             self.open.remove(*shard);
             local.group.close().await;
         }
-        let missing = wanted.iter().filter(|(shard, _)| {
-            self.open.shard(*shard).is_none() && !self.quarantine.holds(*shard)
-        });
-        join_all(missing.map(|(shard, assignment)| self.open_shard(&state, *shard, assignment)))
-            .await;
-        self.record_created(&state).await;
-        for local in self.open.shards() {
-            let assignment = state.shards.get(&local.id);
+        self.open_missing(&state, wanted).await;
+        self.discard_moved_children(&state);
+        self.update_map(&state).await;
+        for local in self.open.groups() {
+            let assignment = state.groups.get(&local.id);
             match assignment.filter(|assignment| !self.belongs_here(assignment)) {
                 Some(assignment) => self.close(&local, assignment).await,
                 None => {
@@ -81,8 +82,28 @@ impl Replicas {
         }
     }
 
+    async fn open_missing(&self, state: &SystemState, wanted: Vec<(ShardId, &ShardAssignment)>) {
+        let missing = wanted.into_iter().filter(|(shard, _)| {
+            self.open.group(*shard).is_none() && !self.quarantine.holds(*shard)
+        });
+        let (children, others): (Vec<_>, Vec<_>) =
+            missing.partition(|(shard, _)| self.is_new_child(state, *shard));
+        let others = others.into_iter();
+        join_all(others.map(|(shard, assignment)| self.open_shard(state, shard, assignment))).await;
+        // In ascending order, because a child may be the parent of the next.
+        for (shard, assignment) in children {
+            match self.prepare_child(state, shard, assignment).await {
+                Ok(true) => self.open_shard(state, shard, assignment).await,
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::error!(%shard, %error, "failed to prepare a replica's data; will retry");
+                }
+            }
+        }
+    }
+
     /// Returns whether the shard is assigned to this node or is being moved to it.
-    fn belongs_here(&self, assignment: &ShardAssignment) -> bool {
+    pub(super) fn belongs_here(&self, assignment: &ShardAssignment) -> bool {
         let is_incoming = matches!(
             assignment.step,
             Some(Move::AddReplica { node, .. }) if node == self.local()
@@ -109,7 +130,7 @@ impl Replicas {
             tracing::error!(%shard, %error, "failed to prepare a replica's data; will retry");
             return;
         }
-        let local = match self.opener.open(identity, number).await {
+        let local = match self.opener.open(identity, state.layout(), number).await {
             Ok(local) => local,
             Err(error) => {
                 tracing::error!(%shard, %error, "failed to open a shard on this node");
@@ -123,11 +144,16 @@ impl Replicas {
             if let Err(error) = local.group.initialise(voters).await {
                 tracing::error!(%shard, %error, "failed to initialise a shard");
             }
+        }
+        let is_founder = !assignment.created && assignment.preferred_leader == self.local();
+        if is_founder || self.leads_parent_of(&local) {
             let group = local.group.clone();
             drop(tokio::spawn(async move { group.elect_soon().await }));
-        } else {
+        }
+        if !is_founder {
             self.elect_if_sole_voter(&local).await;
         }
+        set_mapped_end(&local, state);
         self.open.add(local);
         self.report.trigger();
     }
@@ -163,8 +189,16 @@ impl Replicas {
         Ok(())
     }
 
+    /// Returns whether the replica is as a split left it, and this node leads the group that split.
+    fn leads_parent_of(&self, local: &LocalGroup) -> bool {
+        let parents = self.open.groups().into_iter();
+        let led = parents.filter(|parent| parent.group.leads());
+        led.flat_map(|parent| parent.splits.children())
+            .any(|child| child.split.at == local.id && child.unit == local.group.applied())
+    }
+
     /// Starts an election immediately if this node is the only voter.
-    async fn elect_if_sole_voter(&self, local: &LocalShard) {
+    async fn elect_if_sole_voter(&self, local: &LocalGroup) {
         let (voters, _) = local.group.members();
         if voters.len() == 1 && voters.contains(&self.local().0) {
             // This only fails if the group has stopped, which is reported when the group is used.
@@ -172,18 +206,19 @@ impl Replicas {
         }
     }
 
-    /// In the shard map, sets the `created` flag of each shard led by this node.
-    async fn record_created(&self, state: &SystemState) {
+    /// Adds new children to the shard map, and sets the `created` flag of each group led by this node.
+    async fn update_map(&self, state: &SystemState) {
         let made = state
-            .shards
+            .groups
             .iter()
             .filter(|(_, assignment)| !assignment.created)
             .filter(|(shard, _)| {
-                let local = self.open.shard(**shard);
+                let local = self.open.group(**shard);
                 local.is_some_and(|local| local.group.leads())
             });
         let commands: Vec<SystemCommand> = made
             .map(|(shard, _)| SystemCommand::ShardCreated { shard: *shard })
+            .chain(self.unmapped_children(state))
             .collect();
         if !commands.is_empty() {
             self.record(commands).await;
@@ -211,7 +246,7 @@ impl Replicas {
     }
 
     /// Closes a replica that was removed from its group, and deletes its data.
-    async fn close(&self, local: &Arc<LocalShard>, assignment: &ShardAssignment) {
+    async fn close(&self, local: &Arc<LocalGroup>, assignment: &ShardAssignment) {
         let shard = local.id;
         let (_, nodes) = local.group.members();
         let since = {
@@ -236,6 +271,11 @@ impl Replicas {
     }
 }
 
+fn set_mapped_end(local: &LocalGroup, state: &SystemState) {
+    let end = state.shards_of(local.id).end;
+    local.mapped_end.store(end, Ordering::Relaxed);
+}
+
 /// Returns the nodes of a shard's replicas, with their names and addresses.
 fn members_of(state: &SystemState, assignment: &ShardAssignment) -> BTreeMap<NodeId, NodeInfo> {
     let members = assignment.replicas.iter();
@@ -243,18 +283,23 @@ fn members_of(state: &SystemState, assignment: &ShardAssignment) -> BTreeMap<Nod
     members.collect()
 }
 
-/// Reconciles periodically and whenever the system state changes.
+/// Reconciles periodically and whenever the system state or the range of a replica changes.
 pub(crate) async fn run(replicas: Arc<Replicas>) {
     let mut states = replicas.router.states.clone();
     loop {
         let unfinished = {
             let state = states.borrow_and_update();
-            state.shards.values().any(|assignment| !assignment.created)
+            state.groups.values().any(|assignment| !assignment.created)
         };
         replicas.reconcile().await;
         let pause = if unfinished { SOON } else { LATER };
-        if let Ok(Err(_)) = tokio::time::timeout(pause, states.changed()).await {
-            return;
+        tokio::select! {
+            biased;
+            changed = states.changed() => if changed.is_err() {
+                return;
+            },
+            () = replicas.opener.shrunk.notified() => {}
+            () = tokio::time::sleep(pause) => {}
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::group::Group;
-use crate::group::replica::LocalShard;
+use crate::group::replica::LocalGroup;
 use crate::heartbeat::{self, Report, ReportTrigger, ShardReport, SystemReport, agreed};
 use crate::records::identity::IdentityStore;
 use crate::status::Overview;
@@ -55,7 +55,7 @@ impl Reporter {
             system,
             shards: shards
                 .iter()
-                .map(|local| of_shard(local, router.silent_after(), now_ms))
+                .flat_map(|local| of_group(local, router.silent_after(), now_ms))
                 .collect(),
             fenced: quarantine.shards(),
             wrong_clock: time.is_wrong(),
@@ -77,13 +77,13 @@ impl Reporter {
     }
 }
 
-/// Builds a shard's report. A leader without a response from a quorum for `silent_after` does not claim leadership,
-/// because it cannot commit.
-fn of_shard(local: &LocalShard, silent_after: Duration, now_ms: u64) -> ShardReport {
+/// Builds the reports of a group's shards, which differ only in their load. A leader without a response from a quorum
+/// for `silent_after` does not claim leadership, because it cannot commit.
+fn of_group(local: &LocalGroup, silent_after: Duration, now_ms: u64) -> Vec<ShardReport> {
     let leads = local.group.leads();
     let agreement_status = &local.agreement_status;
     let verdict = || agreed(&agreement_status.agreement());
-    ShardReport {
+    let first = ShardReport {
         shard: local.id,
         incarnation: local.incarnation,
         term: term_of(&local.group),
@@ -91,14 +91,20 @@ fn of_shard(local: &LocalShard, silent_after: Duration, now_ms: u64) -> ShardRep
         applied: local.group.applied(),
         held: local.group.log_length(),
         receiving: local.group.receiving(),
-        load: local.load.per_second(now_ms),
+        load: 0,
         // A follower reports its state hash only until the leader has logged the majority's.
         checkpoint: agreement_status
             .own()
             .filter(|_| leads)
             .or(agreement_status.undecided()),
         agreed: leads.then(verdict).flatten(),
-    }
+    };
+    let of_shard = |shard| ShardReport {
+        shard,
+        load: local.load.per_second(shard, now_ms),
+        ..first.clone()
+    };
+    local.shards().map(of_shard).collect()
 }
 
 fn term_of(group: &Group) -> u64 {

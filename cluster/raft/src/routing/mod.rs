@@ -18,16 +18,19 @@ use transport::{Incarnation, ShardId};
 
 use crate::errors::{ProposeError, group_name, propose_error};
 use crate::group::Group;
-use crate::group::replica::{LocalShard, LocalSystem, OpenReplicas};
+use crate::group::replica::{LocalGroup, LocalSystem, OpenReplicas};
 use crate::heartbeat::{HeartbeatBoard, Leader, Weight};
 use crate::limits::ClusterLimits;
 use crate::rpc::{self, Endpoint, Request, Response};
 use crate::state_machine::machine::Protocol;
-use crate::state_machine::shard::ShardProtocol;
+use crate::state_machine::shard_protocol::ShardProtocol;
 use crate::state_machine::system::SystemProtocol;
 use crate::types::{NodeId, ReplicaId, group_of};
 use backoff::LeaderSearch;
 pub use removal::REMOVED;
+
+/// A lower bound for the time from the loss of a leader to the report of the next one.
+const ELECTION_MIN: Duration = Duration::from_millis(100);
 
 /// Finds leaders and forwards requests to them.
 pub struct Router {
@@ -66,20 +69,20 @@ impl Router {
 
     /// Returns the local replica of `shard`.
     #[must_use]
-    pub fn local(&self, shard: ShardId) -> Option<Arc<LocalShard>> {
+    pub fn local(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
         self.open.shard(shard)
     }
 
-    /// Returns all local shard replicas.
+    /// Returns the local replicas of all groups of shards.
     #[must_use]
-    pub fn locals(&self) -> Vec<Arc<LocalShard>> {
-        self.open.shards()
+    pub fn locals(&self) -> Vec<Arc<LocalGroup>> {
+        self.open.groups()
     }
 
     /// Returns the shard's commands per second, as measured by its leader.
     pub(crate) fn load_of(&self, shard: ShardId) -> u64 {
         match self.local(shard).filter(|local| local.group.leads()) {
-            Some(local) => local.load.per_second(self.board.time().trusted_ms()),
+            Some(local) => local.load.per_second(shard, self.board.time().trusted_ms()),
             None => self.board.load_of(shard),
         }
     }
@@ -92,9 +95,9 @@ impl Router {
         best(own, self.board.leader_of(shard))
     }
 
-    /// Returns the shards that this node leads with a quorum. Raft alone would count a leader that has lost its
+    /// Returns the groups that this node leads with a quorum. Raft alone would count a leader that has lost its
     /// followers.
-    pub(crate) fn led(&self) -> Vec<Arc<LocalShard>> {
+    pub(crate) fn led(&self) -> Vec<Arc<LocalGroup>> {
         let mut locals = self.locals();
         locals.retain(|local| self.leader_of(local.id) == Some(self.endpoint.local));
         locals
@@ -140,7 +143,7 @@ impl Router {
         match self.local(shard) {
             Some(local) if local.group.leads() => {
                 local.agreement_status.check()?;
-                local.proposer.propose(commands).await
+                local.proposer.propose(shard, commands).await
             }
             _ => Err(self.not_leader(shard)),
         }
@@ -226,7 +229,7 @@ impl Router {
         }
     }
 
-    /// Waits until the local replica learns of a new leader other than `leader`.
+    /// Waits until the local replica learns of a new leader other than `leader`, or, without a replica, one reports.
     async fn replaced(&self, shard: ShardId, leader: NodeId) {
         if let Some(local) = self.local(shard) {
             let mut metrics = local.group.raft().server_metrics();
@@ -240,7 +243,16 @@ impl Router {
                 }
             }
         }
-        std::future::pending::<()>().await;
+        // No election is this fast, and most requests are answered without waking for every report.
+        tokio::time::sleep(ELECTION_MIN).await;
+        let previous = self.board.leader_of(shard);
+        while self
+            .board
+            .leader_of(shard)
+            .is_none_or(|now| now.2 == leader || Some(now) == previous)
+        {
+            self.board.changed(self.silent_after()).await;
+        }
     }
 
     /// Proposes to the system group, which this node must lead.
@@ -356,15 +368,19 @@ impl Router {
         local.agreement_status.check()?;
         if linearisable {
             let deadline = Duration::from_millis(self.limits.request_ms);
-            self.linearise(shard, &local, deadline).await?;
+            self.linearise(local.id, &local, deadline).await?;
         }
-        Ok(Arc::clone(&local.reader))
+        // Check this after the wait, because a split may have been among the entries.
+        match local.has_state_of(shard) {
+            true => Ok(local.reader(shard)),
+            false => Err(self.not_leader(shard)),
+        }
     }
 
     async fn linearise(
         &self,
         shard: ShardId,
-        local: &LocalShard,
+        local: &LocalGroup,
         deadline: Duration,
     ) -> Result<(), ProposeError> {
         let mut search = LeaderSearch::new(deadline);
@@ -380,7 +396,7 @@ impl Router {
     async fn try_linearise(
         &self,
         shard: ShardId,
-        local: &LocalShard,
+        local: &LocalGroup,
         search: &LeaderSearch,
     ) -> Result<(), ProposeError> {
         let wait = search.wait(&self.limits);
@@ -401,12 +417,13 @@ impl Router {
         }
     }
 
-    /// Returns the number of entries that a reader must have applied to see everything committed.
+    /// Returns the number of entries that a reader of the group that starts at `shard` must have applied to see
+    /// everything committed.
     ///
     /// # Errors
     /// `NotLeader` if this node does not lead the shard.
     pub async fn read_index(&self, shard: ShardId) -> Result<u64, ProposeError> {
-        let Some(local) = self.local(shard) else {
+        let Some(local) = self.open.group(shard) else {
             return Err(self.not_leader(shard));
         };
         let deadline = Duration::from_millis(self.limits.request_ms);
@@ -419,7 +436,7 @@ impl Router {
 
     fn replicas(&self, shard: ShardId) -> Vec<NodeId> {
         let state = self.states.borrow();
-        let assignment = state.shards.get(&shard);
+        let assignment = state.assignment_of(shard);
         assignment.map_or_else(Vec::new, |assignment| {
             assignment.replicas.iter().map(|node| node.0).collect()
         })

@@ -12,7 +12,7 @@ use cluster::store::StateRead;
 use tokio::sync::Notify;
 use transport::ShardId;
 
-use super::machine::RAFT_KEY_PREFIX;
+use super::applied::RAFT_KEY_PREFIX;
 use crate::errors::{MachineError, ProposeError};
 use crate::rpc::encoding;
 use crate::types::{DIVERGED, Divergence, NodeId};

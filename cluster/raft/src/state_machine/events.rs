@@ -1,4 +1,4 @@
-//! Publishes a shard's events (turns, ended runs, outputs and replies) to local subscribers, on every replica.
+//! Publishes a group's events (turns, ended runs, outputs and replies) to local subscribers, on every replica.
 //!
 //! Events follow their commit and arrive in log order. A subscriber that lags gets an error and must read the state.
 
@@ -76,7 +76,8 @@ const TOPIC_CAPACITY: usize = 16;
 /// Distributes a shard's events. Subscribers are indexed by topic, so the cost of an event does not depend on the
 /// subscribers of other topics.
 pub struct EventBoard {
-    sender: broadcast::Sender<ShardEvent>,
+    sender: Mutex<broadcast::Sender<ShardEvent>>,
+    capacity: usize,
     topics: Mutex<BTreeMap<Topic, broadcast::Sender<ShardEvent>>>,
 }
 
@@ -92,9 +93,22 @@ impl EventBoard {
     /// Creates a board whose subscribers may lag by `capacity` events.
     #[must_use]
     pub fn new(capacity: usize) -> Arc<Self> {
-        let (sender, _) = broadcast::channel(capacity.max(1));
-        let topics = Mutex::default();
-        Arc::new(Self { sender, topics })
+        let capacity = capacity.max(1);
+        Arc::new(Self {
+            sender: Mutex::new(broadcast::channel(capacity).0),
+            capacity,
+            topics: Mutex::default(),
+        })
+    }
+
+    fn sender(&self) -> MutexGuard<'_, broadcast::Sender<ShardEvent>> {
+        self.sender.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Closes all subscriptions, because some of their shards have left the group.
+    pub(super) fn close_subscriptions(&self) {
+        self.topics().clear();
+        *self.sender() = broadcast::channel(self.capacity).0;
     }
 
     fn topics(&self) -> MutexGuard<'_, BTreeMap<Topic, broadcast::Sender<ShardEvent>>> {
@@ -113,19 +127,19 @@ impl EventBoard {
         }
         drop(topics);
         // An error means that there are no subscribers.
-        let _ = self.sender.send(event);
+        let _ = self.sender().send(event);
     }
 
     /// Returns whether there are any subscribers.
     #[must_use]
     pub fn is_watched(&self) -> bool {
-        self.sender.receiver_count() > 0 || !self.topics().is_empty()
+        self.sender().receiver_count() > 0 || !self.topics().is_empty()
     }
 
     /// Subscribes to all future events.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<ShardEvent> {
-        self.sender.subscribe()
+        self.sender().subscribe()
     }
 
     /// Subscribes to the future events of one topic.

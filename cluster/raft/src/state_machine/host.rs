@@ -4,33 +4,31 @@
 //! responses are sent only after that commit. A snapshot is a view of the flushed store, so the log is never purged
 //! beyond durable state.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bytes::Bytes;
-use cluster::store::{StateReader, StoreError, StoreView};
+use cluster::store::{KeyPrefix, StateReader, StoreError, StoreView};
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
-use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing::{Instrument, Span};
 
+use super::applied::Applied;
 use super::apply_threads::Lane;
 use super::events::EventBoard;
-use super::machine::{Machine, RAFT_KEY_PREFIX};
+use super::machine::Machine;
 use super::memory::Memory;
 use super::spool::Spool;
 use crate::errors::MachineError;
 use crate::operation::{Operation, OperationKind};
 use crate::payloads::Payloads;
 use crate::ports::blocking;
-use crate::rpc::encoding::{self, WireLogId, WireStoredMembership};
 use crate::types::{
-    AppliedEntry, Config, Entry, EntryData, LeaderId, LogId, Membership, NodeInfo, Payload,
-    Reference, ReplicaId, StoredMembership, units,
+    AppliedEntry, Config, Entry, EntryData, LeaderId, LogId, NodeInfo, Payload, Reference,
+    ReplicaId, StoredMembership, units,
 };
 
 /// A handle to a running group.
@@ -39,8 +37,6 @@ pub type Raft = openraft::Raft<Config, StateMachine>;
 pub type Snapshot = openraft::storage::Snapshot<LeaderId, ReplicaId, NodeInfo, SnapshotData>;
 /// openraft's metadata of a snapshot.
 pub type SnapshotMeta = openraft::storage::SnapshotMeta<LeaderId, ReplicaId, NodeInfo>;
-
-const APPLIED_KEY: &[u8] = &[RAFT_KEY_PREFIX, b'a'];
 
 /// The maximum number of entries whose changes are committed to the store together.
 const UNIT_ENTRIES: usize = 64;
@@ -53,23 +49,11 @@ pub enum SnapshotData {
     Received(Spool, Span),
 }
 
-/// The last applied log id and the membership, as stored under `APPLIED_KEY`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-struct AppliedRecord {
-    last: Option<WireLogId>,
-    membership: WireStoredMembership,
-}
-
-/// A group's last applied entry and membership.
-#[derive(Debug, Clone, Default)]
-struct Applied {
-    last: Option<LogId>,
-    membership: StoredMembership,
-}
-
 /// A state machine with its raft metadata, shared by openraft, snapshots and queries.
 pub struct Host {
     machine: Mutex<Box<dyn Machine>>,
+    /// The prefix of the keys of the machine's raft metadata.
+    prefix: KeyPrefix,
     applied: Mutex<Applied>,
     applied_units: watch::Sender<u64>,
     bytes_since_snapshot: AtomicU64,
@@ -90,12 +74,14 @@ impl Host {
         lane: Lane,
         memory: Option<Arc<Memory>>,
     ) -> Result<Arc<Self>, MachineError> {
-        let applied = read_applied(machine.store().get(APPLIED_KEY)?.as_deref())?;
-        let units = units(applied.last);
+        let prefix = machine.prefix();
+        let applied = Applied::read(machine.store(), prefix)?;
+        let units = applied.units();
         let reader = machine.store().reader();
         Ok(Arc::new(Self {
             reader,
             machine: Mutex::new(machine),
+            prefix,
             applied: Mutex::new(applied),
             applied_units: watch::channel(units).0,
             bytes_since_snapshot: AtomicU64::new(0),
@@ -212,9 +198,9 @@ impl Host {
         }
         let unit = units(applied.last);
         let store = machine.store();
-        store.put(APPLIED_KEY, record(&applied));
+        applied.write(store, self.prefix);
         store.commit(unit)?;
-        machine.committed(unit);
+        machine.committed()?;
         drop(machine);
         *self.applied() = applied;
         self.applied_units.send_replace(unit);
@@ -230,7 +216,7 @@ impl Host {
     fn snapshot(&self) -> Result<Option<Snapshot>, MachineError> {
         let bytes = self.bytes_since_snapshot.load(Ordering::Relaxed);
         let view = self.reader.view()?;
-        let applied = read_applied(view.get(APPLIED_KEY)?.as_deref())?;
+        let applied = Applied::read(&*view, self.prefix)?;
         if applied.last.is_none() {
             return Ok(None);
         }
@@ -248,9 +234,8 @@ impl Host {
     fn install(&self, meta: &SnapshotMeta, received: &Spool) -> Result<(), MachineError> {
         let mut machine = self.machine();
         let unit = units(meta.last_log_id);
-        machine.store().replace(unit, &mut received.pairs())?;
-        machine.reload()?;
-        let installed = read_applied(machine.store().get(APPLIED_KEY)?.as_deref())?;
+        machine.install(unit, &mut received.pairs())?;
+        let installed = Applied::read(machine.store(), self.prefix)?;
         if installed.last != meta.last_log_id {
             return Err(MachineError::Broken(format!(
                 "a snapshot up to {:?} contains the state of {:?}",
@@ -275,61 +260,13 @@ fn apply_entry(
         Payload::Blank => Ok(Vec::new()),
         Payload::Normal(data) => {
             *bytes += data.0.len() as u64;
-            machine.apply(units(applied.last), &data.0)
+            machine.apply(applied, &data.0)
         }
         Payload::Membership(membership) => {
             applied.membership = StoredMembership::new(Some(entry.log_id), membership);
             Ok(Vec::new())
         }
     }
-}
-
-/// Rewrites a store's raft metadata for a new single-member group that has applied `unit` entries. The caller must
-/// commit the change.
-///
-/// # Errors
-/// Fails if the previous metadata cannot be read.
-pub(crate) fn init_single_member(
-    store: &mut dyn cluster::store::StateStore,
-    unit: u64,
-    (replica, info): (ReplicaId, NodeInfo),
-) -> Result<LogId, MachineError> {
-    let before = read_applied(store.get(APPLIED_KEY)?.as_deref())?;
-    let leader = LeaderId {
-        term: before
-            .last
-            .map_or(0, |last| last.committed_leader_id().term),
-        node_id: replica,
-    };
-    let last = LogId::new(leader, unit - 1);
-    let alone = BTreeSet::from([replica]);
-    let membership = Membership::new(vec![alone], BTreeMap::from([(replica, info)]));
-    let membership = membership.map_err(|error| MachineError::Broken(error.to_string()))?;
-    let applied = Applied {
-        last: Some(last),
-        membership: StoredMembership::new(Some(last), membership),
-    };
-    store.put(APPLIED_KEY, record(&applied));
-    Ok(last)
-}
-
-fn record(applied: &Applied) -> Bytes {
-    encoding::encode(&AppliedRecord {
-        last: applied.last.map(Into::into),
-        membership: (&applied.membership).into(),
-    })
-}
-
-fn read_applied(bytes: Option<&[u8]>) -> Result<Applied, MachineError> {
-    let Some(bytes) = bytes else {
-        return Ok(Applied::default());
-    };
-    let broken = |error: encoding::WireError| MachineError::Broken(error.to_string());
-    let record: AppliedRecord = encoding::decode(bytes).map_err(broken)?;
-    Ok(Applied {
-        last: record.last.map(Into::into),
-        membership: record.membership.try_into().map_err(broken)?,
-    })
 }
 
 /// openraft's handle on a `Host`.

@@ -4,33 +4,42 @@
 
 use bytes::Bytes;
 use cluster::EntryStamp;
-use cluster::store::StateStore;
+use cluster::store::{KeyPrefix, Pair, StateStore, StoreError};
 
+use super::applied::Applied;
 use crate::errors::MachineError;
-
-/// The first byte of the keys under which raft's metadata is stored next to the state machine's own keys.
-pub const RAFT_KEY_PREFIX: u8 = cluster::keys::ADAPTER_PREFIX;
 
 /// A replicated state machine over a store.
 pub trait Machine: Send + 'static {
-    /// Applies entry number `index` (counted from 1) without committing the store. Returns the encoded response for the
-    /// proposer.
+    /// Applies the entry at `position` without committing the store. Returns the encoded response for the proposer.
     ///
     /// # Errors
     /// Any error stops the group.
-    fn apply(&mut self, index: u64, data: &[u8]) -> Result<Vec<u8>, MachineError>;
+    fn apply(&mut self, position: &Applied, data: &[u8]) -> Result<Vec<u8>, MachineError>;
 
-    /// Signals that the store has committed the first `index` entries, so their actions and events may be published.
-    fn committed(&mut self, index: u64);
+    /// Signals that the store has committed the applied entries, so their actions and events may be published.
+    ///
+    /// # Errors
+    /// Any error stops the group.
+    fn committed(&mut self) -> Result<(), MachineError>;
+
+    /// Returns the prefix for the keys of raft's metadata.
+    fn prefix(&self) -> KeyPrefix {
+        KeyPrefix::NONE
+    }
 
     /// Returns the machine's store.
     fn store(&mut self) -> &mut dyn StateStore;
 
-    /// Reloads the machine after its store was replaced by a snapshot.
+    /// Replaces the state with a snapshot as of `unit` entries.
     ///
     /// # Errors
     /// Any error stops the group.
-    fn reload(&mut self) -> Result<(), MachineError>;
+    fn install(
+        &mut self,
+        unit: u64,
+        pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
+    ) -> Result<(), MachineError>;
 
     /// Signals that this node has gained or lost leadership.
     ///

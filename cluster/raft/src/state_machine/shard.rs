@@ -1,61 +1,71 @@
-//! Runs a shard as a group's state machine.
+//! Runs a range of shards as a group's state machine.
 //!
 //! On the leader, the side effects ("actions") of entries go to the driver in `leadership`, in log order and after the
 //! store has committed. A new leader derives the unfinished ones from the state. An undecodable entry stops the group.
 
 use std::sync::Arc;
 
-use cluster::command::Work;
 use cluster::engine::Engine;
-use cluster::store::{StateReader, StateStore};
-use cluster::{Action, Entry, EntryStamp, Outcome, Shard, ShardIdentity};
+use cluster::store::{KeyPrefix, Pair, SharedStore, StateReader, StateStore, StoreError};
+use cluster::{Action, Command, Entry, Outcome, Shard, ShardGroup, ShardIdentity};
 use tokio::sync::mpsc;
+use transport::ShardId;
 
 use super::agreement::AgreementStatus;
+use super::applied::Applied;
 use super::events::{EventBoard, ShardEvent};
+use super::extent::Extent;
 use super::load::Load;
-use super::machine::{Background, Cost, Machine, Protocol};
+use super::machine::{Cost, Machine};
 use super::memory::{Memory, Share};
+use super::splits::Splits;
 use crate::clock::ShardTime;
 use crate::errors::MachineError;
 use crate::latencies::Latencies;
 use crate::ports::Clock;
-use bytes::Bytes;
-use cluster::Command;
 
 /// The approximate encoded size of an outcome.
-const OUTCOME_BYTES: usize = 64;
+const OUTCOME_BYTES: usize = 32;
 
-/// An event for the driver, which performs a shard's side effects on its leader. Events arrive in log order.
+/// Actions by shard. Those of one shard are in order.
+pub type ShardActions = Vec<(ShardId, Vec<Action>)>;
+
+/// An event for the driver, which performs a group's side effects on its leader. Events arrive in log order.
 #[derive(Debug)]
 pub enum DriverEvent {
-    /// This node has become the leader. Contains all pending actions.
-    BecameLeader(Vec<Action>),
+    /// This node has become the leader. Contains every shard with its pending actions.
+    BecameLeader(ShardActions),
     /// The side effects of a batch of entries that the store has committed.
     Actions {
-        /// The actions, in order.
-        actions: Vec<Action>,
+        /// The actions.
+        actions: ShardActions,
         /// The time before the batch's first entry was applied, in Unix nanoseconds.
         start_unix_nanos: u64,
         /// The time after its last entry was applied.
         end_unix_nanos: u64,
     },
+    /// The shards from this one on have left the group.
+    Split(ShardId),
     /// This node is no longer the leader.
     LostLeadership,
 }
 
-/// The dependencies of a shard's state machine.
+/// The dependencies of a group's state machine.
 #[derive(Clone)]
 pub struct MachineParts {
-    /// The load counter.
+    /// The group's range, as the rest of the node sees it.
+    pub extent: Arc<Extent>,
+    /// The group's splits.
+    pub splits: Arc<Splits>,
+    /// The load counters.
     pub load: Arc<Load>,
     /// The latency histograms.
     pub latencies: Latencies,
     /// The engine that runs worker code.
     pub engine: Arc<dyn Engine>,
-    /// The channel to the driver, which performs the shard's side effects.
+    /// The channel to the driver, which performs the group's side effects.
     pub driver_events: mpsc::UnboundedSender<DriverEvent>,
-    /// The publisher of the shard's events to local subscribers.
+    /// The publisher of the group's events to local subscribers.
     pub events: Arc<EventBoard>,
     /// The clock for spans and costs.
     pub clock: Arc<dyn Clock>,
@@ -67,21 +77,22 @@ pub struct MachineParts {
     pub memory: Arc<Memory>,
 }
 
-/// A shard, with the actions that it has not published yet.
+/// A group of shards, with the actions that it has not published yet.
 pub struct ShardMachine {
-    shard: Option<Shard>,
+    group: ShardGroup,
+    /// The identity of the group's first shard.
     identity: ShardIdentity,
     parts: MachineParts,
     share: Share,
     leading: bool,
-    /// Whether side effects are being performed, which requires that this node leads and the shard has not halted.
+    /// Whether side effects are being performed, which requires that this node leads and the group has not halted.
     driving: bool,
-    pending_actions: Vec<Action>,
+    pending_actions: ShardActions,
     start_unix_nanos: u64,
 }
 
 impl ShardMachine {
-    /// Opens the shard in `store`.
+    /// Opens the group in `store`, whose first shard is `identity`. May block.
     ///
     /// # Errors
     /// Fails if the store cannot be read or contains another shard.
@@ -90,9 +101,8 @@ impl ShardMachine {
         store: Box<dyn StateStore>,
         parts: MachineParts,
     ) -> Result<Self, MachineError> {
-        let shard = open_shard(identity, store, &parts)?;
-        Ok(Self {
-            shard: Some(shard),
+        let mut machine = Self {
+            group: open_group(identity, SharedStore::new(store), &parts)?,
             identity,
             share: parts.memory.share(),
             parts,
@@ -100,18 +110,31 @@ impl ShardMachine {
             driving: false,
             pending_actions: Vec::new(),
             start_unix_nanos: 0,
-        })
+        };
+        machine.publish_range()?;
+        Ok(machine)
     }
 
-    /// Returns a reader for queries.
+    /// Returns a reader of the whole group's store.
     pub fn reader(&mut self) -> Arc<dyn StateReader> {
         self.store().reader()
     }
 
-    fn shard(&mut self) -> &mut Shard {
-        self.shard
-            .as_mut()
-            .expect("the shard is absent only while a snapshot is being installed")
+    /// Publishes the group's range, and removes the shards beyond it from the store.
+    fn publish_range(&mut self) -> Result<(), MachineError> {
+        let (parts, end) = (&self.parts, self.group.shards().end);
+        let has_shrunk = end < parts.extent.shards().end;
+        parts.extent.set_end(end);
+        if has_shrunk {
+            self.notify_driver(DriverEvent::Split(ShardId(end)));
+            parts.events.close_subscriptions();
+        }
+        parts.splits.hand_over(self.group.store_mut())?;
+        parts.extent.set_handed_over();
+        if has_shrunk {
+            parts.splits.notify();
+        }
+        Ok(())
     }
 
     /// Updates `AgreementStatus` if the entry hashed the state, logged the majority's hash, or began an incarnation.
@@ -121,20 +144,19 @@ impl ShardMachine {
         entry: &Entry,
         outcomes: &[Outcome],
     ) -> Result<(), MachineError> {
-        let agreement_status = Arc::clone(&self.parts.agreement_status);
+        let (status, prefix) = (&self.parts.agreement_status, self.prefix());
+        let group = &mut self.group;
         for (command, outcome) in entry.commands.iter().zip(outcomes) {
             match (command, outcome) {
                 (Command::Checkpoint, Outcome::Checkpoint(hash)) => {
-                    let (key, record) = agreement_status.record_hash(index, *hash);
-                    self.store().put(key, record);
+                    let (key, record) = status.record_hash(index, *hash);
+                    group.store_mut().put(&prefix.key(key), record);
                 }
                 (Command::Agreed(verdict), Outcome::Done) => {
-                    agreement_status.apply_verdict(verdict, self.shard().agreement())?;
+                    status.apply_verdict(verdict, group.agreement())?;
                 }
                 (Command::BeginIncarnation(_), Outcome::Done) => {
-                    let shard = self.shard();
-                    agreement_status
-                        .begin_incarnation(shard.agreement(), shard.awaits_incarnation());
+                    status.begin_incarnation(group.agreement(), group.awaits_incarnation());
                 }
                 _ => {}
             }
@@ -148,9 +170,9 @@ impl ShardMachine {
             return;
         }
         let actions = std::mem::take(&mut self.pending_actions);
-        let watched = self.parts.events.is_watched();
-        for action in actions.iter().filter(|_| watched) {
-            if let Some(event) = ShardEvent::of(action) {
+        if self.parts.events.is_watched() {
+            let all = actions.iter().flat_map(|(_, actions)| actions);
+            for event in all.filter_map(ShardEvent::of) {
                 self.parts.events.publish(event);
             }
         }
@@ -163,18 +185,20 @@ impl ShardMachine {
         }
     }
 
-    /// Starts or stops performing side effects, depending on the leadership and on whether the shard accepts work.
+    /// Starts or stops performing side effects, depending on the leadership and on whether the group accepts work.
     fn drive(&mut self) -> Result<(), MachineError> {
-        let leading = self.leading;
-        let shard = self.shard();
-        let wanted = leading && !shard.agreement().is_stopped() && !shard.awaits_incarnation();
+        let group = &self.group;
+        let wanted = self.leading && !group.agreement().is_stopped() && !group.awaits_incarnation();
         if wanted == self.driving {
             return Ok(());
         }
         self.driving = wanted;
         match wanted {
             true => {
-                let pending = self.shard().rebuild_actions().map_err(broken)?;
+                let pending =
+                    |shard: &Shard| Ok((shard.identity().shard, shard.rebuild_actions()?));
+                let pending: Result<_, cluster::ShardError> = group.each().map(pending).collect();
+                let pending = pending.map_err(MachineError::broken)?;
                 self.notify_driver(DriverEvent::BecameLeader(pending));
             }
             false => self.notify_driver(DriverEvent::LostLeadership),
@@ -188,83 +212,95 @@ impl ShardMachine {
     }
 }
 
-/// Opens the shard and initialises the shard time and the agreement status from it.
-fn open_shard(
+/// Opens the shards and initialises the shard time and the agreement status from them.
+fn open_group(
     identity: ShardIdentity,
-    store: Box<dyn StateStore>,
+    store: SharedStore,
     parts: &MachineParts,
-) -> Result<Shard, MachineError> {
-    parts.agreement_status.load(&*store)?;
-    let engine = Arc::clone(&parts.engine);
-    let shard = Shard::open_with(identity, store, engine).map_err(broken)?;
-    parts.time.observe(shard.time_ms());
-    let agreement_status = &parts.agreement_status;
-    agreement_status.begin_incarnation(shard.agreement(), shard.awaits_incarnation());
-    Ok(shard)
-}
-
-fn broken(error: impl std::fmt::Display) -> MachineError {
-    MachineError::Broken(error.to_string())
+) -> Result<ShardGroup, MachineError> {
+    let (layout, status) = (parts.extent.layout(), &parts.agreement_status);
+    status.load(&store.at(layout.prefix(identity.shard)))?;
+    let group = ShardGroup::open(identity, layout, store, &parts.engine);
+    let group = group.map_err(MachineError::broken)?;
+    parts.time.observe(group.time_ms());
+    status.begin_incarnation(group.agreement(), group.awaits_incarnation());
+    Ok(group)
 }
 
 impl Machine for ShardMachine {
-    fn apply(&mut self, index: u64, data: &[u8]) -> Result<Vec<u8>, MachineError> {
-        let entry = Entry::decode(data).map_err(broken)?;
-        self.parts.load.count(&entry);
+    fn apply(&mut self, position: &Applied, data: &[u8]) -> Result<Vec<u8>, MachineError> {
+        let entry = Entry::decode(data).map_err(MachineError::broken)?;
+        let (parts, group) = (&self.parts, &mut self.group);
         if self.pending_actions.is_empty() {
-            self.start_unix_nanos = self.parts.clock.unix_nanos();
+            self.start_unix_nanos = parts.clock.unix_nanos();
         }
         // Turn events are costly, so produce them only for a leader or a subscriber.
-        let observed = self.leading || self.parts.events.is_watched();
-        let worker_bytes_max = self.share.worker_bytes_max();
-        let start_nanos = self.parts.clock.monotonic_nanos();
-        let shard = self.shard();
-        shard.observe(observed);
-        shard.set_cache_budget(worker_bytes_max);
-        let applied = shard.apply(index, &entry).map_err(broken)?;
-        let (now_ms, worker_bytes) = (shard.time_ms(), shard.cache_bytes());
-        let cost = Cost {
-            instructions: shard.spent(),
-            nanos: self
-                .parts
-                .clock
-                .monotonic_nanos()
-                .saturating_sub(start_nanos),
-        };
-        if self.leading {
-            self.parts
-                .latencies
-                .observe_turns(&applied.actions, cost.nanos);
+        let observed = self.leading || parts.events.is_watched();
+        let worker_bytes_max = self.share.worker_bytes_max() / group.shards().len().max(1);
+        for shard in group.each_mut() {
+            shard.observe(observed);
+            shard.set_cache_budget(worker_bytes_max);
         }
-        self.share.set_usage(worker_bytes);
-        self.parts.time.observe(now_ms);
-        self.update_agreement(index, &entry, &applied.outcomes)?;
-        self.pending_actions.extend(applied.actions);
+        // A recovery splits and then begins its incarnation in one entry, and the upper shards stay in the old one.
+        let incarnation = group.incarnation().unwrap_or(self.identity.incarnation);
+        let start_nanos = parts.clock.monotonic_nanos();
+        let applied = group.apply(&entry).map_err(MachineError::broken)?;
+        let cost = Cost {
+            instructions: applied.instructions,
+            nanos: parts.clock.monotonic_nanos().saturating_sub(start_nanos),
+        };
+        for split in &applied.splits {
+            let split = (*split, incarnation);
+            parts.splits.record(group.store_mut(), split, position)?;
+        }
+        parts.load.count(&entry, &applied, cost.nanos);
+        if self.leading {
+            let actions = applied.shards.iter().flat_map(|shard| &shard.actions);
+            parts.latencies.observe_turns(actions, cost.nanos);
+        }
+        self.share
+            .set_usage(group.each().map(Shard::cache_bytes).sum());
+        parts.time.observe(group.time_ms());
+        self.update_agreement(position.units(), &entry, &applied.outcomes)?;
+        let shards = applied.shards.into_iter();
+        let shards = shards.filter(|shard| !shard.actions.is_empty());
+        self.pending_actions
+            .extend(shards.map(|shard| (shard.shard, shard.actions)));
         let outcomes = Vec::with_capacity(OUTCOME_BYTES * applied.outcomes.len() + 24);
         // The response is not replicated, so it may contain the measured apply time.
-        postcard::to_extend(&(cost, &applied.outcomes), outcomes).map_err(broken)
+        postcard::to_extend(&(cost, &applied.outcomes), outcomes).map_err(MachineError::broken)
     }
 
-    fn committed(&mut self, _index: u64) {
+    fn committed(&mut self) -> Result<(), MachineError> {
         self.publish_actions();
+        if self.group.shards() != self.parts.extent.shards() {
+            self.publish_range()?;
+        }
         if let Err(error) = self.drive() {
             tracing::error!(shard = %self.identity.shard, %error, "cannot read the shard's pending actions");
         }
+        Ok(())
+    }
+
+    fn prefix(&self) -> KeyPrefix {
+        self.parts.extent.layout().prefix(self.identity.shard)
     }
 
     fn store(&mut self) -> &mut dyn StateStore {
-        self.shard().store_mut()
+        self.group.store_mut()
     }
 
-    fn reload(&mut self) -> Result<(), MachineError> {
+    fn install(
+        &mut self,
+        unit: u64,
+        pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
+    ) -> Result<(), MachineError> {
         self.pending_actions.clear();
-        let shard = self
-            .shard
-            .take()
-            .expect("the shard is absent only while a snapshot is being installed");
-        let store = shard.into_store();
-        self.shard = Some(open_shard(self.identity, store, &self.parts)?);
-        Ok(())
+        self.parts.extent.begin_replacing();
+        let mut store = self.group.store_mut().clone();
+        store.replace(unit, pairs)?;
+        self.group = open_group(self.identity, store, &self.parts)?;
+        self.publish_range()
     }
 
     fn set_leading(&mut self, leading: bool) -> Result<(), MachineError> {
@@ -273,92 +309,6 @@ impl Machine for ShardMachine {
     }
 
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError> {
-        Ok(self.shard().state_hash().0)
-    }
-}
-
-/// The protocol of a shard.
-#[derive(Debug, Clone, Copy)]
-pub struct ShardProtocol;
-
-impl Protocol for ShardProtocol {
-    type Command = Command;
-    type Outcome = Outcome;
-
-    fn encode(stamp: EntryStamp, commands: Vec<Command>) -> Result<Bytes, String> {
-        let entry = Entry { stamp, commands };
-        entry.encode().map_err(|error| error.to_string())
-    }
-
-    fn encode_commands(commands: &[Command]) -> Result<Bytes, String> {
-        cluster::entry::encode_commands(commands).map_err(|error| error.to_string())
-    }
-
-    fn outcomes(bytes: &[u8]) -> Result<Vec<Outcome>, String> {
-        let response = postcard::from_bytes::<(Cost, Vec<Outcome>)>(bytes);
-        response
-            .map(|(_, outcomes)| outcomes)
-            .map_err(|error| error.to_string())
-    }
-
-    fn cost(response: &[u8]) -> Cost {
-        postcard::from_bytes(response).unwrap_or_default()
-    }
-
-    fn slice(command: &mut Command) -> Option<(Background, &mut u64)> {
-        let Command::Slice(slice) = command else {
-            return None;
-        };
-        let kind = match slice.work {
-            Work::Backlog => Background::Backlog,
-            Work::Migrate(_) => Background::Migration,
-            Work::Prune(_) => Background::Pruning,
-            Work::Sweep(_) => Background::Sweep,
-        };
-        Some((kind, &mut slice.instructions))
-    }
-
-    fn size(command: &Command) -> usize {
-        const AROUND: usize = 256;
-        let body =
-            |body: &Option<cluster::Body>| body.as_ref().map_or(0, |body| body.bytes().len());
-        AROUND
-            + match command {
-                Command::Deliver(deliver) => {
-                    deliver.parcels.iter().map(|parcel| parcel.len() + 4).sum()
-                }
-                Command::Send(send)
-                | Command::SendExisting(send)
-                | Command::Ask(send)
-                | Command::AskExisting(send)
-                | Command::BusMessage(send) => send.body.bytes().len(),
-                Command::HostReport(report) => report.event.bytes(),
-                Command::Start(start) | Command::StartOnce(start) => {
-                    body(&start.config) + body(&start.message)
-                }
-                Command::Install(install) => install.program.len(),
-                Command::Activate(activate) => activate.names.len() * 64,
-                Command::EffectDone(done) => match &done.result {
-                    cluster::command::EffectResult::Answer(body) => body.bytes().len(),
-                    _ => 0,
-                },
-                Command::ServiceReport(report) => report.event.bytes(),
-                Command::Call(call) => call.action.bytes(),
-                _ => 0,
-            }
-    }
-
-    fn is_from_client(command: &Command) -> bool {
-        matches!(
-            command,
-            Command::Send(_)
-                | Command::SendExisting(_)
-                | Command::Ask(_)
-                | Command::AskExisting(_)
-                | Command::Start(_)
-                | Command::StartOnce(_)
-                | Command::Read(_)
-                | Command::RetryDeadLetter(_)
-        )
+        Ok(self.group.state_hash().0)
     }
 }

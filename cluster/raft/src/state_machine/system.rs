@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cluster::store::StateStore;
+use cluster::store::{Pair, StateStore, StoreError};
 use cluster::{EntryStamp, System, SystemCommand, SystemEntry, SystemOutcome, SystemState};
 use tokio::sync::watch;
 
+use super::applied::Applied;
 use super::machine::{Machine, Protocol};
 use crate::clock::ShardTime;
 use crate::errors::MachineError;
@@ -29,7 +30,7 @@ impl SystemMachine {
         version_min: u64,
         time: Arc<ShardTime>,
     ) -> Result<Self, MachineError> {
-        let system = System::open(store).map_err(broken)?;
+        let system = System::open(store).map_err(MachineError::broken)?;
         time.observe(system.state().time_ms);
         let mut machine = Self {
             system: Some(system),
@@ -55,33 +56,35 @@ impl SystemMachine {
     }
 }
 
-fn broken(error: impl std::fmt::Display) -> MachineError {
-    MachineError::Broken(error.to_string())
-}
-
 impl Machine for SystemMachine {
-    fn apply(&mut self, _index: u64, data: &[u8]) -> Result<Vec<u8>, MachineError> {
-        let entry = SystemEntry::decode(data).map_err(broken)?;
-        let outcomes = self.system().apply(&entry).map_err(broken)?;
+    fn apply(&mut self, _position: &Applied, data: &[u8]) -> Result<Vec<u8>, MachineError> {
+        let entry = SystemEntry::decode(data).map_err(MachineError::broken)?;
+        let outcomes = self.system().apply(&entry).map_err(MachineError::broken)?;
         let now_ms = self.system().state().time_ms;
         self.time.observe(now_ms);
-        postcard::to_stdvec(&outcomes).map_err(broken)
+        postcard::to_stdvec(&outcomes).map_err(MachineError::broken)
     }
 
-    fn committed(&mut self, _index: u64) {
+    fn committed(&mut self) -> Result<(), MachineError> {
         self.publish();
+        Ok(())
     }
 
     fn store(&mut self) -> &mut dyn StateStore {
         self.system().store_mut()
     }
 
-    fn reload(&mut self) -> Result<(), MachineError> {
+    fn install(
+        &mut self,
+        unit: u64,
+        pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
+    ) -> Result<(), MachineError> {
+        self.store().replace(unit, pairs)?;
         let system = self
             .system
             .take()
             .expect("the state is absent only while a snapshot is being installed");
-        self.system = Some(System::open(system.into_store()).map_err(broken)?);
+        self.system = Some(System::open(system.into_store()).map_err(MachineError::broken)?);
         self.publish();
         let now_ms = self.system().state().time_ms;
         self.time.observe(now_ms);

@@ -1,7 +1,6 @@
 //! Collects the problems of this node for its reports, and looks up those of the other nodes.
 
 use cluster::store::GroupId;
-use transport::ShardId;
 
 use super::overview::Overview;
 use crate::errors::group_name;
@@ -13,9 +12,9 @@ const PROBLEMS_MAX: usize = 20;
 
 impl Overview {
     pub(crate) fn groups(&self) -> Vec<GroupId> {
-        let shards = self.router.states.borrow().shard_count;
-        let shards = (0..shards).map(|shard| group_of(ShardId(shard)));
-        std::iter::once(SYSTEM).chain(shards).collect()
+        let state = self.router.states.borrow();
+        let groups = state.groups.keys().map(|first| group_of(*first));
+        std::iter::once(SYSTEM).chain(groups).collect()
     }
 
     /// Returns the health of this node.

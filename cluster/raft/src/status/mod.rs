@@ -18,11 +18,13 @@ pub(crate) use overview::Overview;
 pub use overview::ProblemSource;
 pub use redundancy::Redundancy;
 
-/// The status of a shard.
+/// The status of a shard. All but its id and its load are those of its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardStatus {
     /// The shard.
     pub shard: ShardId,
+    /// The first shard of its group.
+    pub group: ShardId,
     /// The shard's incarnation.
     pub incarnation: Incarnation,
     /// Its leader, if known.

@@ -40,13 +40,19 @@ impl Overview {
     /// Returns the cluster status, with the current state hashes of the local replicas.
     pub(crate) async fn status(&self) -> Status {
         let state = Arc::clone(&self.router.states.borrow());
-        let mut shards = Vec::with_capacity(state.shards.len());
+        let mut shards = Vec::with_capacity(state.shard_count as usize);
         let members = state.members.keys();
         let health: BTreeMap<NodeId, Health> = members
             .filter_map(|node| Some((node.0, self.health_of(node.0)?)))
             .collect();
-        for (shard, assignment) in &state.shards {
-            shards.push(self.shard_status(*shard, assignment, &health).await);
+        for (shard, assignment) in &state.groups {
+            let first = self.shard_status(*shard, assignment, &health).await;
+            let of_group = state.shards_of(*shard).map(ShardId);
+            shards.extend(of_group.map(|shard| ShardStatus {
+                shard,
+                load: self.router.load_of(shard),
+                ..first.clone()
+            }));
         }
         let nodes = state.members.values();
         let nodes = nodes.map(|member| self.node_status(member, &shards, health.get(&member.id.0)));
@@ -84,6 +90,7 @@ impl Overview {
         };
         ShardStatus {
             shard,
+            group: shard,
             incarnation: assignment.incarnation,
             leader,
             replicas: assignment.replicas.iter().map(|node| node.0).collect(),
@@ -221,6 +228,7 @@ impl Overview {
     pub(crate) fn replicas(&self, shard: ShardId) -> Vec<ReplicaStatus> {
         let router = &self.router;
         let state = router.states.borrow();
+        let shard = state.group_of(shard);
         let quarantined = self.quarantined(shard);
         let local = router.endpoint.local;
         let of = |node: &transport::NodeId| {
@@ -243,7 +251,7 @@ impl Overview {
                 held: known.map(|(_, held)| held),
             }
         };
-        let assignment = state.shards.get(&shard);
+        let assignment = state.groups.get(&shard);
         assignment.map_or_else(Vec::new, |one| one.replicas.iter().map(of).collect())
     }
 

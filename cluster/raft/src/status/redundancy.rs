@@ -45,13 +45,16 @@ impl Overview {
                 .filter(|one| !one.is_fenced && works(one.node));
             working.count() < replicas_wanted(&state)
         };
+        let under_replicated = state.groups.keys().filter(is_under_replicated);
         let lags = self
             .own_shards(&state)
             .filter_map(|shard| self.own_lag(shard));
         Redundancy {
             nodes: state.members.len() as u64,
             nodes_silent: (state.members.len() - reachable.len()) as u64,
-            shards_under_replicated: state.shards.keys().filter(is_under_replicated).count() as u64,
+            shards_under_replicated: under_replicated
+                .map(|first| state.shards_of(*first).len() as u64)
+                .sum(),
             lag_entries: lags.max().unwrap_or(0),
         }
     }
@@ -68,7 +71,7 @@ impl Overview {
         let has_role = |member: &Member| {
             voters.contains(&member.id.0)
                 || state
-                    .shards
+                    .groups
                     .values()
                     .any(|one| one.replicas.contains(&member.id))
         };
@@ -88,7 +91,7 @@ impl Overview {
         let wanted = replicas_wanted(&state);
         let lacks =
             |replicas: &[transport::NodeId]| replicas.len() < wanted && !replicas.contains(&own.id);
-        if let Some((shard, _)) = state.shards.iter().find(|(_, one)| lacks(&one.replicas)) {
+        if let Some((shard, _)) = state.groups.iter().find(|(_, one)| lacks(&one.replicas)) {
             return Some(format!("shard {shard} has fewer than {wanted} replicas"));
         }
         let active = state
@@ -116,7 +119,7 @@ impl Overview {
     fn own_shards<'a>(&self, state: &'a SystemState) -> impl Iterator<Item = ShardId> + use<'a> {
         let local = transport::NodeId(self.router.endpoint.local);
         let own = state
-            .shards
+            .groups
             .iter()
             .filter(move |(_, one)| one.replicas.contains(&local));
         own.map(|(shard, _)| *shard)

@@ -29,7 +29,7 @@ pub use proposal::Proposal;
 /// The system group.
 pub const SYSTEM: GroupId = GroupId(0);
 
-/// Returns the group of a shard.
+/// Returns the id of the group whose first shard is `shard`.
 #[must_use]
 pub fn group_of(shard: ShardId) -> GroupId {
     GroupId(shard.0 + 1)

@@ -426,7 +426,7 @@ async fn a_shard_without_a_majority_recovers_from_the_chosen_replica() {
         matches!(tried, Err(ProposeError::Halted { .. }))
     })
     .await;
-    let incarnation = node.system().borrow().shards[&shard].incarnation;
+    let incarnation = node.system().borrow().groups[&shard].incarnation;
     let recover = cluster::SystemCommand::Recover {
         shard,
         incarnation,

@@ -8,7 +8,7 @@ use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Command, Entry, EntryStamp, Outcome, query, shard_of};
 use cluster_raft::Groups;
-use cluster_raft::backup::format::{Reader, frame, preamble};
+use cluster_raft::backup::format::{Reader, VERSION_OF_SHARDS, frame, preamble};
 use cluster_raft::backup::{Backup, NewCluster, Record, Restored, restore};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::NodeInfo;
@@ -25,7 +25,7 @@ async fn spread(machines: &[Machine]) -> Vec<Groups> {
     .await
 }
 
-async fn read(node: &Groups) -> Vec<u8> {
+pub(crate) async fn read(node: &Groups) -> Vec<u8> {
     read_to_end(&mut node.begin_backup("test").await.unwrap()).await
 }
 
@@ -52,9 +52,14 @@ fn section_offsets(file: &[u8]) -> Vec<u64> {
 }
 
 async fn restore_onto(machine: &Machine, file: &[u8]) -> Restored {
+    restore_into(machine, file, None).await
+}
+
+pub(crate) async fn restore_into(machine: &Machine, file: &[u8], groups: Option<u32>) -> Restored {
     let settings = config(machine.label.0, Discovery::Alone, SHARDS);
     let new = NewCluster {
         name: None,
+        groups,
         info: NodeInfo::default(),
         log_limits: settings.log_limits,
     };
@@ -314,7 +319,7 @@ async fn a_backup_of_a_replica_without_state_is_restored() {
     assert!(node.wait_ready(TIMEOUT).await);
     let taken = read(&node).await;
     // Replace the section of each shard by one that starts from an empty state.
-    let mut file = preamble().to_vec();
+    let mut file = preamble(VERSION_OF_SHARDS).to_vec();
     let (mut reader, mut cut, mut is_shard) = (Reader::new(&taken[..]).unwrap(), 0, false);
     while let Some(record) = reader.read().unwrap() {
         let records = match record {

@@ -29,4 +29,5 @@ mod restarts;
 mod retention;
 mod returning;
 mod single_node;
+mod splits;
 mod three_nodes;

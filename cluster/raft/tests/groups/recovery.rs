@@ -15,7 +15,7 @@ use cluster_raft::membership::discovery::Discovery;
 use transport::{Incarnation, NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
-async fn propose(node: &Groups, command: SystemCommand) -> Result<(), Rejection> {
+pub(crate) async fn propose(node: &Groups, command: SystemCommand) -> Result<(), Rejection> {
     let done = node.propose_system(vec![command], TIMEOUT).await.unwrap();
     match done.into_iter().next() {
         Some(SystemOutcome::Done { .. }) => Ok(()),
@@ -27,7 +27,7 @@ async fn propose(node: &Groups, command: SystemCommand) -> Result<(), Rejection>
 /// Recovers every shard from `node`.
 async fn recover_shards(node: &Groups) {
     let system = node.system().borrow().clone();
-    for (shard, assignment) in &system.shards {
+    for (shard, assignment) in &system.groups {
         let recover = |from: u64| SystemCommand::Recover {
             shard: *shard,
             incarnation: assignment.incarnation,
@@ -193,7 +193,7 @@ async fn shards_recover_while_the_system_group_has_its_quorum() {
     };
     let mut recovered = Vec::new();
     let system = nodes[0].system().borrow().clone();
-    for (shard, assignment) in &system.shards {
+    for (shard, assignment) in &system.groups {
         let left = assignment
             .replicas
             .iter()

@@ -78,7 +78,7 @@ async fn a_node_that_was_removed_after_a_recovery_does_not_serve() {
     .await;
     nodes[0].recover_system().await.unwrap();
     let system = nodes[0].system().borrow().clone();
-    for (shard, assignment) in &system.shards {
+    for (shard, assignment) in &system.groups {
         let recover = SystemCommand::Recover {
             shard: *shard,
             incarnation: assignment.incarnation,

@@ -9,7 +9,7 @@ use crate::codes;
 use crate::entries::command::Deliver;
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::Parcel;
-use crate::shard::{Job, Outbox, Shard, ShardError};
+use crate::shard::{Outbox, Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, ShardError> {
     let outbox = &mut shard.workers.outbox;
@@ -73,15 +73,10 @@ fn enqueue(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
         .collect::<Result<_, _>>()?;
     if !parcels.is_empty() {
         let last = deliver.first + deliver.parcels.len() as u64 - 1;
-        let store = &mut *outbox.records.store;
-        outbox.channels.mark_received(store, source, last);
+        outbox.channels.mark_received(source, last);
     }
     for parcel in parcels {
-        let records = &mut outbox.records;
-        let seen = parcel.stamp().time;
-        records.meta.hybrid = records.meta.hybrid.merge(seen, records.now_ms);
-        records.mark_withdrawal(&parcel);
-        outbox.push(Job::Parcel(parcel));
+        outbox.receive(parcel);
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ mod dispatch;
 mod ends;
 mod frames;
 mod gateway;
+mod groups;
 mod history;
 mod incarnations;
 mod indexes;

@@ -30,7 +30,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let home = self.outbox.records.shard_of(owner);
         if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, &Parcel::Message(message));
+            return self.outbox.send_to(home, Parcel::Message(message));
         }
         let Some((handle, mut instance)) = self.take(owner)? else {
             let reason = self.outbox.records.wording().no_output_owner(owner);

@@ -3,7 +3,8 @@
 //! The source numbers parcels without gaps and retains them until they are acknowledged. The target stores one
 //! watermark per channel, and accepts each number once, in order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use bytes::Bytes;
 use transport::{Incarnation, ShardId};
@@ -11,6 +12,7 @@ use transport::{Incarnation, ShardId};
 use crate::entries::action::{Action, ChannelBatch};
 use crate::hash::linked;
 use crate::keys::{self, decode};
+use crate::message::Parcel;
 use crate::record::OutboundRecord;
 use crate::shard::ShardError;
 use crate::shard::state::incarnations::Incarnations;
@@ -19,12 +21,22 @@ use crate::store::{StateRead, StateStore};
 /// The remote end of a channel.
 pub(in crate::shard) type RemoteEnd = (ShardId, Incarnation);
 
+/// The shards that share this shard's group, and the parcels that the current command has sent to them.
+#[derive(Default)]
+pub(crate) struct Neighbours {
+    pub(crate) shards: Range<u32>,
+    /// Each parcel with its target and its encoding. The group empties the queue after every command.
+    pub(crate) parcels: VecDeque<(ShardId, Parcel, Bytes)>,
+}
+
 /// All channels from and to this shard.
 #[derive(Default)]
 pub(crate) struct Channels {
     outbound: BTreeMap<RemoteEnd, Outbound>,
     /// The number of the last parcel accepted from each source.
     inbound: BTreeMap<RemoteEnd, u64>,
+    /// The sources whose number the current entry has changed.
+    received: Vec<RemoteEnd>,
 }
 
 struct Outbound {
@@ -62,18 +74,7 @@ impl Channels {
         target_incarnation: Incarnation,
         parcel: Bytes,
     ) {
-        let remote = (target, target_incarnation);
-        let outbound = self.outbound.entry(remote).or_insert_with(|| Outbound {
-            record: OutboundRecord {
-                target,
-                target_incarnation,
-                next: 1,
-                acked: 0,
-                chain: [0; 16],
-            },
-            fresh: Vec::new(),
-            changed: true,
-        });
+        let outbound = self.outbound_to((target, target_incarnation));
         let record = &mut outbound.record;
         let key = keys::parcel(target, target_incarnation, record.next);
         store.put_new(&key, parcel.clone());
@@ -81,6 +82,32 @@ impl Channels {
         record.chain = linked(&record.chain, keys::PARCEL, &parcel);
         outbound.fresh.push(parcel);
         outbound.changed = true;
+    }
+
+    fn outbound_to(&mut self, remote: RemoteEnd) -> &mut Outbound {
+        self.outbound.entry(remote).or_insert_with(|| Outbound {
+            record: OutboundRecord {
+                target: remote.0,
+                target_incarnation: remote.1,
+                next: 1,
+                acked: 0,
+                chain: [0; 16],
+            },
+            fresh: Vec::new(),
+            changed: true,
+        })
+    }
+
+    /// Takes the next number for a parcel that the target accepts at once, which acknowledges all earlier ones.
+    pub(crate) fn skip(&mut self, store: &mut dyn StateStore, remote: RemoteEnd) -> u64 {
+        self.acked(store, remote, u64::MAX);
+        let outbound = self.outbound_to(remote);
+        // The leader numbers these back from the channel's end, and the target has them.
+        outbound.fresh.clear();
+        outbound.changed = true;
+        outbound.record.acked += 1;
+        outbound.record.next += 1;
+        outbound.record.acked
     }
 
     /// Deletes acknowledged parcels. Acknowledgements may be repeated or late.
@@ -103,17 +130,11 @@ impl Channels {
     }
 
     /// Records that all parcels from `source` up to `last` were accepted.
-    pub(crate) fn mark_received(
-        &mut self,
-        store: &mut dyn StateStore,
-        source: RemoteEnd,
-        last: u64,
-    ) {
+    pub(crate) fn mark_received(&mut self, source: RemoteEnd, last: u64) {
         self.inbound.insert(source, last);
-        store.put(
-            &keys::inbound(source.0, source.1),
-            keys::encode_record(&(source.0, source.1, last)),
-        );
+        if !self.received.contains(&source) {
+            self.received.push(source);
+        }
     }
 
     /// Returns the number of a channel's next parcel.
@@ -179,6 +200,12 @@ impl Channels {
         cut: u64,
         actions: &mut Vec<Action>,
     ) {
+        for source in self.received.drain(..) {
+            if let Some(last) = self.inbound.get(&source) {
+                let record = keys::encode_record(&(source.0, source.1, last));
+                store.put(&keys::inbound(source.0, source.1), record);
+            }
+        }
         for (remote, outbound) in &mut self.outbound {
             if !std::mem::take(&mut outbound.changed) {
                 continue;

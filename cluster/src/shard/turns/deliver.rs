@@ -124,7 +124,7 @@ impl Workers {
         {
             return self.withdraw_request(&call);
         }
-        self.outbox.send_to(home, &Parcel::Message(message))
+        self.outbox.send_to(home, Parcel::Message(message))
     }
 
     /// Delivers a message to a name for which this shard knows no worker.
@@ -137,7 +137,7 @@ impl Workers {
             return self.hand_to_service(message);
         }
         // The home shard may know of a newer deploy, and only it decides that a name is a service.
-        self.outbox.send_to(home, &Parcel::Message(message))
+        self.outbox.send_to(home, Parcel::Message(message))
     }
 
     /// Routes a message without a key: to the shard that owns the name, and from there to an instance or a service.
@@ -147,7 +147,7 @@ impl Workers {
         }
         if !self.outbox.records.is_home_of(&message.to) {
             let home = self.outbox.records.shard_of(&message.to);
-            return self.outbox.send_to(home, &Parcel::Message(message));
+            return self.outbox.send_to(home, Parcel::Message(message));
         }
         let Some((id, program, facts)) = self
             .outbox
@@ -190,7 +190,7 @@ impl Workers {
         self.outbox
             .records
             .note_message(&routed, MessageFate::Routed { instance });
-        self.outbox.send_to(owner, &Parcel::Message(routed))
+        self.outbox.send_to(owner, Parcel::Message(routed))
     }
 
     /// Forwards a message to an instance in another shard. If this shard owns the worker name, it first adds the
@@ -199,7 +199,7 @@ impl Workers {
         let owner = self.outbox.records.shard_of(&message.to);
         let home = self.outbox.records.shard_of(&message.to.without_key());
         if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(owner, &Parcel::Message(message));
+            return self.outbox.send_to(owner, Parcel::Message(message));
         }
         match self
             .outbox
@@ -211,7 +211,7 @@ impl Workers {
                     program: Some(id),
                     ..message
                 };
-                self.outbox.send_to(owner, &Parcel::Message(routed))
+                self.outbox.send_to(owner, Parcel::Message(routed))
             }
             None => self.hand_to_service(message),
         }
@@ -317,7 +317,7 @@ impl Outbox {
             self.push(crate::shard::state::queue::Job::Parcel(parcel));
             return Ok(());
         }
-        self.send_to(target, &parcel)
+        self.send_to(target, parcel)
     }
 }
 

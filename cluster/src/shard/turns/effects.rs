@@ -259,13 +259,14 @@ impl Outbox {
 
     /// Adds a parcel to the channel to another shard. An oversized one would block the channel forever, so it becomes a
     /// dead letter.
-    pub(crate) fn send_to(&mut self, target: ShardId, parcel: &Parcel) -> Result<(), ShardError> {
+    pub(crate) fn send_to(&mut self, target: ShardId, parcel: Parcel) -> Result<(), ShardError> {
         let Ok(bytes) = parcel.encode() else {
-            return self.records.too_large(parcel, PARCEL_BYTES_MAX);
+            return self.records.too_large(&parcel, PARCEL_BYTES_MAX);
         };
-        let incarnation = self.incarnation_of(target);
-        self.channels
-            .put(&mut *self.records.store, target, incarnation, bytes);
+        match self.neighbours.shards.contains(&target.0) {
+            true => self.neighbours.parcels.push_back((target, parcel, bytes)),
+            false => self.add_to_channel(target, bytes),
+        }
         Ok(())
     }
 }

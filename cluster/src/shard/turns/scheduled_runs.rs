@@ -184,7 +184,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let home = self.outbox.records.shard_of(&message.to);
         if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, &Parcel::Message(message));
+            return self.outbox.send_to(home, Parcel::Message(message));
         }
         if call.number != IN_TRANSIT {
             let key = keys::scheduled(&message.to, call.number);

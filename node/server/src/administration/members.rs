@@ -112,7 +112,7 @@ impl Administration {
     ) -> Result<(), GatewayError> {
         let system = self.gateway.system();
         let requested = system
-            .shards
+            .groups
             .iter()
             .filter(|(_, one)| one.placement.is_some());
         let cancelled = requested.map(|(shard, _)| (*shard, None));

@@ -33,7 +33,7 @@ impl Administration {
     /// `E-has-quorum`, `E-shard-unknown`, or `E-recover-source` if that replica is unusable.
     pub async fn recovery(&self, shard: ShardId, from: NodeId) -> Result<Recovery, GatewayError> {
         let system = self.gateway.system();
-        let Some(assignment) = system.shards.get(&shard) else {
+        let Some(assignment) = system.groups.get(&shard) else {
             return Err(refused(
                 codes::SHARD_UNKNOWN,
                 format!("shard {shard} does not exist"),

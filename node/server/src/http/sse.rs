@@ -204,7 +204,7 @@ pub(super) fn last_id(headers: &HeaderMap) -> Option<&str> {
 /// Returns the prefix of event ids: the shard's incarnation, which each recovery from a lost quorum increases.
 pub(super) fn incarnation(context: &Context, shard: ShardId) -> Result<Incarnation, GatewayError> {
     let system = context.gateway()?.system();
-    let assignment = system.shards.get(&shard);
+    let assignment = system.assignment_of(shard);
     Ok(assignment.map_or(Incarnation(0), |assignment| assignment.incarnation))
 }
 

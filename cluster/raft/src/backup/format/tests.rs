@@ -36,7 +36,7 @@ fn records() -> Vec<Record> {
 }
 
 fn file_of(records: &[Record]) -> Vec<u8> {
-    let mut bytes = preamble().to_vec();
+    let mut bytes = preamble(VERSION_OF_SHARDS).to_vec();
     for record in records {
         bytes.extend_from_slice(&frame(record));
     }

@@ -71,10 +71,13 @@ impl Pacer {
     where
         F: Future<Output = Result<(T, Cost), E>>,
     {
-        let slots = match kind {
-            Background::Backlog | Background::Sweep => &self.backlogs,
-            Background::Migration | Background::Pruning => &self.maintenance,
+        let (slots, turn) = match kind {
+            Background::Backlog | Background::Sweep => (&self.backlogs, &meter.backlog_turn),
+            Background::Migration | Background::Pruning => {
+                (&self.maintenance, &meter.maintenance_turn)
+            }
         };
+        let _turn = turn.lock().await;
         // The semaphores are never closed.
         let slot = slots.acquire().await;
         let instructions = meter.budget(kind, self.has_clients());
@@ -86,7 +89,7 @@ impl Pacer {
                 proposed.await?
             }
         };
-        lock(&meter.0).last.insert(kind, cost);
+        lock(&meter.measurements).last.insert(kind, cost);
         if matches!(kind, Background::Migration | Background::Pruning) && self.has_clients() {
             // Pause for twice the apply time, which leaves two thirds of the apply thread to clients.
             let backoff = Duration::from_nanos(cost.nanos.saturating_mul(2));
@@ -97,7 +100,12 @@ impl Pacer {
 }
 
 #[derive(Default)]
-pub(super) struct Meter(Mutex<Measurements>);
+pub(super) struct Meter {
+    measurements: Mutex<Measurements>,
+    /// A group has one apply thread, so its shards take turns. A second slice would only queue in front of clients.
+    backlog_turn: tokio::sync::Mutex<()>,
+    maintenance_turn: tokio::sync::Mutex<()>,
+}
 
 #[derive(Default)]
 struct Measurements {
@@ -109,11 +117,11 @@ struct Measurements {
 
 impl Meter {
     pub(super) fn note_foreground(&self, cost: Cost) {
-        lock(&self.0).foreground = Duration::from_nanos(cost.nanos);
+        lock(&self.measurements).foreground = Duration::from_nanos(cost.nanos);
     }
 
     fn budget(&self, kind: Background, has_clients: bool) -> u64 {
-        let mut measured = lock(&self.0);
+        let mut measured = lock(&self.measurements);
         let mut target = if has_clients { SLICE } else { LONG_SLICE };
         if kind == Background::Backlog {
             // Under heavy load, queued work gets as much time as the entries that add to it, or it would never shrink.

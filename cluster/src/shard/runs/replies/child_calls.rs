@@ -36,7 +36,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let home = self.outbox.records.shard_of(&message.to);
         if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, &Parcel::Message(message));
+            return self.outbox.send_to(home, Parcel::Message(message));
         }
         let Some((handle, mut instance)) = self.take(&message.to)? else {
             self.outbox

@@ -19,7 +19,7 @@ impl Workers {
     pub(crate) fn deliver_to_limiter(&mut self, message: Message) -> Result<(), ShardError> {
         let home = self.outbox.records.shard_of(&message.to);
         if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, &Parcel::Message(message));
+            return self.outbox.send_to(home, Parcel::Message(message));
         }
         let rule = LimitRule::read(&message.body);
         let group = rule.group(message.from.as_ref().unwrap_or(&message.to));

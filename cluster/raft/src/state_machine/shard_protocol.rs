@@ -1,0 +1,96 @@
+//! The commands and outcomes of a group of shards, as its proposer handles them.
+
+use bytes::Bytes;
+use cluster::command::Work;
+use cluster::{Command, Entry, EntryStamp, Outcome};
+
+use super::machine::{Background, Cost, Protocol};
+
+/// The protocol of a group of shards.
+#[derive(Debug, Clone, Copy)]
+pub struct ShardProtocol;
+
+impl Protocol for ShardProtocol {
+    type Command = Command;
+    type Outcome = Outcome;
+
+    fn encode(stamp: EntryStamp, commands: Vec<Command>) -> Result<Bytes, String> {
+        let entry = Entry { stamp, commands };
+        entry.encode().map_err(|error| error.to_string())
+    }
+
+    fn encode_commands(commands: &[Command]) -> Result<Bytes, String> {
+        cluster::entry::encode_commands(commands).map_err(|error| error.to_string())
+    }
+
+    fn outcomes(bytes: &[u8]) -> Result<Vec<Outcome>, String> {
+        let response = postcard::from_bytes::<(Cost, Vec<Outcome>)>(bytes);
+        response
+            .map(|(_, outcomes)| outcomes)
+            .map_err(|error| error.to_string())
+    }
+
+    fn cost(response: &[u8]) -> Cost {
+        postcard::from_bytes(response).unwrap_or_default()
+    }
+
+    fn slice(command: &mut Command) -> Option<(Background, &mut u64)> {
+        let Command::Slice(slice) = command else {
+            return None;
+        };
+        let kind = match slice.work {
+            Work::Backlog => Background::Backlog,
+            Work::Migrate(_) => Background::Migration,
+            Work::Prune(_) => Background::Pruning,
+            Work::Sweep(_) => Background::Sweep,
+        };
+        Some((kind, &mut slice.instructions))
+    }
+
+    fn size(command: &Command) -> usize {
+        const AROUND: usize = 256;
+        let body =
+            |body: &Option<cluster::Body>| body.as_ref().map_or(0, |body| body.bytes().len());
+        if let Command::Select(_) = command {
+            return size_of::<u32>();
+        }
+        AROUND
+            + match command {
+                Command::Deliver(deliver) => {
+                    deliver.parcels.iter().map(|parcel| parcel.len() + 4).sum()
+                }
+                Command::Send(send)
+                | Command::SendExisting(send)
+                | Command::Ask(send)
+                | Command::AskExisting(send)
+                | Command::BusMessage(send) => send.body.bytes().len(),
+                Command::HostReport(report) => report.event.bytes(),
+                Command::Start(start) | Command::StartOnce(start) => {
+                    body(&start.config) + body(&start.message)
+                }
+                Command::Install(install) => install.program.len(),
+                Command::Activate(activate) => activate.names.len() * 64,
+                Command::EffectDone(done) => match &done.result {
+                    cluster::command::EffectResult::Answer(body) => body.bytes().len(),
+                    _ => 0,
+                },
+                Command::ServiceReport(report) => report.event.bytes(),
+                Command::Call(call) => call.action.bytes(),
+                _ => 0,
+            }
+    }
+
+    fn is_from_client(command: &Command) -> bool {
+        matches!(
+            command,
+            Command::Send(_)
+                | Command::SendExisting(_)
+                | Command::Ask(_)
+                | Command::AskExisting(_)
+                | Command::Start(_)
+                | Command::StartOnce(_)
+                | Command::Read(_)
+                | Command::RetryDeadLetter(_)
+        )
+    }
+}
