@@ -241,7 +241,8 @@ impl Backups {
     /// Retains a view of a group for the backup, on this node if it has a replica and otherwise on the leader.
     async fn hold(&self, backup: u64, shards: Range<u32>) -> Result<(ShardId, NodeId), HoldError> {
         let shard = ShardId(shards.start);
-        let node = match self.router.open.group(shard).is_some() {
+        let local = self.router.local(shard);
+        let node = match local.is_some_and(|local| local.id == shard) {
             true => Some(self.router.endpoint.local),
             false => self.router.leader_of(shard),
         };

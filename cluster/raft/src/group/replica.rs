@@ -1,7 +1,7 @@
 //! The registry of replicas that are open on this node. A group's background tasks end when its last handle is dropped.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -47,6 +47,8 @@ pub struct LocalGroup {
     pub(crate) extent: Arc<Extent>,
     /// The end of the group in the shard map, which is lower than the state's while this replica lags behind a split.
     pub(crate) mapped_end: AtomicU32,
+    /// Whether the shard map assigns the group to this node. Otherwise the replica may receive no more entries.
+    pub(crate) is_assigned: AtomicBool,
     pub(crate) splits: Arc<Splits>,
     /// Read access to the whole store.
     pub(crate) store: Arc<dyn StateReader>,
@@ -76,6 +78,19 @@ impl LocalGroup {
     fn end(&self) -> u32 {
         let mapped_end = self.mapped_end.load(Ordering::Relaxed);
         self.extent.shards().end.min(mapped_end).max(self.id.0 + 1)
+    }
+
+    /// Updates the replica's view of its entry in the shard map.
+    pub(crate) fn follow_map(&self, end: u32, is_assigned: bool) {
+        self.mapped_end.store(end, Ordering::Relaxed);
+        if self.is_assigned.swap(is_assigned, Ordering::Relaxed) && !is_assigned {
+            self.events.close_subscriptions();
+        }
+    }
+
+    /// Returns whether requests may use this replica. One that has moved away stays open for a while, but is stale.
+    pub(crate) fn is_in_service(&self) -> bool {
+        self.is_assigned.load(Ordering::Relaxed) || self.group.leads()
     }
 
     /// Returns whether the replica's state has `shard`.
@@ -168,7 +183,7 @@ impl OpenReplicas {
     #[must_use]
     pub fn shard(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
         self.at_or_below(shard)
-            .filter(|local| shard.0 < local.end())
+            .filter(|local| shard.0 < local.end() && local.is_in_service())
     }
 
     /// Returns the local replica of the group that starts at `first`.
@@ -178,7 +193,7 @@ impl OpenReplicas {
     }
 
     /// Returns the last local group that starts at or below `shard`.
-    pub(crate) fn at_or_below(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
+    fn at_or_below(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
         let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
         let (_, local) = groups.range(..=shard).next_back()?;
         Some(Arc::clone(local))

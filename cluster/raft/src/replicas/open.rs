@@ -1,7 +1,7 @@
 //! Opens a replica of a group of shards: its state machine, group, proposer and leader tasks.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use cluster::ShardIdentity;
 use cluster::engine::Engine;
@@ -100,6 +100,7 @@ impl ReplicaOpener {
             proposer,
             extent: machine.extent,
             mapped_end: AtomicU32::new(layout.shard_count),
+            is_assigned: AtomicBool::new(true),
             splits: machine.splits,
             store,
             agreement_status: machine.agreement_status,

@@ -3,7 +3,6 @@
 //! Only a shard's preferred leader initialises it. A replica is closed only after its group has removed this node.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -32,7 +31,9 @@ impl Replicas {
     pub(crate) async fn reconcile(&self) {
         let state = Arc::clone(&self.router.states.borrow());
         for local in self.open.groups() {
-            set_mapped_end(&local, &state);
+            let is_here = |assignment| self.belongs_here(assignment);
+            let is_assigned = state.groups.get(&local.id).is_none_or(is_here);
+            local.follow_map(state.shards_of(local.id).end, is_assigned);
         }
         let wanted: Vec<(ShardId, &ShardAssignment)> = state
             .groups
@@ -153,7 +154,7 @@ impl Replicas {
         if !is_founder {
             self.elect_if_sole_voter(&local).await;
         }
-        set_mapped_end(&local, state);
+        local.follow_map(state.shards_of(shard).end, true);
         self.open.add(local);
         self.report.trigger();
     }
@@ -269,11 +270,6 @@ impl Replicas {
         }
         self.report.trigger();
     }
-}
-
-fn set_mapped_end(local: &LocalGroup, state: &SystemState) {
-    let end = state.shards_of(local.id).end;
-    local.mapped_end.store(end, Ordering::Relaxed);
 }
 
 /// Returns the nodes of a shard's replicas, with their names and addresses.

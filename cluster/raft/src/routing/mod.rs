@@ -385,6 +385,9 @@ impl Router {
     ) -> Result<(), ProposeError> {
         let mut search = LeaderSearch::new(deadline);
         loop {
+            if !local.is_in_service() {
+                return Err(self.not_leader(shard));
+            }
             search.tries += 1;
             let tried = self.try_linearise(shard, local, &search).await;
             if let Some(result) = search.conclude(tried, &self.limits).await {

@@ -105,8 +105,8 @@ impl EventBoard {
         self.sender.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Closes all subscriptions, because some of their shards have left the group.
-    pub(super) fn close_subscriptions(&self) {
+    /// Closes all subscriptions, because some of their shards have left the group, or the group has left this node.
+    pub(crate) fn close_subscriptions(&self) {
         self.topics().clear();
         *self.sender() = broadcast::channel(self.capacity).0;
     }
