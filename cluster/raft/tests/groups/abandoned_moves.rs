@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use crate::common::links::Fate;
-use crate::common::{Machine, TIMEOUT, config, eventually, hashes, start_with};
+use crate::common::{Machine, TIMEOUT, config_apart, eventually, hashes, start_with};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
 use transport::NodeId;
@@ -15,7 +15,7 @@ const SHARDS: u32 = 4;
 const QUIET_PERIOD: Duration = Duration::from_secs(3);
 
 fn hasty(label: u64) -> Config {
-    let mut config = config(label, Discovery::Expect(3), SHARDS);
+    let mut config = config_apart(label, Discovery::Expect(3), SHARDS);
     config.cluster_limits.move_deadline_ms = 300;
     config
 }

@@ -9,7 +9,7 @@ use crate::common::workers::{address, count, deploy, send};
 use crate::common::{Machine, TIMEOUT, agree, change, config, eventually, start_with};
 use cluster::engine::Run;
 use cluster::engine::model::{Do, ModelRun};
-use cluster::store::StoreProvider;
+use cluster::store::{KeyPrefix, StoreProvider};
 use cluster::{query, shard_of};
 use cluster_raft::errors::ProposeError;
 use cluster_raft::membership::discovery::Discovery;
@@ -26,6 +26,13 @@ fn eager(label: u64) -> Config {
     config.driver_limits.checkpoint_ms = 200;
     config.driver_limits.agreement_poll_ms = 20;
     config.cluster_limits.report_ms = 100;
+    config
+}
+
+/// Like [`eager`], with a group for each shard.
+fn eager_apart(label: u64) -> Config {
+    let mut config = eager(label);
+    config.founding.groups = Some(SHARDS);
     config
 }
 
@@ -191,9 +198,10 @@ fn expected_group(cluster: &Cluster, at: usize) -> cluster::store::GroupId {
 
 fn wrong_state_is_kept(machine: &Machine, group: cluster::store::GroupId) {
     let kept = machine.stores().open(group).unwrap();
-    let counts = (0..3).map(|key| address("Counter", key));
-    let in_group = counts.filter(|of| group_of(shard_of(of, SHARDS)) == group.home());
-    let wrong = in_group.filter(|of| count(&*kept, of) >= 1_000_000);
+    let wrong = (0..3).map(|key| address("Counter", key)).filter(|of| {
+        let shard = KeyPrefix::of(shard_of(of, SHARDS)).within(&*kept);
+        count(&shard, of) >= 1_000_000
+    });
     assert_eq!(
         wrong.count(),
         1,
@@ -239,7 +247,7 @@ fn corrupt_store(machine: &Machine, of: &Address) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_with(eager_apart).await;
     let to = address("Counter", 0);
     let shard = shard_of(&to, SHARDS);
     let leader = cluster.leader(shard).await;
@@ -259,7 +267,7 @@ async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
     corrupt_store(&cluster.machines[corrupted], &to);
     let label = cluster.machines[corrupted].label.0;
     let back = cluster.machines[corrupted]
-        .start(eager(label))
+        .start(eager_apart(label))
         .await
         .unwrap();
     assert!(back.wait_ready(TIMEOUT).await);
@@ -276,7 +284,7 @@ async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_different_states_stop_the_shard_and_nothing_else() {
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_with(eager_apart).await;
     let to = address("Counter", 0);
     let shard = shard_of(&to, SHARDS);
     let leader = cluster.leader(shard).await;
@@ -426,6 +434,7 @@ async fn a_shard_without_a_majority_recovers_from_the_chosen_replica() {
         matches!(tried, Err(ProposeError::Halted { .. }))
     })
     .await;
+    let shard = node.system().borrow().group_of(shard);
     let incarnation = node.system().borrow().groups[&shard].incarnation;
     let recover = cluster::SystemCommand::Recover {
         shard,

@@ -3,7 +3,7 @@
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, TIMEOUT, config, eventually, start_all, start_with};
+use crate::common::{Machine, TIMEOUT, config, config_apart, eventually, start_all, start_with};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Command, Entry, EntryStamp, Outcome, query, shard_of};
@@ -18,7 +18,7 @@ use transport_memory::MemoryNetwork;
 /// Starts nodes with one replica per shard, so that most shards are read from another node.
 async fn spread(machines: &[Machine]) -> Vec<Groups> {
     start_with(machines, |label| {
-        let mut config = config(label, Discovery::Expect(3), SHARDS);
+        let mut config = config_apart(label, Discovery::Expect(3), SHARDS);
         config.founding.settings.replicas = 1;
         config
     })
@@ -189,7 +189,9 @@ async fn channel(node: &Groups, from: ShardId, to: ShardId) -> (u64, u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
     let machine = Machine::new(&MemoryNetwork::default(), 1);
-    let started = machine.start(config(1, Discovery::Alone, SHARDS)).await;
+    let started = machine
+        .start(config_apart(1, Discovery::Alone, SHARDS))
+        .await;
     let node = started.unwrap();
     assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, SHARDS).await;
@@ -313,7 +315,7 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
 async fn a_backup_of_a_replica_without_state_is_restored() {
     let machine = Machine::new(&MemoryNetwork::default(), 1);
     let node = machine
-        .start(config(1, Discovery::Alone, SHARDS))
+        .start(config_apart(1, Discovery::Alone, SHARDS))
         .await
         .unwrap();
     assert!(node.wait_ready(TIMEOUT).await);

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, config, eventually, start_with};
+use crate::common::{Machine, TIMEOUT, config_apart, eventually, start_with};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -41,7 +41,7 @@ impl Clock for SetClock {
 }
 
 fn quick(label: u64, discovery: Discovery) -> Config {
-    let mut config = config(label, discovery, SHARDS);
+    let mut config = config_apart(label, discovery, SHARDS);
     config.cluster_limits.report_ms = 100;
     config
 }

@@ -1,6 +1,6 @@
 //! Tests that a node with a full disk transfers its leaderships, and regains some once it has free space.
 
-use crate::common::{Machine, eventually, start_all, write};
+use crate::common::{Machine, eventually, start_apart, write};
 use cluster_raft::Groups;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
@@ -16,7 +16,7 @@ fn leads(node: &Groups) -> usize {
 async fn a_node_with_a_full_disk_transfers_its_leaderships() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
-    let nodes = start_all(&machines, SHARDS).await;
+    let nodes = start_apart(&machines, SHARDS).await;
     eventually("every node leads", || async {
         nodes.iter().all(|node| leads(node) > 0)
     })

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::common::workers::{address, deploy, message_id, send};
-use crate::common::{Machine, TIMEOUT, config, eventually};
+use crate::common::{Machine, TIMEOUT, config, config_apart, eventually};
 use bytes::Bytes;
 use cluster::engine::model::Do;
 use cluster::record::MessageFate;
@@ -21,10 +21,16 @@ use transport_memory::MemoryNetwork;
 const SHARDS: u32 = 4;
 
 async fn start(machine: &Machine) -> Groups {
-    let node = machine
-        .start(config(1, Discovery::Alone, SHARDS))
-        .await
-        .unwrap();
+    start_as(machine, config(1, Discovery::Alone, SHARDS)).await
+}
+
+/// Starts a node on which every message between shards leaves its group.
+async fn start_apart(machine: &Machine) -> Groups {
+    start_as(machine, config_apart(1, Discovery::Alone, SHARDS)).await
+}
+
+async fn start_as(machine: &Machine, config: cluster_raft::Config) -> Groups {
+    let node = machine.start(config).await.unwrap();
     assert!(node.wait_ready(TIMEOUT).await);
     deploy(&node, SHARDS).await;
     node
@@ -230,7 +236,7 @@ async fn one_story_is_one_trace() {
     let mut machine = Machine::new(&network, 1);
     let sink = Arc::new(RecordingSink::default());
     machine.trace_to(Arc::clone(&sink) as Arc<dyn SpanSink>);
-    let node = start(&machine).await;
+    let node = start_apart(&machine).await;
     let to = address("Counter", 1);
     let elsewhere = (0..)
         .find(|key| shard_of(&address("Sink", *key), SHARDS) != shard_of(&to, SHARDS))
@@ -278,7 +284,7 @@ async fn each_leg_of_a_routed_message_has_spans_of_its_own() {
     let mut machine = Machine::new(&network, 1);
     let sink = Arc::new(RecordingSink::default());
     machine.trace_to(Arc::clone(&sink) as Arc<dyn SpanSink>);
-    let node = start(&machine).await;
+    let node = start_apart(&machine).await;
     let name = Address::bare(Namespace::default(), "Sink").unwrap();
     let home = shard_of(&name, SHARDS);
     let elsewhere = |worker: &str| {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::deploy;
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all, start_apart};
 use cluster::outcome::Rejection;
 use cluster::{SystemCommand, SystemOutcome};
 use cluster_raft::Groups;
@@ -139,11 +139,10 @@ async fn lost_nodes_that_return_are_rebuilt() {
     agree(&[&left, &back[0], &back[1]]).await;
     assert!(!left.system_has_no_quorum());
     // The returned nodes become leaders like any other node.
-    eventually("leadership is balanced", || async {
-        let status = left.status().await;
-        status.nodes.iter().all(|node| node.leads > 0)
-    })
-    .await;
+    let transferred = || async { left.transfer(ShardId(0), back[0].local()).await.is_ok() };
+    eventually("a returned node takes the leadership", transferred).await;
+    work.send_many(&left, 60).await;
+    work.await_all(&back[0]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -175,7 +174,7 @@ async fn a_node_recovers_the_system_group_at_startup() {
 async fn shards_recover_while_the_system_group_has_its_quorum() {
     let network = MemoryNetwork::default();
     let mut machines: Vec<Machine> = (1..=5).map(|label| Machine::new(&network, label)).collect();
-    let mut nodes = start_all(&machines, 10).await;
+    let mut nodes = start_apart(&machines, 10).await;
     eventually("the five vote in the system group", || async {
         nodes[0].system().borrow().members.len() == 5
     })

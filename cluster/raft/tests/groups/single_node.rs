@@ -32,11 +32,11 @@ async fn a_node_keeps_its_state_through_a_stop() {
     let node = started(&machine).await;
     assert_eq!(node.local(), id);
     assert!(node.incarnation() > incarnation);
-    write(&node, 0, 1_000).await;
-    let after = hashes(&node).await;
-    for (old, new) in before.iter().zip(&after).skip(1) {
+    for (old, new) in before.iter().zip(&hashes(&node).await) {
         assert_eq!(old.2, new.2, "shard {} has the state of before", old.0);
     }
+    write(&node, 0, 1_000).await;
+    let after = hashes(&node).await;
     assert_ne!(before[0].2, after[0].2, "a write changes the state");
 }
 

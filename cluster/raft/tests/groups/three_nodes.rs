@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use crate::common::{
-    Machine, TIMEOUT, agree, config, eventually, machines, start_all, start_with, write,
+    Machine, TIMEOUT, agree, config, eventually, machines, start_all, start_apart, start_with,
+    write,
 };
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::disk::{Disk, Fill};
@@ -237,7 +238,7 @@ async fn a_node_of_another_cluster_does_not_start() {
 async fn a_fourth_node_joins_automatically_and_receives_shards() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 4);
-    let nodes = start_all(&machines[..3], 8).await;
+    let nodes = start_apart(&machines[..3], 8).await;
     for number in 0..80 {
         write(&nodes[0], number as u32 % 8, number).await;
     }

@@ -247,6 +247,19 @@ pub fn config(label: u64, discovery: Discovery, shards: u32) -> Config {
     config
 }
 
+/// Like [`config`], with a group for each shard, as in clusters of earlier releases.
+pub fn config_apart(label: u64, discovery: Discovery, shards: u32) -> Config {
+    let mut config = config(label, discovery, shards);
+    config.founding.groups = Some(shards);
+    config
+}
+
+/// Like [`start_all`], with a group for each shard.
+pub async fn start_apart(machines: &[Machine], shards: u32) -> Vec<Groups> {
+    let discovery = Discovery::Expect(machines.len());
+    start_with(machines, |label| config_apart(label, discovery, shards)).await
+}
+
 /// Starts machines at once and waits until all are ready.
 pub async fn start_all(machines: &[Machine], shards: u32) -> Vec<Groups> {
     let count = machines.len();
