@@ -46,7 +46,7 @@ pub use secrets::SecretsCommand;
 use crate::authority::Authority;
 pub use cluster::{
     ClusterCommand, DrainArguments, NodeNameArguments, RebalanceArguments, RecoverArguments,
-    SemanticsArguments, TransferArguments,
+    SemanticsArguments, SplitArguments, TransferArguments,
 };
 
 /// A distributed runtime for scripted workers.

@@ -1,9 +1,12 @@
 //! Types for cluster status and administration (`/v1/cluster`).
 
 pub(crate) mod clock;
+pub(crate) mod groups;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use groups::{GroupView, ShardRange};
 
 /// The state of the cluster as seen by the responding node.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -32,11 +35,33 @@ pub struct ClusterView {
     pub replicas: u32,
     /// All members.
     pub nodes: Vec<NodeView>,
+    /// All raft groups of shards, in ascending order. Absent in earlier releases, in which each shard is a group.
+    #[serde(default)]
+    pub groups: Vec<GroupView>,
     /// All shards.
     pub shards: Vec<ShardView>,
     /// The scheduled backups, if the responding node is configured for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
+}
+
+impl ClusterView {
+    /// Returns the shards in the group of `shard`.
+    #[must_use]
+    pub fn group_of(&self, shard: u32) -> ShardRange {
+        let mut ranges = self.groups.iter().map(GroupView::range);
+        let alone = ShardRange {
+            first: shard,
+            last: shard,
+        };
+        ranges.find(|range| range.contains(shard)).unwrap_or(alone)
+    }
+
+    /// Returns the first shard of each group, in ascending order.
+    pub fn first_shards(&self) -> impl Iterator<Item = &ShardView> {
+        let shards = self.shards.iter();
+        shards.filter(|shard| shard.group.is_none_or(|group| group == shard.id))
+    }
 }
 
 /// The status of scheduled backups, as known to one node.
@@ -113,11 +138,14 @@ pub struct NodeProblem {
     pub warning: bool,
 }
 
-/// The status of a shard.
+/// The status of a shard. Except for `id` and `load`, the values are those of its group.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShardView {
     /// The shard's number.
     pub id: u32,
+    /// The shard's group, named by its first shard. Absent in earlier releases, in which each shard is a group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<u32>,
     /// The shard's incarnation, which increases with each recovery from a lost quorum.
     #[serde(default)]
     pub incarnation: u32,
@@ -127,7 +155,7 @@ pub struct ShardView {
     pub replicas: Vec<u64>,
     /// The last applied log index, on the responding node or as reported by the leader.
     pub applied: u64,
-    /// The hash of the shard's state: current if the responding node has a replica, else as of the last checkpoint.
+    /// The hash of the group's state: current if the responding node has a replica, else as of the last checkpoint.
     pub state_hash: String,
     /// Whether the shard has stopped because its replicas diverged and no majority agreed.
     #[serde(default)]
@@ -175,7 +203,7 @@ pub struct LaggingReplicaView {
     pub snapshot_bytes: Option<u64>,
 }
 
-/// A requested placement of a shard.
+/// A requested placement of a shard and the rest of its group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PlacementView {
     /// The shard's number.
@@ -208,18 +236,21 @@ pub struct TransferRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecoverRequest {
-    /// The name or id of the node whose replica becomes the basis of the recovered shard or system group.
+    /// The name or id of the node whose replica becomes the basis of the recovered group.
     pub from: String,
     /// Whether to perform the recovery. Default: false, which only returns the plan.
     #[serde(default)]
     pub confirmed: bool,
 }
 
-/// The plan or result of recovering a shard from a single replica.
+/// The plan or result of recovering a shard's group from a single replica.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RecoveryView {
     /// The shard's number.
     pub shard: u32,
+    /// The shards of its group, which are recovered together. Absent in earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<ShardRange>,
     /// The shard's incarnation before the recovery. Each recovery increases this number.
     pub incarnation: u32,
     /// Whether the shard had stopped because its replicas diverged.
@@ -259,7 +290,7 @@ pub struct RebalanceRequest {
 /// The moves planned by a rebalance.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RebalanceView {
-    /// The new placement of each shard that moves.
+    /// The new placement of each group that moves, under its first shard.
     pub changes: Vec<PlacementView>,
     /// The current state of the cluster.
     pub cluster: ClusterView,

@@ -28,6 +28,7 @@ mod versions;
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
 pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
 pub use cluster::clock::{AdvanceClock, ClockView};
+pub use cluster::groups::{GroupView, ShardRange, SplitRequest, SplitView};
 pub use cluster::{
     BackupStatus, ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
     RebalanceRequest, RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView,

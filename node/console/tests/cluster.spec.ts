@@ -51,6 +51,23 @@ test("leadership is transferred and rebalanced, and a node is drained", async ({
   }
 });
 
+test("a group is split", async ({ page, api }) => {
+  const groups = page.getByRole("table", { name: "Groups" });
+  const dialog = page.getByRole("dialog");
+  await page.goto("/console/ns/default/cluster");
+  await expect(groups.getByRole("row", { name: /2–3/ })).toContainText("node-1, node-2, node-3");
+
+  await page.getByRole("button", { name: "Actions for group 2" }).click();
+  await page.getByRole("menuitem", { name: "Split" }).click();
+  await expect(dialog).toContainText("Split shards 2–3 into two groups?");
+  await dialog.getByRole("button", { name: "Split" }).click();
+  await expect(page.getByRole("button", { name: "Actions for group 3" })).toBeVisible();
+  await expect(groups.getByRole("cell", { name: "healthy" })).toHaveCount(3);
+  const status: Schemas["ClusterView"] = await api.get("/v1/cluster");
+  expect(status.shards.map(({ group }) => group)).toEqual([0, 0, 2, 3]);
+  await checkScreen(page, "cluster-groups");
+});
+
 test("shows zones, and scheduled backups with their failures", async ({ page }) => {
   const main = page.getByRole("main");
   await page.goto("/console/ns/default/cluster");

@@ -44,8 +44,8 @@ use crate::test_clock::StoredClock;
 const LEAVE_DEADLINE: Duration = Duration::from_secs(8);
 /// The smallest payload limit that a bus may have. Nodes send messages of up to this size and cannot split them.
 pub const BUS_BYTES_MIN: usize = 1 << 20;
-/// The number of threads that apply entries. Each group is pinned to one.
-const APPLY_THREADS: usize = 2;
+/// The fewest threads that apply entries, so that a long turn does not hold up the system group.
+const APPLY_THREADS_MIN: usize = 2;
 
 /// A running node.
 pub struct Node {
@@ -273,7 +273,7 @@ fn ports(
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),
         engine: Arc::new(crate::program_cache::ProgramCache::default()),
-        apply: ThreadPool::start(APPLY_THREADS)?,
+        apply: ThreadPool::start(cores().max(APPLY_THREADS_MIN))?,
         http: Arc::new(client),
         bus_permissions: egress,
         spans,
@@ -298,6 +298,10 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     };
     let mut groups = GroupsConfig::new(ClusterName::new(&config.cluster)?, info, discovery);
     groups.founding.shard_count = config.shards;
+    groups.founding.groups = config.groups;
+    let split_after_ms = config.split_after_ms()?;
+    groups.cluster_limits.split_after_ms = split_after_ms;
+    groups.driver_limits.split_cores = split_after_ms.map_or(0, |_| cores());
     groups.recover_system = config.recover_system;
     groups.log_limits.free_bytes_reserve = config.disk_reserve_mib << 20;
     groups.memory_limits.unflushed_bytes_max = config.unflushed_mib << 20;
@@ -307,6 +311,11 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     groups.driver_limits.history_bytes_max = config.history_mib << 20;
     groups.driver_limits.turn = config.turn_limits()?;
     Ok(groups)
+}
+
+/// Returns the number of cores that this process may use, within its affinity mask and CPU quota.
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Rejects a bus whose maximum payload is too small. The limit is known only once the bus has connected.

@@ -56,6 +56,7 @@ pub async fn restore(
     from: impl Read,
     data: &Path,
     cluster: Option<String>,
+    groups: Option<u32>,
     progress: impl FnMut(u64),
 ) -> anyhow::Result<Restored> {
     if let Some(cluster) = &cluster {
@@ -84,6 +85,7 @@ pub async fn restore(
     let new = NewCluster {
         groups: None,
         name: cluster,
+        groups,
         info: NodeInfo {
             name: Config::default().name,
             http: String::new(),

@@ -66,6 +66,9 @@ pub struct RestoreArguments {
     /// Name of the new cluster [default: the name in the backup]
     #[arg(long, env = "TROUPE_CLUSTER", value_name = "NAME")]
     pub cluster: Option<String>,
+    /// Number of Raft groups to divide the backup's shards into, regardless of how many it had [default: 1]
+    #[arg(long, env = "TROUPE_GROUPS", value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub groups: Option<u32>,
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,

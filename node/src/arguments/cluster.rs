@@ -7,16 +7,18 @@ use super::ClientArguments;
 /// `troupe cluster …`
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Show the nodes, each shard's leader and replicas, and any replicas that are being moved
+    /// Show the nodes, the groups of shards, each shard's leader and replicas, and any replicas that are being moved
     Status {
         #[command(flatten)]
         #[allow(missing_docs)]
         client: ClientArguments,
     },
-    /// Transfer leadership of a shard to a node that has a replica of it
+    /// Transfer leadership of a shard's group to a node that has a replica of it
     Transfer(TransferArguments),
-    /// Spread shard leaders and replicas evenly over the nodes, taking each shard's load into account
+    /// Spread leaders and replicas evenly over the nodes, taking each group's load into account
     Rebalance(RebalanceArguments),
+    /// Split groups of shards in half, so that they can use more nodes or cores; this cannot be undone
+    Split(SplitArguments),
     /// Move all shard leaders and replicas off a node, so that it can be stopped or removed
     Drain(DrainArguments),
     /// Allow a drained node to lead shards and store replicas again
@@ -65,9 +67,9 @@ pub struct DrainArguments {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("what").required(true).args(["shard", "all", "system"]))]
 #[command(after_help = "\
-This is a last resort: data that only the lost nodes had is lost. Each shard continues in a new incarnation from one \
-node's replica and keeps every entry in that node's log. Without --yes, the command only reports what would be lost. \
-If a lost node returns later, it sets its old replicas aside.
+This is a last resort: data that only the lost nodes had is lost. Each group of shards continues in a new incarnation \
+from one node's replica and keeps every entry in that node's log. Without --yes, the command only reports what would \
+be lost. If a lost node returns later, it sets its old replicas aside.
 
 Example, after losing two of three nodes with node-1 surviving:
   troupe cluster recover --system --from node-1 --yes --url http://node-1:7070
@@ -78,10 +80,10 @@ Example, after losing two of three nodes with node-1 surviving:
 If the surviving node has been restarted, it waits for the others. Start it once with `troupe node --recover-system` \
 instead of running the first command.")]
 pub struct RecoverArguments {
-    /// Recover the shard with this number
+    /// Recover the group that has this shard
     #[arg(long, value_name = "N")]
     pub shard: Option<u32>,
-    /// Recover every shard that has lost its quorum and has a replica on the --from node
+    /// Recover every group that has lost its quorum and has a replica on the --from node
     #[arg(long)]
     pub all: bool,
     /// Recover the system group, the Raft group that stores the node list, deployed programs and shard placement
@@ -101,17 +103,18 @@ pub struct RecoverArguments {
 /// `troupe cluster transfer`
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Requests to the shard pause for a few milliseconds during the transfer. The node remains the preferred leader, even \
-if that unbalances the cluster and even after an outage, until the next transfer or `troupe cluster rebalance`.
+All shards of a group have the same leader, so they move together. Their requests pause for a few milliseconds. The \
+node remains the preferred leader, even if that unbalances the cluster and even after an outage, until the next \
+transfer or `troupe cluster rebalance`.
 
 Examples:
   troupe cluster status
   troupe cluster transfer --shard 3 --to node-2")]
 pub struct TransferArguments {
-    /// Shard number, as shown by `troupe cluster status`
+    /// Any shard of the group, as shown by `troupe cluster status`
     #[arg(long, value_name = "N")]
     pub shard: u32,
-    /// Name or id of the node that should lead the shard
+    /// Name or id of the node that should lead the group
     #[arg(long, value_name = "NODE")]
     pub to: String,
     /// Return without waiting for the transfer to finish
@@ -122,11 +125,37 @@ pub struct TransferArguments {
     pub client: ClientArguments,
 }
 
+/// `troupe cluster split`
+#[derive(Debug, Args)]
+#[command(after_help = "\
+A group is a range of shards with one Raft log and one leader. More groups can use more nodes and cores, but messages \
+between groups are slower than those within one. Groups split automatically as the cluster grows, and only a backup and \
+restore merges them. Without --yes, the command only shows the resulting groups.
+
+Examples:
+  troupe cluster split --groups 4
+  troupe cluster split --groups 4 --yes
+  troupe cluster split 3 --yes")]
+pub struct SplitArguments {
+    /// Halve the group that has this shard [default: the group with the most shards]
+    #[arg(value_name = "SHARD")]
+    pub shard: Option<u32>,
+    /// Halve the widest groups until the cluster has this many; safe to repeat after an interruption
+    #[arg(long, value_name = "N", conflicts_with = "shard")]
+    pub groups: Option<u32>,
+    /// Perform the split; without this flag, the command only shows the resulting groups
+    #[arg(long)]
+    pub yes: bool,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub client: ClientArguments,
+}
+
 /// `troupe cluster rebalance`
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The cluster balances the number of leaders and replicas automatically. This command also considers the load of each \
-shard, and clears the preferences set by `troupe cluster transfer`. At most two shards move at a time. The moves \
+group, and clears the preferences set by `troupe cluster transfer`. At most two groups move at a time. The moves \
 continue if the command is interrupted; `troupe cluster status` shows their progress.
 
 Examples:

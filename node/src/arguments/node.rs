@@ -35,6 +35,17 @@ pub struct DevArguments {
     /// Directory in which the node stores its log and state
     #[arg(long, env = "TROUPE_DATA", default_value = ".troupe", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: PathBuf,
+    /// Number of Raft groups that the 16 shards of a new data directory are divided into [default: 1]
+    #[arg(long, env = "TROUPE_GROUPS", value_name = "N")]
+    pub groups: Option<u32>,
+    /// As for `troupe node`; `never` keeps a busy group from splitting to use more cores
+    #[arg(
+        long,
+        env = "TROUPE_SPLIT_AFTER",
+        default_value = "10m",
+        value_name = "DURATION|never"
+    )]
+    pub split_after: String,
     /// The clock that workers see. Advance a test clock with POST /v1/dev/clock
     #[arg(long, value_enum, default_value = "real", value_name = "CLOCK")]
     pub clock: DevClock,
@@ -134,6 +145,14 @@ pub struct NodeArguments {
     /// allow two or three shards for each node that the cluster may ever have
     #[arg(long, env = "TROUPE_SHARDS", value_name = "N")]
     pub shards: Option<u32>,
+    /// Number of Raft groups that a new cluster divides its shards into [default: 1, or 4 with --expect 5]. Groups can
+    /// split later, but never merge
+    #[arg(long, env = "TROUPE_GROUPS", value_name = "N")]
+    pub groups: Option<u32>,
+    /// How long the cluster must have had more nodes before its groups split to use them [default: 10m]; `never` turns
+    /// off all automatic splits
+    #[arg(long, env = "TROUPE_SPLIT_AFTER", value_name = "DURATION|never")]
+    pub split_after: Option<String>,
     /// Longest expected network round trip between nodes, in milliseconds, from 40 to 300 [default: 40]. A higher value
     /// makes failover proportionally slower
     #[arg(long, env = "TROUPE_ROUND_TRIP_MS", value_name = "MS")]

@@ -38,6 +38,8 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         bus: arguments.bus.clone(),
         data: arguments.data.clone(),
         http: arguments.http.clone(),
+        groups: arguments.groups,
+        split_after: arguments.split_after.clone(),
         open: arguments.open,
         secrets: arguments.secrets.clone(),
         otlp: arguments.otlp.clone(),

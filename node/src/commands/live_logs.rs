@@ -2,6 +2,7 @@
 //!
 //! Printing never slows the node down: if it falls behind, it skips the output of some turns and says how many.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,43 +13,50 @@ use cluster_raft::state_machine::events::ShardEvent;
 use server::gateway::queries::History;
 use server::gateway::{Consistency, Gateway};
 use server::http::views;
+use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
 use transport::ShardId;
 
 use crate::output;
 
-/// The polling interval while the node's shards are starting.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The polling interval while a group is starting.
+const PAUSE: Duration = Duration::from_millis(10);
 
 /// Prints the output of all shards until the returned set is dropped.
 pub(super) fn follow(gateway: &Arc<Gateway>) -> JoinSet<()> {
     let mut all = JoinSet::new();
     let gateway = Arc::clone(gateway);
     all.spawn(async move {
-        // A new node has no shards at first.
-        while gateway.shards().is_empty() {
-            tokio::time::sleep(PAUSE).await;
+        let mut maps = gateway.groups().system();
+        let (mut followed, mut followers) = (BTreeSet::new(), JoinSet::new());
+        loop {
+            let map = Arc::clone(&maps.borrow_and_update());
+            for first in map.groups.keys().filter(|first| followed.insert(**first)) {
+                followers.spawn(follow_group(Arc::clone(&gateway), *first));
+            }
+            if maps.changed().await.is_err() {
+                return;
+            }
         }
-        let mut shards = JoinSet::new();
-        for shard in gateway.shards() {
-            shards.spawn(follow_shard(Arc::clone(&gateway), shard));
-        }
-        while shards.join_next().await.is_some() {}
     });
     all
 }
 
-async fn follow_shard(gateway: Arc<Gateway>, shard: ShardId) {
-    let mut events = loop {
-        match gateway.groups().subscribe(shard) {
-            Some(events) => break events,
-            None => tokio::time::sleep(PAUSE).await,
+/// Prints the output of the group that starts at `first`. It subscribes again after a split has ended the subscription.
+async fn follow_group(gateway: Arc<Gateway>, first: ShardId) {
+    loop {
+        if let Some(events) = gateway.groups().subscribe(first) {
+            print_events(&gateway, events).await;
         }
-    };
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn print_events(gateway: &Gateway, mut events: Receiver<ShardEvent>) {
     loop {
         match events.recv().await {
-            Ok(ShardEvent::Turn(turn)) => report(&gateway, shard, &turn).await,
+            Ok(ShardEvent::Turn(turn)) => report(gateway, &turn).await,
             Ok(_) => {}
             Err(RecvError::Lagged(count)) => {
                 output::line(&format!(
@@ -60,7 +68,10 @@ async fn follow_shard(gateway: Arc<Gateway>, shard: ShardId) {
     }
 }
 
-async fn report(gateway: &Gateway, shard: ShardId, turn: &TurnEvent) {
+async fn report(gateway: &Gateway, turn: &TurnEvent) {
+    let Ok(shard) = gateway.shard_of(&turn.instance) else {
+        return;
+    };
     let step = History {
         address: turn.instance.clone(),
         from: turn.step,

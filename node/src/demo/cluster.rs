@@ -18,6 +18,8 @@ use super::SETTLE_WITHIN;
 use crate::arguments::DemoArguments;
 
 const NODES: usize = 3;
+/// One group for each node to lead, so that messages and traces cross nodes. The default would be a single group.
+const GROUPS: u32 = 3;
 
 pub(super) struct Cluster {
     network: MemoryNetwork,
@@ -46,6 +48,7 @@ impl Cluster {
             data: data.join(format!("node-{number}")),
             http: "127.0.0.1:0".to_owned(),
             expect: u32::try_from(NODES).expect("there are few nodes"),
+            groups: Some(GROUPS),
             otlp: arguments.otlp.clone(),
             trace_url: arguments.trace_url.clone(),
             ..Config::default()
@@ -95,6 +98,12 @@ impl Cluster {
         self.live()
             .next()
             .map_or(0, |node| node.components.gateway.shards().len())
+    }
+
+    pub(super) fn group_count(&self) -> usize {
+        self.live()
+            .next()
+            .map_or(0, |node| node.components.gateway.system().groups.len())
     }
 
     pub(super) fn live(&self) -> impl Iterator<Item = &Node> {

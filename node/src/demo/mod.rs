@@ -31,7 +31,11 @@ pub async fn run(
     report::heading("Starting a three-node cluster in this process");
     let mut cluster = cluster::Cluster::start(arguments).await?;
     report::done(
-        &format!("3 nodes serve {} shards", cluster.shard_count()),
+        &format!(
+            "3 nodes serve {} shards in {} groups",
+            cluster.shard_count(),
+            cluster.group_count()
+        ),
         start.elapsed(),
     );
 

@@ -10,6 +10,7 @@ mod rebalance;
 mod restarts;
 mod results;
 mod schedules;
+mod splits;
 mod status_notes;
 mod zones;
 

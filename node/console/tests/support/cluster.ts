@@ -104,6 +104,8 @@ export class Cluster {
       secrets: this.#secrets,
       expect: this.nodes.length,
       shards: 4,
+      groups: 2,
+      split_after: "never",
       zone: name.replace("node", "zone"),
       trace_url: TRACE_URL,
     };

@@ -1,4 +1,4 @@
-//! Drains and removes members, transfers leadership, rebalances shards and raises the semantics version.
+//! Drains and removes members, transfers leadership, rebalances groups and raises the semantics version.
 //!
 //! These operations only record the request in the system group (the raft group for cluster metadata);
 //! `cluster_raft::placement` performs the moves. A member that is running or holds a replica is never removed.
@@ -10,7 +10,7 @@ use cluster::system::{MemberState, SystemCommand, SystemOutcome};
 use transport::{NodeId, ShardId};
 
 use super::Administration;
-use crate::gateway::GatewayError;
+use crate::gateway::{GatewayError, group_range};
 
 impl Administration {
     /// Resolves a member by name or id. An id is decimal, as in JSON, or hexadecimal, as in logs.
@@ -74,17 +74,18 @@ impl Administration {
         self.change(SystemCommand::Remove { node }).await
     }
 
-    /// Requests a transfer of a shard's leadership.
+    /// Requests a transfer of the leadership of a shard's group.
     ///
     /// # Errors
     /// If the node holds no replica of the shard (`E-move-impossible`), or the system group has no leader in time.
     pub async fn transfer(&self, shard: ShardId, to: NodeId) -> Result<(), GatewayError> {
+        let group = ShardId(group_range(&self.gateway.system(), shard)?.first);
         let placement = Placement {
             leader: Some(to),
             replicas: Vec::new(),
             reason: PlacementReason::Transfer,
         };
-        self.change(SystemCommand::SetPlacements(vec![(shard, Some(placement))]))
+        self.change(SystemCommand::SetPlacements(vec![(group, Some(placement))]))
             .await
     }
 

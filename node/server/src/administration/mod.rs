@@ -1,4 +1,4 @@
-//! Operator actions: members, recovery, backups, quotas, schedules, dead letters and erasure.
+//! Operator actions: members, splits, recovery, backups, quotas, schedules, dead letters and erasure.
 
 mod backup;
 mod dead_letters;
@@ -8,6 +8,7 @@ mod members;
 mod own_member;
 mod recovery;
 mod schedules;
+mod splits;
 
 use std::sync::Arc;
 

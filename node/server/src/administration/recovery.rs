@@ -1,7 +1,8 @@
-//! Recovers a shard or the system group from a single replica after a permanent loss of quorum.
+//! Recovers a group of shards or the system group from a single replica after a permanent loss of quorum.
 //!
 //! A healthy group with a quorum is never recovered, and possible data loss is reported before anything changes.
 
+use api::ShardRange;
 use cluster::codes;
 use cluster::outcome::Rejection;
 use cluster::system::SystemCommand;
@@ -9,36 +10,34 @@ use cluster_raft::status::ReplicaStatus;
 use transport::{Incarnation, NodeId, ShardId};
 
 use super::Administration;
-use crate::gateway::GatewayError;
+use crate::gateway::{GatewayError, group_range};
 
-/// The plan for recovering a shard.
+/// The plan for recovering a shard's group.
 #[derive(Clone, Debug)]
 pub struct Recovery {
-    /// The shard.
+    /// The shard that the request named.
     pub shard: ShardId,
-    /// The shard's current incarnation, a number that each recovery increases.
+    /// The shards of its group.
+    pub group: ShardRange,
+    /// The group's current incarnation, a number that each recovery increases.
     pub incarnation: Incarnation,
     /// The surviving replica.
     pub from: ReplicaStatus,
     /// The last known status of the other replicas.
     pub others: Vec<ReplicaStatus>,
-    /// Whether the shard has stopped because its replicas diverged.
+    /// Whether the group has stopped because its replicas diverged.
     pub stopped: bool,
 }
 
 impl Administration {
-    /// Plans the recovery of a shard from the replica on `from`.
+    /// Plans the recovery of a shard's group from the replica on `from`.
     ///
     /// # Errors
     /// `E-has-quorum`, `E-shard-unknown`, or `E-recover-source` if that replica is unusable.
     pub async fn recovery(&self, shard: ShardId, from: NodeId) -> Result<Recovery, GatewayError> {
         let system = self.gateway.system();
-        let Some(assignment) = system.groups.get(&shard) else {
-            return Err(refused(
-                codes::SHARD_UNKNOWN,
-                format!("shard {shard} does not exist"),
-            ));
-        };
+        let group = group_range(&system, shard)?;
+        let assignment = system.assignment_of(shard).ok_or(GatewayError::NotReady)?;
         let status = self.gateway.groups().status().await;
         let stopped = status
             .shards
@@ -50,8 +49,9 @@ impl Administration {
             return Err(refused(
                 codes::HAS_QUORUM,
                 format!(
-                    "{reachable} of {} replicas of shard {shard} are reachable, so it recovers automatically",
-                    replicas.len()
+                    "{reachable} of {} replicas of {} are reachable, so the group recovers automatically",
+                    replicas.len(),
+                    group.label()
                 ),
             ));
         }
@@ -60,13 +60,14 @@ impl Administration {
             return Err(refused(
                 codes::RECOVER_SOURCE,
                 format!(
-                    "cannot recover shard {shard} from node {from}: the node is unreachable or holds no active \
-                     replica"
+                    "cannot recover {} from node {from}: the node is unreachable or holds no active replica",
+                    group.label()
                 ),
             ));
         };
         Ok(Recovery {
             shard,
+            group,
             incarnation: assignment.incarnation,
             from: replicas.swap_remove(at),
             others: replicas,
@@ -77,10 +78,10 @@ impl Administration {
     /// Executes a recovery plan.
     ///
     /// # Errors
-    /// If the shard was recovered in the meantime or the system group has no leader in time.
+    /// If the group was recovered in the meantime or the system group has no leader in time.
     pub async fn recover(&self, recovery: &Recovery) -> Result<(), GatewayError> {
         self.change(SystemCommand::Recover {
-            shard: recovery.shard,
+            shard: ShardId(recovery.group.first),
             incarnation: recovery.incarnation,
             from: NodeId(recovery.from.node),
         })

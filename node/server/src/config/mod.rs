@@ -74,6 +74,12 @@ pub struct Config {
     pub expect: u32,
     /// The number of shards in a new cluster.
     pub shards: u32,
+    /// The number of raft groups that a new cluster divides its shards into. Default: by the number of nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub groups: Option<u32>,
+    /// How long the cluster must have had more nodes before its groups split, such as `10m`. `never` turns off all
+    /// automatic splits.
+    pub split_after: String,
     /// The maximum round-trip time between two nodes, in milliseconds. Nodes may use different values.
     pub round_trip_ms: u64,
     /// The OTLP endpoint for traces. If unset, traces are not exported.
@@ -150,6 +156,8 @@ impl Default for Config {
             open: false,
             expect: 1,
             shards: 16,
+            groups: None,
+            split_after: "10m".to_owned(),
             round_trip_ms: ROUND_TRIP_MS,
             otlp: None,
             trace_url: None,
@@ -246,8 +254,30 @@ impl Config {
         AllowList::new(&self.http_allow).context("http_allow")?;
         self.check_trace_url()?;
         self.check_zone()?;
+        self.check_groups()?;
         self.backup_policy()?;
         self.check_direct()
+    }
+
+    fn check_groups(&self) -> anyhow::Result<()> {
+        let shards = self.shards;
+        if let Some(groups) = self.groups.filter(|groups| !(1..=shards).contains(groups)) {
+            bail!("groups = {groups}: expected 1 to {shards}, the number of shards");
+        }
+        self.split_after_ms().map(drop)
+    }
+
+    /// Returns `split_after` in milliseconds, or `None` if automatic splits are off.
+    ///
+    /// # Errors
+    /// If it is neither a duration nor `never`.
+    pub fn split_after_ms(&self) -> anyhow::Result<Option<u64>> {
+        match self.split_after.trim() {
+            "never" => Ok(None),
+            text => vm::duration_ms(text).map(Some).with_context(|| {
+                format!("split_after = `{text}`: expected a duration such as 10m, or never")
+            }),
+        }
     }
 
     fn check_zone(&self) -> anyhow::Result<()> {
@@ -390,6 +420,11 @@ mod tests {
         assert!(refused(|config| config.cluster = "a b".to_owned()));
         assert!(refused(|config| config.expect = 3));
         assert!(refused(|config| config.shards = 0));
+        assert!(refused(|config| config.groups = Some(0)));
+        assert!(refused(|config| config.groups = Some(17)));
+        assert!(!refused(|config| config.groups = Some(16)));
+        assert!(refused(|config| config.split_after = "soon".to_owned()));
+        assert!(!refused(|config| config.split_after = "never".to_owned()));
         assert!(refused(|config| config.round_trip_ms = 39));
         assert!(refused(|config| config.round_trip_ms = 301));
         assert!(refused(|config| config.requests_max = 0));

@@ -209,6 +209,7 @@ impl GatewayError {
                 codes::HAS_QUORUM => (409, "the group still has a quorum"),
                 codes::RECOVER_SOURCE => (409, "cannot recover from this node"),
                 codes::MOVE_IMPOSSIBLE => (409, "invalid shard move"),
+                SPLIT_IMPOSSIBLE => (409, "invalid split"),
                 codes::SHARD_UNKNOWN => (404, "shard not found"),
                 RUN_GONE => (410, "the run is not retained"),
                 CLOCK_BUSY => (409, "workers or services are still busy"),
@@ -264,6 +265,8 @@ impl GatewayError {
 
 /// The code for a run that is unknown, or whose history has been pruned.
 pub(crate) const RUN_GONE: &str = "E-run-gone";
+/// The code for a split that the number of shards or groups does not allow.
+pub(crate) const SPLIT_IMPOSSIBLE: &str = "E-split-impossible";
 /// The code for work that keeps a test clock from advancing.
 pub(crate) const CLOCK_BUSY: &str = "E-clock-busy";
 

@@ -2,9 +2,11 @@
 //!
 //! Events alone are not enough: a listener can lag, some changes (such as dead letters) publish no event, and the node
 //! may hold no replica. The listener therefore also prompts its caller to poll the state, with exponential backoff.
+//! Before each poll it subscribes again, because a split or a move may have put the shard in another replica.
 
 use std::time::Duration;
 
+use cluster_raft::Groups;
 use cluster_raft::state_machine::events::{ShardEvent, Topic, TopicSubscription};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::Instant;
@@ -38,13 +40,17 @@ pub struct Listener {
     topic: Topic,
     events: Option<TopicSubscription>,
     backoff: Backoff,
+    groups: Option<Groups>,
 }
 
 impl Gateway {
     /// Subscribes to a shard's future events. To learn of earlier events, read the shard's state afterwards.
     pub(crate) fn listen(&self, shard: ShardId, topic: Topic) -> Listener {
         let events = self.groups.listen(shard, topic.clone());
-        Listener::new(shard, topic, events)
+        Listener {
+            groups: Some(self.groups.clone()),
+            ..Listener::new(shard, topic, events)
+        }
     }
 }
 
@@ -56,16 +62,25 @@ impl std::fmt::Debug for Listener {
 
 impl Listener {
     fn new(shard: ShardId, topic: Topic, events: Option<TopicSubscription>) -> Listener {
-        let backoff = match events {
-            Some(_) => Backoff::new(FALLBACK_POLL_MIN, FALLBACK_POLL_MAX),
-            None => Backoff::new(POLL_MIN, POLL_MAX),
-        };
         Listener {
             shard,
             topic,
+            backoff: backoff(events.is_some()),
             events,
-            backoff,
+            groups: None,
         }
+    }
+
+    /// Subscribes to the replica that has the shard now. The poll that follows covers any unread events.
+    fn resubscribe(&mut self) {
+        let Some(groups) = &self.groups else {
+            return;
+        };
+        let events = groups.listen(self.shard, self.topic.clone());
+        if events.is_some() != self.events.is_some() {
+            self.backoff = backoff(events.is_some());
+        }
+        self.events = events;
     }
 
     pub(super) fn is_of(&self, shard: ShardId, topic: &Topic) -> bool {
@@ -92,14 +107,27 @@ impl Listener {
         let Some(at) = self.backoff.next(deadline) else {
             return Wakeup::TimedOut;
         };
-        let Some(events) = self.events.as_mut() else {
-            tokio::time::sleep_until(at).await;
-            return Wakeup::Poll;
-        };
-        match tokio::time::timeout_at(at, events.next()).await {
-            Ok(Ok(one)) => Wakeup::Event(one),
-            Ok(Err(RecvError::Lagged(_) | RecvError::Closed)) | Err(_) => Wakeup::Poll,
+        if let Some(events) = self.events.as_mut() {
+            match tokio::time::timeout_at(at, events.next()).await {
+                Ok(Ok(one)) => return Wakeup::Event(one),
+                Ok(Err(RecvError::Lagged(_))) => return Wakeup::Poll,
+                Ok(Err(RecvError::Closed)) => {
+                    (self.events, self.backoff) = (None, backoff(false));
+                    return Wakeup::Poll;
+                }
+                Err(_) => {}
+            }
         }
+        tokio::time::sleep_until(at).await;
+        self.resubscribe();
+        Wakeup::Poll
+    }
+}
+
+fn backoff(has_events: bool) -> Backoff {
+    match has_events {
+        true => Backoff::new(FALLBACK_POLL_MIN, FALLBACK_POLL_MAX),
+        false => Backoff::new(POLL_MIN, POLL_MAX),
     }
 }
 

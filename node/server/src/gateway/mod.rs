@@ -47,7 +47,7 @@ pub use admission::GatewayLimits;
 pub use bus::serve_bus;
 pub(crate) use callbacks::property_at;
 pub use error::GatewayError;
-pub(crate) use error::{CLOCK_BUSY, RUN_GONE};
+pub(crate) use error::{CLOCK_BUSY, RUN_GONE, SPLIT_IMPOSSIBLE};
 pub use listen::Listener;
 pub(crate) use listen::Wakeup;
 pub use listing::{InstanceList, address_cursor};
@@ -61,6 +61,7 @@ pub use reads::serve_queries;
 pub use replies::Replied;
 pub use reply_status::ReplyStatus;
 pub use requests::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
+pub(crate) use route::group_range;
 pub(crate) use waits::WAIT_MAX;
 
 /// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.

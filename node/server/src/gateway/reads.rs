@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use cluster::query::QueryError;
+use cluster::store::StoreError;
 use cluster_raft::rpc::CallHandler;
 use futures::future::BoxFuture;
 use transport::ShardId;
@@ -79,7 +80,14 @@ impl Gateway {
                     true => run_low_priority(|| query.execute_local(self, &*reader)),
                     false => query.execute_local(self, &*reader),
                 };
-                result.map(Ok).map_err(|error| unreadable(shard, &error))
+                match result {
+                    Ok(()) => Ok(Ok(())),
+                    // A split has moved the shard to another group, or a snapshot is replacing the state.
+                    Err(error @ QueryError::Store(StoreError::Closed { .. })) => {
+                        Ok(Err(error.to_string()))
+                    }
+                    Err(error) => Err(unreadable(shard, &error)),
+                }
             }
             Err(error) => Ok(Err(error.to_string())),
         }

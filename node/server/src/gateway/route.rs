@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use api::ShardRange;
+use cluster::SystemState;
 use cluster::command::Command;
 use cluster::outcome::{Outcome, Rejection};
 use cluster::system::{SystemCommand, SystemOutcome};
@@ -68,6 +70,13 @@ impl Gateway {
         Ok(only(submitted.map_err(|error| refusal(error, &context()))?))
     }
 
+    /// Makes `at` the first shard of a group, and waits until that group has a leader.
+    pub(crate) async fn split(&self, at: ShardId) -> Result<(), GatewayError> {
+        let context = || format!("the split at shard {at} did not finish");
+        let split = self.groups.split(at).await;
+        split.map_err(|error| refusal(error, &context()))
+    }
+
     /// Proposes one command to the system group, wherever its leader is.
     pub(crate) async fn propose_system(
         &self,
@@ -80,6 +89,25 @@ impl Gateway {
         let context = || "the system group did not accept the request".to_owned();
         Ok(only(submitted.map_err(|error| refusal(error, &context()))?))
     }
+}
+
+/// Returns the shards in the group of `shard`, or `E-shard-unknown`.
+pub(crate) fn group_range(map: &SystemState, shard: ShardId) -> Result<ShardRange, GatewayError> {
+    let last = map
+        .shard_count
+        .checked_sub(1)
+        .ok_or(GatewayError::NotReady)?;
+    if shard.0 > last {
+        return Err(GatewayError::Refused(Rejection::new(
+            cluster::codes::SHARD_UNKNOWN,
+            format!("there is no shard {shard}; this cluster has the shards 0 to {last}"),
+        )));
+    }
+    let shards = map.shards_of(map.group_of(shard));
+    Ok(ShardRange {
+        first: shards.start,
+        last: shards.end - 1,
+    })
 }
 
 fn only<T>(mut outcomes: Vec<T>) -> T {

@@ -1,10 +1,11 @@
-//! `/v1/cluster`: cluster status, draining and removing members, leadership transfer and rebalancing.
+//! `/v1/cluster`: cluster status, draining and removing members, leadership transfer, rebalancing and splits.
 
 pub(super) mod clock;
 
 use api::{
-    ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView, RebalanceRequest,
-    RebalanceView, SemanticsRequest, ShardView, TransferRequest,
+    ClusterView, GroupView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
+    RebalanceRequest, RebalanceView, SemanticsRequest, ShardView, SplitRequest, SplitView,
+    TransferRequest,
 };
 use axum::Json;
 use axum::extract::{Path, State};
@@ -96,6 +97,19 @@ pub(super) async fn rebalance(
         changes,
         cluster: view(gateway).await?,
     }))
+}
+
+/// `POST /v1/cluster/split`
+pub(super) async fn split(
+    State(context): State<Context>,
+    body: Body,
+) -> Result<Json<SplitView>, GatewayError> {
+    let request: SplitRequest = match body.is_empty() {
+        true => SplitRequest::default(),
+        false => body.json()?,
+    };
+    let groups = context.administration()?.split(&request).await?;
+    Ok(Json(SplitView { groups }))
 }
 
 /// `POST /v1/cluster/semantics`
@@ -190,12 +204,29 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         replicas: system.settings.replicas,
         nodes: nodes.collect(),
         backup: None,
+        groups: groups(&status.shards),
         shards: status
             .shards
             .iter()
             .map(|shard| shard_view(shard, system))
             .collect(),
     }
+}
+
+fn groups(shards: &[ShardStatus]) -> Vec<GroupView> {
+    let view = |shards: &[ShardStatus]| {
+        let (first, last) = (shards.first()?, shards.last()?);
+        Some(GroupView {
+            group: first.group.0,
+            first: first.shard.0,
+            last: last.shard.0,
+            leader: first.leader,
+            replicas: first.replicas.clone(),
+            load: shards.iter().map(|shard| shard.load).sum(),
+        })
+    };
+    let groups = shards.chunk_by(|one, next| one.group == next.group);
+    groups.filter_map(view).collect()
 }
 
 /// Describes a replica move or leadership transfer for `troupe cluster status`, such as `add on node-2`.
@@ -224,6 +255,7 @@ fn shard_view(shard: &ShardStatus, system: &SystemState) -> ShardView {
     let hash = |hash: Option<cluster::StateHash>| hash.map(|hash| hash.to_string());
     ShardView {
         id: shard.shard.0,
+        group: Some(shard.group.0),
         incarnation: shard.incarnation.0,
         leader: shard.leader,
         replicas: shard.replicas.clone(),

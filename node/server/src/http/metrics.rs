@@ -21,6 +21,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
+use transport::ShardId;
 
 use super::Context;
 use super::health::readiness;
@@ -278,7 +279,13 @@ fn shard_metrics(out: &mut Encoder<'_>, gateway: &Gateway) -> fmt::Result {
             .filter(|shard| groups.leader_of(**shard) == node);
         led.count() as u64
     };
+    let system = gateway.system();
+    let is_led_here = |first: &&ShardId| groups.leader_of(**first) == Some(groups.local());
     metrics! { out;
+        gauge troupe_groups = system.groups.len() as u64,
+            "Raft groups that replicate the cluster's shards";
+        gauge troupe_groups_led = system.groups.keys().filter(is_led_here).count() as u64,
+            "Groups of shards that this node leads with a quorum";
         gauge troupe_shards = shards.len() as u64,
             "Shards in the cluster";
         gauge troupe_shards_led = led_by(Some(groups.local())),

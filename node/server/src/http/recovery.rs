@@ -1,4 +1,4 @@
-//! Routes that recover a shard or the system group after a loss of quorum. They act only if `confirmed` is set.
+//! Routes that recover a shard's group or the system group after a loss of quorum. They act only if `confirmed` is set.
 
 use api::{ClusterView, RecoverRequest, RecoveryView, ReplicaView};
 use axum::Json;
@@ -45,9 +45,10 @@ pub(super) async fn recover_system(
 }
 
 fn recovery_view(recovery: &Recovery, done: bool) -> RecoveryView {
-    let from = recovery.from.held.unwrap_or(0);
+    let from = recovery.from.held;
     RecoveryView {
         shard: recovery.shard.0,
+        group: Some(recovery.group),
         incarnation: recovery.incarnation.0,
         stopped: recovery.stopped,
         from: replica(&recovery.from, from),
@@ -60,12 +61,14 @@ fn recovery_view(recovery: &Recovery, done: bool) -> RecoveryView {
     }
 }
 
-fn replica(one: &ReplicaStatus, held: u64) -> ReplicaView {
+/// `held` is the length of the survivor's log. It is unknown if the survivor missed the split that created the group.
+fn replica(one: &ReplicaStatus, held: Option<u64>) -> ReplicaView {
+    let lost = |(applied, held): (u64, u64)| applied.saturating_sub(held);
     ReplicaView {
         node: one.node,
         silent_ms: one.silence.as_millis() as u64,
         applied: one.applied,
         held: one.held,
-        lost: one.applied.map(|applied| applied.saturating_sub(held)),
+        lost: one.applied.zip(held).map(lost),
     }
 }

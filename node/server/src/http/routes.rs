@@ -9,7 +9,8 @@ use api::{
     AdvanceClock, BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest,
     HistoryPage, JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest,
     QuotaLimits, ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest,
-    SemanticsRequest, ServiceFailure, StartBatch, StartMigration, StartRequest, TransferRequest,
+    SemanticsRequest, ServiceFailure, SplitRequest, StartBatch, StartMigration, StartRequest,
+    TransferRequest,
 };
 use axum::http::header;
 use axum::middleware::{from_fn, from_fn_with_state};
@@ -268,7 +269,7 @@ fn cluster_routes() -> Vec<Route> {
     routes! {
         "Cluster" {
             get "/v1/cluster" Status => cluster::show,
-                getCluster "Returns the nodes and shards, as seen by the responding node.";
+                getCluster "Returns the nodes, groups and shards, as seen by the responding node.";
             get "/v1/cluster/backlog" Status => workers::backlog,
                 listBacklogs "Lists the workers that have a backlog or are paused.";
             post "/v1/cluster/backup" Admin => backup::make,
@@ -278,12 +279,16 @@ fn cluster_routes() -> Vec<Route> {
             post "/v1/cluster/rebalance" Admin => cluster::rebalance,
                 rebalance "Spreads leaders and replicas evenly, by count and load."
                 [optional_body::<RebalanceRequest>];
+            post "/v1/cluster/split" Admin => cluster::split,
+                splitGroups "Splits groups of shards in half, which cannot be undone." [optional_body::<SplitRequest>];
             post "/v1/cluster/semantics" Admin => cluster::raise_semantics,
                 raiseSemantics "Raises the semantics version, once all nodes support it." [body::<SemanticsRequest>];
             post "/v1/cluster/shards/{shard}/transfer" Admin => cluster::transfer,
-                transferLeadership "Transfers the leadership of a shard to another replica." [body::<TransferRequest>];
+                transferLeadership "Transfers the leadership of a shard's group to another replica."
+                [body::<TransferRequest>];
             post "/v1/cluster/shards/{shard}/recover" Admin => recovery::recover_shard,
-                recoverShard "Recovers a shard that lost its quorum, from one replica." [body::<RecoverRequest>];
+                recoverShard "Recovers a shard's group from one replica, after it has lost its quorum."
+                [body::<RecoverRequest>];
             post "/v1/cluster/system/recover" Admin => recovery::recover_system,
                 recoverSystemGroup "Recovers the system group from the responding node." [body::<RecoverRequest>];
             delete "/v1/cluster/nodes/{node}" Admin => cluster::remove,

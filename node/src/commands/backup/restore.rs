@@ -67,6 +67,10 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         if arguments.check {
             return BackupSummary::of(source.name(), &summary).show(arguments.output);
         }
+        let shards = summary.head.shard_count;
+        if let Some(groups) = arguments.groups.filter(|groups| *groups > shards) {
+            bail!("--groups {groups}: expected 1 to {shards}, the number of shards in the backup");
+        }
     }
     let (from, bar) = source.open(arguments, "restored")?;
     let progress = |bytes| bar.set_position(bytes);
@@ -74,6 +78,7 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         from,
         &arguments.data,
         arguments.cluster.clone(),
+        arguments.groups,
         progress,
     ))?;
     bar.finish_and_clear();

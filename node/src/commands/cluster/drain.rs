@@ -137,6 +137,7 @@ mod tests {
             semantics: 1,
             replicas: 3,
             nodes,
+            groups: Vec::new(),
             shards: Vec::new(),
             backup: None,
         }

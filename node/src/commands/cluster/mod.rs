@@ -6,6 +6,7 @@ mod rebalance;
 mod recover;
 mod remove;
 mod semantics;
+mod split;
 mod status;
 mod transfer;
 
@@ -16,6 +17,7 @@ pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Status { client } => status::run(client),
         ClusterCommand::Transfer(arguments) => transfer::run(arguments),
         ClusterCommand::Rebalance(arguments) => rebalance::run(arguments),
+        ClusterCommand::Split(arguments) => split::run(arguments),
         ClusterCommand::Drain(arguments) => drain::run(arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(arguments),
         ClusterCommand::Semantics(arguments) => semantics::run(arguments),

@@ -45,28 +45,36 @@ fn await_done(client: &Client, rebalance: &mut RebalanceView) -> anyhow::Result<
             return Ok(());
         }
         bar.set_position((rebalance.changes.len() as u64).saturating_sub(left));
-        bar.set_message(format!("{left} shards"));
+        bar.set_message(format!("{left} groups"));
         std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Counts the shards that the rebalance has yet to move.
+/// Counts the groups that the rebalance has yet to move.
 fn remaining(view: &ClusterView) -> u64 {
-    let asked = view.shards.iter().filter_map(|shard| shard.asked.as_ref());
+    let asked = view.first_shards().filter_map(|shard| shard.asked.as_ref());
     asked.filter(|one| one.by == "rebalance").count() as u64
 }
 
 fn show(rebalance: &RebalanceView) {
+    let view = &rebalance.cluster;
     if rebalance.changes.is_empty() {
         output::line("leaders and replicas are already balanced by count and by load");
+        let groups = view.first_shards().count();
+        if groups < view.nodes.len().min(view.shards.len()) {
+            output::line(&format!(
+                "with {}, not every node can be a leader; see `troupe cluster split --help`",
+                output::count(groups, "group")
+            ));
+        }
         return;
     }
-    let view = &rebalance.cluster;
     let rows = rebalance.changes.iter().map(|change| {
-        let shard = view.shards.iter().find(|shard| shard.id == change.shard);
+        let group = view.group_of(change.shard);
+        let shards = view.shards.iter().filter(|shard| group.contains(shard.id));
         vec![
-            change.shard.to_string(),
-            shard.map_or(0, |shard| shard.load).to_string(),
+            group.to_string(),
+            shards.map(|shard| shard.load).sum::<u64>().to_string(),
             leader_change(view, change),
             replicas(view, change),
         ]

@@ -1,4 +1,4 @@
-//! `troupe cluster recover`: recovers shards or the system group from one node after a quorum is permanently lost.
+//! `troupe cluster recover`: recovers groups of shards or the system group from one node after losing a quorum.
 //! Without `--yes`, it only reports what would be lost.
 
 use std::time::{Duration, Instant};
@@ -79,16 +79,19 @@ fn shards(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
         await_leader(client, one)?;
     }
     if arguments.client.output == Output::Table && !all.is_empty() {
+        let groups = all.iter().map(|one| view.group_of(one.shard));
+        let shards: u32 = groups.map(|group| group.last + 1 - group.first).sum();
         output::line(&format!(
-            "recovered {} shards from {}",
-            all.len(),
+            "recovered {shards} shards from {}",
             arguments.from
         ));
     }
     Ok(())
 }
 
-/// Returns the shards that have stopped or lost their quorum, and that have a replica on the `--from` node.
+/// Returns the first shard of each group that has stopped or lost its quorum, and has a replica on the `--from` node.
+///
+/// The order is ascending: if that node missed a split, it releases the upper half when the lower one is recovered.
 fn lost(view: &ClusterView, arguments: &RecoverArguments) -> Vec<u32> {
     let from = names::find(view, &arguments.from).map_or(0, |node| node.id);
     let is_reachable = |id: &&u64| {
@@ -100,8 +103,7 @@ fn lost(view: &ClusterView, arguments: &RecoverArguments) -> Vec<u32> {
         reachable * 2 > shard.replicas.len()
     };
     let lost = view
-        .shards
-        .iter()
+        .first_shards()
         .filter(|shard| shard.replicas.contains(&from) && (shard.stopped || !has_quorum(shard)));
     lost.map(|shard| shard.id).collect()
 }
@@ -111,6 +113,7 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
         output::line("nothing to recover: no shard on this node has lost its quorum");
         return;
     }
+    let count = |entries: Option<u64>| entries.map_or("unknown".to_owned(), |n| n.to_string());
     let rows = all.iter().map(|one| {
         let others: Vec<String> = one
             .others
@@ -118,9 +121,9 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
             .map(|other| describe_replica(view, other))
             .collect();
         vec![
-            one.shard.to_string(),
-            one.from.held.unwrap_or(0).to_string(),
-            one.from.applied.unwrap_or(0).to_string(),
+            view.group_of(one.shard).to_string(),
+            count(one.from.held),
+            count(one.from.applied),
             others.join("; "),
         ]
     });
@@ -129,6 +132,9 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
         "\nAll entries in this node's log are kept, including those not known to be committed. Other replicas may \
          have accepted more entries after their last report.",
     );
+    if all.iter().any(|one| !view.group_of(one.shard).is_single()) {
+        output::line("The shards in one row form a group, and can only be recovered together.");
+    }
 }
 
 /// Describes how many log entries another node's replica last reported, and how many of them recovery would lose.
@@ -141,7 +147,10 @@ fn describe_replica(view: &ClusterView, other: &ReplicaView) -> String {
         (Some(applied), Some(lost)) => {
             format!("{name}: {applied} entries at last report, {lost} MISSING here")
         }
-        _ => format!("{name}: no report since this node started"),
+        (Some(applied), None) => {
+            format!("{name}: {applied} entries at last report, which may be MISSING here")
+        }
+        (None, _) => format!("{name}: no report since this node started"),
     }
 }
 
@@ -157,8 +166,8 @@ fn await_leader(client: &Client, one: &RecoveryView) -> anyhow::Result<()> {
         }
         if started.elapsed() > ELECTION_TIMEOUT {
             bail!(
-                "shard {} has no leader after {} s; see `troupe cluster status`",
-                one.shard,
+                "the group of {} has no leader after {} s; see `troupe cluster status`",
+                view.group_of(one.shard).label(),
                 ELECTION_TIMEOUT.as_secs()
             );
         }

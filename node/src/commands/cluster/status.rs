@@ -1,4 +1,4 @@
-//! `troupe cluster status`: prints the nodes, each shard's leader and replicas, and replicas that are being moved.
+//! `troupe cluster status`: prints the nodes, the groups, and each shard's leader, replicas and moves.
 
 use api::{BackupStatus, ClusterView, LaggingReplicaView, NodeView, ShardView};
 
@@ -61,10 +61,29 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     titles.extend(has_zones.then_some("zone"));
     output::table(&titles, nodes);
     output::line("");
+    group_table(&view);
     shard_table(&view);
     view.backup.iter().for_each(backups);
     problems(&view);
     Ok(())
+}
+
+/// Prints the groups, unless each has one shard. No row starts with a number, so scripts cannot mistake it for a shard's.
+fn group_table(view: &ClusterView) {
+    if view.groups.iter().all(|group| group.range().is_single()) {
+        return;
+    }
+    let name = |id: u64| names::of(view, id);
+    let groups = view.groups.iter().map(|group| {
+        vec![
+            group.range().label(),
+            group.leader.map_or_else(|| "none".to_owned(), name),
+            names::list(view, &group.replicas),
+            group.load.to_string(),
+        ]
+    });
+    output::table(&["group", "leader", "replicas", "load"], groups);
+    output::line("");
 }
 
 fn shard_table(view: &ClusterView) {

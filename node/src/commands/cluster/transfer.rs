@@ -1,4 +1,4 @@
-//! `troupe cluster transfer`: transfers leadership of a shard. The transfer continues if the command is interrupted.
+//! `troupe cluster transfer`: transfers leadership of a shard's group. It continues if the command is interrupted.
 
 use std::time::{Duration, Instant};
 
@@ -43,8 +43,13 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
         true => "leads",
         false => "will lead",
     };
+    let group = view.group_of(arguments.shard);
+    let rest = match group.is_single() {
+        true => String::new(),
+        false => format!(" and the rest of its group (shards {group})"),
+    };
     output::line(&format!(
-        "{} {verb} shard {}",
+        "{} {verb} shard {}{rest}",
         arguments.to, arguments.shard
     ));
     Ok(())

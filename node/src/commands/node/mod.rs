@@ -77,6 +77,7 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
         http,
         expect,
         shards,
+        split_after,
         round_trip_ms,
         log_format,
         console,
@@ -93,6 +94,7 @@ pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
     }
     take_optional!(
         zone,
+        groups,
         backup_to,
         otlp,
         trace_url,

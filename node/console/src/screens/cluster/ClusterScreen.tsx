@@ -1,4 +1,4 @@
-// The health of the cluster: its problems, nodes, shards and backlog.
+// The health of the cluster: its problems, nodes, groups, shards and backlog.
 import { Alert, Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { CircleAlert, Info, TriangleAlert } from "lucide-react";
@@ -17,6 +17,7 @@ import { TONE_COLORS } from "../../lib/status";
 import { Backlog } from "./Backlog";
 import { Backups } from "./Backups";
 import { type Finding, findProblems } from "./findings";
+import { Groups } from "./Groups";
 import { type Cluster, isMoving, nodeName, sortNodes, totalLoad } from "./model";
 import { Nodes } from "./Nodes";
 import { Rebalance } from "./Rebalance";
@@ -104,6 +105,7 @@ export default function ClusterScreen(): ReactNode {
             <Summary cluster={cluster} />
             <Backups cluster={cluster} />
             <Nodes cluster={cluster} />
+            <Groups cluster={cluster} />
             <Shards cluster={cluster} />
             <Backlog />
           </>

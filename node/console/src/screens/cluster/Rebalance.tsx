@@ -11,7 +11,7 @@ import { type Column, DataTable } from "../../components/DataTable";
 import { QueryState } from "../../components/QueryState";
 import { troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
-import { nodeNames } from "./model";
+import { formatRange, groupOf, nodeNames } from "./model";
 
 function Plan({ plan: { changes, cluster } }: { plan: Schemas["RebalanceView"] }): ReactNode {
   const shards = new Map(cluster.shards.map((shard) => [shard.id, shard]));
@@ -19,13 +19,13 @@ function Plan({ plan: { changes, cluster } }: { plan: Schemas["RebalanceView"] }
     after.length === 0 ? "unchanged" : `${nodeNames(cluster, before) || "none"} → ${nodeNames(cluster, after)}`;
   const list = (id: number | null | undefined): number[] => (id == null ? [] : [id]);
   const columns: Column<Schemas["PlacementView"]>[] = [
-    { id: "shard", header: "Shard", width: 56, cell: ({ shard }) => shard },
+    { id: "shard", header: "Shards", width: 88, cell: ({ shard }) => formatRange(groupOf(cluster, shard) ?? { first: shard, last: shard }) },
     {
       id: "load",
       header: "Load",
       width: 72,
       hideBelow: "xs",
-      cell: ({ shard }) => `${formatCount(shards.get(shard)?.load ?? 0)}/s`,
+      cell: ({ shard }) => `${formatCount(groupOf(cluster, shard)?.load ?? 0)}/s`,
     },
     {
       id: "leader",
@@ -44,7 +44,7 @@ function Plan({ plan: { changes, cluster } }: { plan: Schemas["RebalanceView"] }
     <Stack gap="sm">
       <Text size="sm" fw={600}>
         {changes.length > 0
-          ? `${plural(changes.length, "shard")} will move.`
+          ? `${plural(changes.length, "group")} will move.`
           : "Leaders and replicas are already balanced by count and by load."}
       </Text>
       {changes.length > 0 && (
@@ -75,7 +75,7 @@ function RebalanceDialog({ onClose }: { onClose: () => void }): ReactNode {
   });
   const rebalance = useAction(() => api.POST("/v1/cluster/rebalance", { body: {} }), {
     success: ({ changes }) =>
-      changes.length > 0 ? `Moving ${plural(changes.length, "shard")}` : "The cluster is balanced",
+      changes.length > 0 ? `Moving ${plural(changes.length, "group")}` : "The cluster is balanced",
     inlineError: true,
   });
   return (

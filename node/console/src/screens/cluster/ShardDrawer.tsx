@@ -15,6 +15,7 @@ import {
   type Cluster,
   describeAgreement,
   describeMove,
+  groupLabel,
   nodeName,
   nodeRef,
   replicaCondition,
@@ -33,12 +34,12 @@ function Transfer({ cluster, shard }: Props): ReactNode {
   const to = (candidates.find(({ value }) => value === chosen) ?? candidates[0])?.value ?? "";
   const transfer = useAction(
     () => api.POST("/v1/cluster/shards/{shard}/transfer", { params: { path: { shard: shard.id } }, body: { to } }),
-    { success: `Requested the transfer of shard ${shard.id}` },
+    { success: `Requested the transfer of ${groupLabel(cluster, shard.id)}` },
   );
   return (
     <>
       <Text size="sm" c="dimmed">
-        Requests pause for a few milliseconds. The node remains the preferred leader until the next transfer or
+        A transfer applies to the whole group ({groupLabel(cluster, shard.id)}). Requests pause for a few milliseconds. The node remains the preferred leader until the next transfer or
         rebalance.
       </Text>
       <Group gap={8} align="flex-end">
@@ -81,6 +82,7 @@ export function ShardDrawer({ cluster, shard, onClose }: Props & { onClose: () =
           layout="rows"
           items={[
             { label: "Status", value: <StatusBadge status={label} tone={tone} /> },
+            { label: "Group", value: groupLabel(cluster, shard.id) },
             { label: "Move", value: describeMove(cluster, shard) },
             shard.asked?.leader != null && { label: "Preferred leader", value: nodeName(cluster, shard.asked.leader) },
             { label: "Load", value: `${plural(shard.load ?? 0, "command")}/s` },
@@ -101,7 +103,7 @@ export function ShardDrawer({ cluster, shard, onClose }: Props & { onClose: () =
           <>
             <Text size="sm">
               Start the missing nodes if you can. If the replicas are permanently lost or have diverged, this command
-              shows what a recovery would lose.
+              shows what a recovery of the shard's group would lose.
             </Text>
             <CommandLine command={recoverCommand(cluster, shard)} />
           </>

@@ -104,7 +104,7 @@ function ofShards(cluster: Cluster): Finding[] {
       (shard) => shard.leader == null && !shard.stopped,
       "danger",
       "without a leader",
-      `An election takes about a second. If this persists, start the missing nodes; recover only if they are permanently lost. ${recover}`,
+      `An election takes less than a second. If this persists, start the missing nodes; recover only if they are permanently lost. ${recover}`,
     ),
     ...find(
       (shard) => isUnderReplicated(cluster, shard),

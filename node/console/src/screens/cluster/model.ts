@@ -6,6 +6,23 @@ import type { Tone } from "../../lib/status";
 export type Cluster = Schemas["ClusterView"];
 export type Member = Schemas["NodeView"];
 export type Shard = Schemas["ShardView"];
+export type ShardGroup = Schemas["GroupView"];
+
+/** Returns the group that replicates a shard. */
+export function groupOf({ groups = [] }: Cluster, shard: number): ShardGroup | undefined {
+  return groups.find(({ first, last }) => first <= shard && shard <= last);
+}
+
+/** Formats a range of shards as `3` or `0–7`. */
+export function formatRange({ first, last }: Schemas["ShardRange"]): string {
+  return first === last ? String(first) : `${first}–${last}`;
+}
+
+/** Names the group of a shard as `shard 3` or `shards 0–7`. */
+export function groupLabel(cluster: Cluster, shard: number): string {
+  const range = groupOf(cluster, shard) ?? { first: shard, last: shard };
+  return `${range.first === range.last ? "shard" : "shards"} ${formatRange(range)}`;
+}
 
 /** Returns what identifies a node in a request or command: its name, or its id if the name is not unique. */
 export function nodeRef({ nodes }: Cluster, node: Member): string {
