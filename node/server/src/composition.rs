@@ -44,8 +44,6 @@ use crate::test_clock::StoredClock;
 const LEAVE_DEADLINE: Duration = Duration::from_secs(8);
 /// The smallest payload limit that a bus may have. Nodes send messages of up to this size and cannot split them.
 pub const BUS_BYTES_MIN: usize = 1 << 20;
-/// The fewest threads that apply entries, so that a long turn does not hold up the system group.
-const APPLY_THREADS_MIN: usize = 2;
 
 /// A running node.
 pub struct Node {
@@ -273,7 +271,7 @@ fn ports(
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),
         engine: Arc::new(crate::program_cache::ProgramCache::default()),
-        apply: ThreadPool::start(cores().max(APPLY_THREADS_MIN))?,
+        apply: ThreadPool::start(cores().max(2))?,
         http: Arc::new(client),
         bus_permissions: egress,
         spans,

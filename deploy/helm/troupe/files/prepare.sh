@@ -46,7 +46,9 @@ if [ -n "${RESTORE_FROM:-}" ] && [ "$ordinal" = 0 ]; then
   if any_peer true; then
     echo "the cluster is running, so $RESTORE_FROM is not restored"
   else
-    troupe restore "$RESTORE_FROM" --if-empty ${RESTORE_IDENTITY:+--identity "$RESTORE_IDENTITY"}
+    groups=$(troupe node --print-config | sed -n 's/^groups = //p')
+    troupe restore "$RESTORE_FROM" --if-empty ${RESTORE_IDENTITY:+--identity "$RESTORE_IDENTITY"} \
+      ${groups:+--groups "$groups"}
   fi
 elif [ ! -e "$TROUPE_DATA/identity" ] && { [ -n "${RESTORE_FROM:-}" ] || [ "$ordinal" -ge 3 ]; }; then
   # Any three empty nodes that find no cluster would create their own.
