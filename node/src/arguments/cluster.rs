@@ -129,8 +129,8 @@ pub struct TransferArguments {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 A group is a range of shards with one Raft log and one leader. More groups can use more nodes and cores, but messages \
-between groups are slower than those within one. Groups split automatically as the cluster grows, and only a backup and \
-restore merges them. Without --yes, the command only shows the resulting groups.
+between groups are slower than those within one. Groups split automatically as the cluster grows, and only a backup \
+and restore merges them. Without --yes, the command only shows the resulting groups.
 
 Examples:
   troupe cluster split --groups 4

@@ -68,7 +68,7 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints the groups, unless each has one shard. No row starts with a number, so scripts cannot mistake it for a shard's.
+/// Prints the groups, unless each has one shard. No row starts with a number, which scripts take for a shard.
 fn group_table(view: &ClusterView) {
     if view.groups.iter().all(|group| group.range().is_single()) {
         return;

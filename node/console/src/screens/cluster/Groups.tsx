@@ -31,7 +31,9 @@ function GroupActions({ group }: { group: ShardGroup }): ReactNode {
           command: troupe("cluster", "split", group.first, "--yes"),
           confirm: {
             title: `Split shards ${range} into two groups?`,
-            body: "The halves can use different nodes and cores, but messages between them become slower. Only a backup and restore can merge them again.",
+            body:
+              "The halves can use different nodes and cores, but messages between them become slower. " +
+              "Only a backup and restore can merge them again.",
           },
           onAction: split.mutateAsync,
         },

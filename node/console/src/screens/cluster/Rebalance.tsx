@@ -19,7 +19,12 @@ function Plan({ plan: { changes, cluster } }: { plan: Schemas["RebalanceView"] }
     after.length === 0 ? "unchanged" : `${nodeNames(cluster, before) || "none"} → ${nodeNames(cluster, after)}`;
   const list = (id: number | null | undefined): number[] => (id == null ? [] : [id]);
   const columns: Column<Schemas["PlacementView"]>[] = [
-    { id: "shard", header: "Shards", width: 88, cell: ({ shard }) => formatRange(groupOf(cluster, shard) ?? { first: shard, last: shard }) },
+    {
+      id: "shard",
+      header: "Shards",
+      width: 88,
+      cell: ({ shard }) => formatRange(groupOf(cluster, shard) ?? { first: shard, last: shard }),
+    },
     {
       id: "load",
       header: "Load",

@@ -39,8 +39,8 @@ function Transfer({ cluster, shard }: Props): ReactNode {
   return (
     <>
       <Text size="sm" c="dimmed">
-        A transfer applies to the whole group ({groupLabel(cluster, shard.id)}). Requests pause for a few milliseconds. The node remains the preferred leader until the next transfer or
-        rebalance.
+        A transfer applies to the whole group ({groupLabel(cluster, shard.id)}). Requests pause for a few milliseconds.
+        The node remains the preferred leader until the next transfer or rebalance.
       </Text>
       <Group gap={8} align="flex-end">
         {to && (
