@@ -181,7 +181,7 @@ pub enum Command {
     /// Inspect, retry or discard messages that could not be delivered or processed
     #[command(subcommand, name = "dead-letters")]
     DeadLetters(DeadLettersCommand),
-    /// Inspect and manage nodes and shards
+    /// Inspect and manage nodes, groups and shards
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Create a cluster's secrets directory, tokens for HTTP clients, and keys for NATS
