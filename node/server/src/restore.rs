@@ -83,7 +83,6 @@ pub async fn restore(
         clock: Arc::new(SystemClock),
     };
     let new = NewCluster {
-        groups: None,
         name: cluster,
         groups,
         info: NodeInfo {
