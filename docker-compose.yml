@@ -62,6 +62,9 @@ services:
       TROUPE_TRACE_URL: "http://localhost:${JAEGER_PORT:-16686}/trace/{trace}"
       # The number of nodes that bootstrap the cluster. Further nodes join it.
       TROUPE_EXPECT: "3"
+      # With five nodes, the single group of shards splits so that it can use them all. The default delay is ten minutes,
+      # because splits are permanent.
+      TROUPE_SPLIT_AFTER: 10s
       TROUPE_SECRETS: /secrets
       # For commands that you run in the container.
       TROUPE_TOKEN_FILE: /secrets/admin.token
