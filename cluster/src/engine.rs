@@ -180,6 +180,11 @@ pub trait Run: Send {
         Vec::new()
     }
 
+    /// Returns false if [`Run::requests`] lists no service. It must be cheap however many calls are open.
+    fn may_call_services(&self) -> bool {
+        true
+    }
+
     /// Returns the side effects that would be left unresolved if the run ended now without a turn.
     fn abandoned(&self) -> Vec<String> {
         Vec::new()
@@ -197,6 +202,11 @@ pub trait Run: Send {
 
     /// Encodes the run.
     fn snapshot(&self) -> Bytes;
+
+    /// Returns the bytes of [`Run::snapshot`] in segments, reusing those that `cache` holds for unchanged parts.
+    fn segments(&self, _cache: &mut vm::SegmentCache) -> Vec<Bytes> {
+        vec![self.snapshot()]
+    }
 
     /// Returns a copy of the run. It is needed to roll back after `fail`, which does not undo the turn itself.
     fn copy(&self) -> Box<dyn Run>;

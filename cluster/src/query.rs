@@ -34,8 +34,8 @@ pub use history::{HistorySize, history_size};
 pub use instance_counts::{backlog, instance_counts, instances_by_status};
 pub(crate) use instances::frame_before;
 pub use instances::{
-    InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance, instances,
-    links, next_timer, unconverted,
+    InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance,
+    instance_without_snapshot, instances, links, next_timer, unconverted,
 };
 pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};

@@ -76,7 +76,7 @@ impl Worker {
     /// Returns whether a branch is in a `delay` that a loop repeats without receiving anything.
     fn is_loop_delay(&self, code: &ControlCode, branch: &Branch) -> bool {
         let instruction = code.instructions.get(branch.instruction as usize);
-        let parent = |branch: &&Branch| self.branches.get(branch.parent? as usize);
+        let parent = |branch: &&Branch| Some(&**self.branches.get(branch.parent? as usize)?);
         let innermost = std::iter::successors(Some(branch), parent)
             .flat_map(|branch| branch.frames.iter().rev())
             .filter_map(|frame| code.blocks.get(frame.0 as usize))

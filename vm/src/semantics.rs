@@ -131,5 +131,7 @@ predicates! {
         streams_chunks,
         /// Every leader serves reads by the short lease, so followers can replace a killed leader when that lease ends.
         shortens_leases,
+        /// A large instance is stored in segments, and its hash is computed from theirs.
+        segments_instances,
     }
 }

@@ -26,7 +26,7 @@ pub fn read(
         Node::Limiter(address, group) => return full_limiter(reader, address, *group),
         Node::Instance(address) => keys::instance(address),
     };
-    let Some((bytes, _)) = large::get(reader, &key)? else {
+    let Some(bytes) = large::get(reader, &key)? else {
         return Ok(None);
     };
     let record: InstanceRecord = decode(&key, &bytes)?;

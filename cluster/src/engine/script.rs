@@ -255,6 +255,10 @@ impl Run for ScriptRun {
             .collect()
     }
 
+    fn may_call_services(&self) -> bool {
+        self.worker.may_call_services()
+    }
+
     fn abandoned(&self) -> Vec<String> {
         let abandoned = self.worker.abandoned(&self.program);
         abandoned.iter().map(ToString::to_string).collect()
@@ -270,6 +274,10 @@ impl Run for ScriptRun {
 
     fn snapshot(&self) -> Bytes {
         Bytes::from(self.worker.encode(&self.program))
+    }
+
+    fn segments(&self, cache: &mut vm::SegmentCache) -> Vec<Bytes> {
+        self.worker.encode_segments(&self.program, cache)
     }
 
     fn copy(&self) -> Box<dyn Run> {

@@ -12,7 +12,7 @@ use crate::message::{Body, ProgramId};
 use crate::record::{
     DisplayStatus, Failure, FrameRecord, HistoryRecord, InstanceRecord, InstanceStatus,
 };
-use crate::store::{Pair, StateRead, prefix_end, successor};
+use crate::store::{StateRead, prefix_end, successor};
 
 /// The public view of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -69,9 +69,20 @@ pub fn instance(
     Ok(record(reader, address)?.map(view))
 }
 
+/// Like [`instance`], but without the snapshot, so the cost does not depend on the size of the state.
+pub fn instance_without_snapshot(
+    reader: &dyn StateRead,
+    address: &Address,
+) -> Result<Option<InstanceView>, QueryError> {
+    Ok(summary(reader, address)?.map(|record| InstanceView {
+        snapshot: None,
+        ..view(record)
+    }))
+}
+
 /// Returns when the instance's next delay or timeout ends, in milliseconds of shard time.
 pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u64>, QueryError> {
-    let timers = record(reader, address)?.map(|record| record.timers);
+    let timers = summary(reader, address)?.map(|record| record.timers);
     let due = timers.into_iter().flatten().map(|timer| timer.due_ms);
     Ok(due.min())
 }
@@ -87,7 +98,7 @@ pub struct InstanceLinks {
 
 /// Returns the watcher and timers of an instance; none if it does not exist.
 pub fn links(reader: &dyn StateRead, address: &Address) -> Result<InstanceLinks, QueryError> {
-    let links = record(reader, address)?.map(|record| InstanceLinks {
+    let links = summary(reader, address)?.map(|record| InstanceLinks {
         watcher: record.watcher,
         timers: record
             .timers
@@ -103,7 +114,7 @@ pub fn has_only_deferred_messages(
     reader: &dyn StateRead,
     address: &Address,
 ) -> Result<bool, QueryError> {
-    let mailbox = record(reader, address)?.map(|record| record.mailbox);
+    let mailbox = summary(reader, address)?.map(|record| record.mailbox);
     Ok(mailbox.is_some_and(|mailbox| mailbox.waiting > 0 && !mailbox.has_more()))
 }
 
@@ -125,11 +136,13 @@ pub fn instances(
     };
     let until = prefix_end(&prefix);
     let page = reader.scan(&from, until.as_deref(), limit.min(PAGE_ROWS_MAX))?;
-    let to_view = |(key, bytes): Pair| {
-        let (record, _) = large::assemble(reader, &key, bytes)?;
-        decode::<InstanceRecord>(&key, &record).map(view)
-    };
-    page.into_iter().map(to_view).collect()
+    let mut views = Vec::with_capacity(page.len());
+    for (key, bytes) in page {
+        if let Some(record) = large::assemble_latest(reader, &key, bytes)? {
+            views.push(view(decode(&key, &record)?));
+        }
+    }
+    Ok(views)
 }
 
 /// Returns up to `limit` history steps, starting at `from`. Empty if the instance does not exist.
@@ -139,7 +152,7 @@ pub fn history(
     from: u64,
     limit: usize,
 ) -> Result<Vec<(u64, HistoryRecord)>, QueryError> {
-    let Some(record) = record(reader, address)? else {
+    let Some(record) = summary(reader, address)? else {
         return Ok(Vec::new());
     };
     let page = super::page(
@@ -160,7 +173,7 @@ pub fn frame(
     address: &Address,
     at: u64,
 ) -> Result<Option<(u64, FrameRecord)>, QueryError> {
-    let Some(record) = record(reader, address)? else {
+    let Some(record) = summary(reader, address)? else {
         return Ok(None);
     };
     let mut step = at.min(record.step) / FRAME_EVERY * FRAME_EVERY;
@@ -181,7 +194,7 @@ pub fn unconverted(
     address: &Address,
     program: ProgramId,
 ) -> Result<Option<FrameRecord>, QueryError> {
-    match record(reader, address)? {
+    match summary(reader, address)? {
         Some(record) => frame_before(reader, &record, program),
         None => Ok(None),
     }
@@ -211,9 +224,19 @@ pub(super) fn record(
 ) -> Result<Option<InstanceRecord>, QueryError> {
     let key = keys::instance(address);
     match large::get(reader, &key)? {
-        Some((bytes, _)) => decode(&key, &bytes).map(Some),
+        Some(bytes) => decode(&key, &bytes).map(Some),
         None => Ok(None),
     }
+}
+
+/// Like [`record`], but the record of a large instance lacks its snapshot and `config`.
+pub(super) fn summary(
+    reader: &dyn StateRead,
+    address: &Address,
+) -> Result<Option<InstanceRecord>, QueryError> {
+    let key = keys::instance(address);
+    let bytes = large::get_summary(reader, &key)?;
+    bytes.map(|bytes| decode(&key, &bytes)).transpose()
 }
 
 pub(super) fn view(record: InstanceRecord) -> InstanceView {

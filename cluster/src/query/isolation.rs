@@ -155,7 +155,9 @@ pub fn stored_bytes(
         let Some((key, value)) = reader.scan(&cursor.instance, until.as_deref(), 1)?.pop() else {
             return Ok((bytes, None));
         };
-        let (value, _) = large::assemble(reader, &key, value)?;
+        let Some(value) = large::assemble_latest(reader, &key, value)? else {
+            continue;
+        };
         let record: InstanceRecord = decode(&key, &value)?;
         if cursor.data.is_empty() || cursor.instance != key {
             cursor.data.clear();

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
-use super::instances::record;
+use super::instances::summary;
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::Message;
@@ -28,7 +28,7 @@ pub fn mailbox(
     from: u64,
     limit: usize,
 ) -> Result<Option<(Vec<QueuedMessage>, bool)>, QueryError> {
-    let Some(record) = record(reader, address)? else {
+    let Some(record) = summary(reader, address)? else {
         return Ok(None);
     };
     let key = |number: u64| keys::mailbox(record.slot, number.max(record.mailbox.first));

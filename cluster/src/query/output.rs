@@ -2,7 +2,7 @@
 
 use transport::Address;
 
-use super::instances::record;
+use super::instances::summary;
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::record::OutputRecord;
@@ -35,7 +35,7 @@ pub fn output(
     from: u64,
     limit: usize,
 ) -> Result<Option<OutputPage>, QueryError> {
-    let Some(record) = record(reader, address)? else {
+    let Some(record) = summary(reader, address)? else {
         return Ok(None);
     };
     let page = super::page(

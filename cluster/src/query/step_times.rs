@@ -26,7 +26,7 @@ pub fn last_step_at(
     address: &Address,
     until: PointInTime,
 ) -> Result<Option<u64>, QueryError> {
-    let Some(record) = instances::record(reader, address)? else {
+    let Some(record) = instances::summary(reader, address)? else {
         return Ok(None);
     };
     let is_later = |number: u64| -> Result<bool, QueryError> {
@@ -58,7 +58,7 @@ pub fn executed_at(
     address: &Address,
     number: u64,
 ) -> Result<Option<HybridTime>, QueryError> {
-    let Some(record) = instances::record(reader, address)? else {
+    let Some(record) = instances::summary(reader, address)? else {
         return Ok(None);
     };
     Ok(read(reader, record.slot, number)?.map(|(_, executed)| executed))

@@ -232,7 +232,7 @@ impl Workers {
         self.counts.write(store);
         records.index.write(store)?;
         records.activity.write(store);
-        self.cache.evict(self.cache_bytes_max);
+        self.cache.evict(self.cache_bytes_max, records.now_ms);
         queue.write(store);
         lanes.write(store);
         controls.write(store);

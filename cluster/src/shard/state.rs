@@ -9,5 +9,6 @@ pub(super) mod instance_counts;
 pub(super) mod lanes;
 pub(super) mod queue;
 pub(super) mod slot_map;
+mod stored;
 pub(super) mod table;
 pub(super) mod timers;

@@ -3,6 +3,8 @@
 //! It is canonical: equal values have equal bytes. Decoding is bounded in depth and size and never panics. The
 //! enclosing format carries the version.
 
+mod segmented;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
@@ -11,6 +13,8 @@ use thiserror::Error;
 use super::{Address, Capture, DEPTH_MAX, Data, ErrorKind, FunctionIndex, PropertyTable, Symbolic};
 use crate::regex::Flags;
 use crate::text::{Text, Units};
+
+pub(crate) use segmented::write_shared_text;
 
 /// The reason why bytes are not valid data. Its text can be stored in a failure, so it must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

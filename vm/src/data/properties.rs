@@ -320,6 +320,14 @@ impl<V: Clone> PropertyTable<V> {
         self.entries.chunk(at).iter().flatten()
     }
 
+    /// Returns the shared chunks, if it has any and they are in JavaScript's order.
+    pub(super) fn ordered_chunks(&self) -> Option<&[std::sync::Arc<Vec<Entry<V>>>]> {
+        match &self.entries {
+            Sequence::Shared(chunks) if self.ordered => Some(chunks),
+            _ => None,
+        }
+    }
+
     /// Returns the index of the chunk that contains a key.
     pub(super) fn chunk_of(&self, key: &Text) -> Option<usize> {
         self.find(key).map(|at| at / CHUNK)

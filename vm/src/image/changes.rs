@@ -74,6 +74,16 @@ impl<'p> Nodes<'p> {
         self.first_created + self.created.len() as u32
     }
 
+    /// Returns the index of the first node that this turn created.
+    pub(crate) fn first_created(&self) -> u32 {
+        self.first_created
+    }
+
+    /// Iterates over the indices of the earlier nodes that this turn has modified, in ascending order.
+    pub(crate) fn written_indices(&self) -> impl Iterator<Item = u32> {
+        self.written.keys().copied()
+    }
+
     /// Returns a node.
     #[inline]
     pub fn get(&self, id: NodeId) -> &Node {
@@ -163,7 +173,22 @@ impl<'p> Nodes<'p> {
 
     /// Returns the image after the turn, without the created nodes that are unreachable, and updates the roots. It runs
     /// the collector if that is due or the image exceeds `bytes_max`.
-    pub fn commit(mut self, roots: &mut [&mut NodeId], bytes_max: u64) -> Image {
+    pub fn commit(self, roots: &mut [&mut NodeId], bytes_max: u64) -> Image {
+        let base = self.base;
+        let (mut image, is_due) = self.commit_uncollected(roots, bytes_max);
+        if is_due {
+            image.collect(base, roots);
+        }
+        image
+    }
+
+    /// Like `commit`, but leaves the collection to the caller, and returns whether it is due. `roots` may therefore
+    /// omit the nodes that this turn did not create.
+    pub(crate) fn commit_uncollected(
+        mut self,
+        roots: &mut [&mut NodeId],
+        bytes_max: u64,
+    ) -> (Image, bool) {
         self.written.split_off(&self.first_created);
         let mut marker = Marker::new(self.first_created, self.created.len());
         roots.iter().for_each(|root| marker.mark(**root));
@@ -201,10 +226,8 @@ impl<'p> Nodes<'p> {
                 **root = root.moved_to(numbering.index(**root));
             }
         }
-        if image.finish_turn(has_grown) || image.bytes > bytes_max {
-            image.collect(self.base, roots);
-        }
-        image
+        let is_due = image.finish_turn(has_grown) || image.bytes > bytes_max;
+        (image, is_due)
     }
 
     /// Builds the base of a program from the heap of its build stage, keeping only the nodes that `roots` or the

@@ -10,9 +10,10 @@ use num_bigint::BigInt;
 use super::list::{Item, List};
 use super::table::{Entries, Entry, Table};
 use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Payload, Slot};
-use crate::data::codec::{Reader, write_count, write_text};
+use crate::data::codec::{Reader, write_count, write_shared_text};
 use crate::data::value::{HostRef, NodeId};
 use crate::data::{Data, DecodeError};
+use crate::segments::{Output, PART_BYTES_MIN, PartKey};
 
 /// Maps built-in functions between their indices in this binary and their stable names.
 pub trait NativeNames {
@@ -45,11 +46,17 @@ const PAYLOAD_SHIFT: u8 = 5;
 impl Image {
     /// Appends the encoded image.
     pub fn encode(&self, base: &Base, context: Context<'_>, out: &mut Vec<u8>) {
+        let mut output = Output::plain(std::mem::take(out));
+        self.write(base, context, &mut output);
+        *out = output.into_bytes();
+    }
+
+    pub(crate) fn write(&self, base: &Base, context: Context<'_>, out: &mut Output<'_>) {
         let mut writer = Writer { out, context };
         writer.count(self.collected_bytes as usize);
         writer.count(self.age as usize);
         writer.count(self.nodes.len());
-        self.nodes().for_each(|node| writer.node(node, None));
+        writer.items(&self.nodes, Writer::own_node);
         writer.count(self.overlay().len());
         for (index, node) in self.overlay() {
             writer.count(*index as usize);
@@ -92,7 +99,7 @@ impl Image {
 impl Base {
     /// Encodes the base.
     pub fn encode(&self, context: Context<'_>) -> Vec<u8> {
-        let mut out = Vec::new();
+        let mut out = Output::plain(Vec::new());
         let mut writer = Writer {
             out: &mut out,
             context,
@@ -107,7 +114,7 @@ impl Base {
             writer.count(slots.len());
             slots.iter().for_each(|slot| writer.slot(slot));
         }
-        out
+        out.into_bytes()
     }
 
     /// Decodes a base, which must span all bytes.
@@ -140,12 +147,12 @@ impl Base {
     }
 }
 
-struct Writer<'a> {
-    out: &'a mut Vec<u8>,
+struct Writer<'a, 'c> {
+    out: &'a mut Output<'c>,
     context: Context<'a>,
 }
 
-impl Writer<'_> {
+impl Writer<'_, '_> {
     fn count(&mut self, count: usize) {
         write_count(count, self.out);
     }
@@ -157,6 +164,34 @@ impl Writer<'_> {
 
     fn id(&mut self, id: NodeId) {
         self.count((id.index() as usize) << 1 | usize::from(id.is_marked()));
+    }
+
+    /// Writes a shared value as a part of its own. The output must be segmented.
+    fn shared<T: Send + Sync + 'static>(&mut self, shared: &Arc<T>, write: impl FnOnce(&mut Self)) {
+        if let Some(part) = self.out.begin_part(PartKey::of(shared), |_| true) {
+            write(self);
+            self.out.end_part(part, Arc::clone(shared), 0);
+        }
+    }
+
+    fn items<T: Item>(&mut self, list: &List<T>, write: impl Fn(&mut Self, &T)) {
+        let (flat, chunks) = list.parts();
+        flat.iter().for_each(|item| write(self, item));
+        for chunk in chunks {
+            let write_chunk =
+                |this: &mut Self| chunk.items.iter().for_each(|item| write(this, item));
+            match self.out.is_segmented() {
+                true => self.shared(chunk, write_chunk),
+                false => write_chunk(self),
+            }
+        }
+    }
+
+    fn own_node(&mut self, node: &Arc<Node>) {
+        match self.out.is_segmented() && Node::stored_bytes(node) >= PART_BYTES_MIN as u64 {
+            true => self.shared(node, |writer| writer.node(node, None)),
+            false => self.node(node, None),
+        }
     }
 
     fn node(&mut self, node: &Node, original: Option<&Node>) {
@@ -215,6 +250,7 @@ impl Writer<'_> {
             Payload::RegExp(expression) => {
                 self.bytes(&Data::RegExp(Arc::clone(expression)).encode());
             }
+            Payload::Data(data) if self.out.is_segmented() => data.serialize_segments(self.out),
             Payload::Data(data) => self.bytes(&data.encode()),
         }
     }
@@ -228,8 +264,14 @@ impl Writer<'_> {
     ) {
         self.count(list.len());
         let Some(original) = original else {
-            return list.iter().for_each(|item| write(self, item));
+            return self.items(list, write);
         };
+        if original.is_empty() && !list.is_empty() {
+            // All items form one changed run, as in a module's collection that starts empty.
+            self.count(0);
+            self.count(list.len());
+            return self.items(list, write);
+        }
         let run_end = |from: usize, is_same: bool| {
             let ends = |at: &usize| (list.get(*at) == original.get(*at)) != is_same;
             (from..list.len()).find(ends).unwrap_or(list.len())
@@ -274,7 +316,7 @@ impl Writer<'_> {
             Slot::Number(number) if is_count(*number) => self.count(*number as usize),
             Slot::Number(number) if number.is_nan() => self.out.extend(f64::NAN.to_le_bytes()),
             Slot::Number(number) => self.out.extend(number.to_le_bytes()),
-            Slot::Text(text) => write_text(text, self.out),
+            Slot::Text(text) => write_shared_text(text, self.out),
             Slot::BigInt(integer) => self.bytes(&integer.to_signed_bytes_le()),
             Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => self.id(*id),
             Slot::Address(address) => self.bytes(&Data::Address(Arc::clone(address)).encode()),

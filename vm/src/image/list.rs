@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 /// An item of a [`List`].
-pub trait Item: Clone {
+pub trait Item: Clone + Send + Sync + 'static {
     /// The number of items per chunk.
     const CHUNK: usize;
 
@@ -25,8 +25,8 @@ enum Storage<T> {
 }
 
 #[derive(Clone, Debug)]
-struct Chunk<T> {
-    items: Vec<T>,
+pub(super) struct Chunk<T> {
+    pub(super) items: Vec<T>,
     /// The size of the items, or `None` if the chunk has changed since the list was sealed.
     bytes: Option<u64>,
 }
@@ -131,7 +131,8 @@ impl<T: Item> List<T> {
         }
     }
 
-    fn parts(&self) -> (&[T], &[Arc<Chunk<T>>]) {
+    /// Returns the items of a flat list, and the chunks of any other.
+    pub(super) fn parts(&self) -> (&[T], &[Arc<Chunk<T>>]) {
         match &self.0 {
             Storage::Flat(items) => (items, &[]),
             Storage::Chunked(chunks) => (&[], chunks),

@@ -10,7 +10,7 @@ use crate::program::{Program, WorkerDefinition};
 use crate::turn::control::{End, PendingBlock, Run};
 use crate::turn::functions::RunHost;
 use crate::turn::{Effect, TurnContext, Used};
-use crate::worker::{Branch, Slot, Undo, Worker};
+use crate::worker::{Branch, Shared, Slot, Undo, Worker};
 
 /// Migrates a run that waits in its commands.
 pub(super) fn migrate(
@@ -122,7 +122,7 @@ struct Migrator<'a> {
     after: &'a WorkerDefinition,
     shares_undos: bool,
     /// In a rollback, the run's branches as they were before the migration that is being reverted.
-    unconverted: &'a [Branch],
+    unconverted: &'a [Shared<Branch>],
 }
 
 impl Migrator<'_> {
@@ -153,8 +153,11 @@ impl Migrator<'_> {
     }
 
     /// Returns the migrated branches, and the blocks whose values still have to be computed.
-    fn branches(&self, worker: &Worker) -> Result<(Vec<Branch>, Vec<PendingBlock>), Blocker> {
-        let mut branches: Vec<Branch> = Vec::with_capacity(worker.branches.len());
+    fn branches(
+        &self,
+        worker: &Worker,
+    ) -> Result<(Vec<Shared<Branch>>, Vec<PendingBlock>), Blocker> {
+        let mut branches: Vec<Shared<Branch>> = Vec::with_capacity(worker.branches.len());
         let mut unsettled = Vec::new();
         for (index, branch) in worker.branches.iter().enumerate() {
             let (instruction, blocks) = self.destination(branch.instruction)?;
@@ -180,7 +183,7 @@ impl Migrator<'_> {
             })?;
             let mut requests = branch.requests.clone();
             requests.renumber_blocks(|old| renamed(blocks, old));
-            branches.push(Branch {
+            branches.push(Shared::from(Branch {
                 instruction,
                 frames: frames.into(),
                 stack,
@@ -189,7 +192,7 @@ impl Migrator<'_> {
                 parent: branch.parent,
                 requests,
                 cancelled: branch.cancelled.clone(),
-            });
+            }));
         }
         Ok((branches, unsettled))
     }

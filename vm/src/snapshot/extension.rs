@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use crate::data::Address;
-use crate::worker::{Branch, SagaRecords, StepKey};
+use crate::worker::{Branch, SagaRecords, Shared, StepKey};
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Extension<'a> {
@@ -17,7 +17,7 @@ pub(crate) struct Extension<'a> {
 }
 
 impl<'a> Extension<'a> {
-    pub(crate) fn of(branches: &[Branch], sagas: Option<&'a SagaRecords>) -> Extension<'a> {
+    pub(crate) fn of(branches: &[Shared<Branch>], sagas: Option<&'a SagaRecords>) -> Extension<'a> {
         let mut extension = Extension {
             sagas: sagas.map(Cow::Borrowed),
             ..Extension::default()
@@ -39,7 +39,7 @@ impl<'a> Extension<'a> {
     }
 
     /// Moves the extension's data back into the branches. Returns `None` if it refers to a missing branch.
-    pub(crate) fn restore(&mut self, branches: &mut [Branch]) -> Option<()> {
+    pub(crate) fn restore(&mut self, branches: &mut [Shared<Branch>]) -> Option<()> {
         for (index, cancelled) in self.cancelled.drain(..) {
             branches.get_mut(index as usize)?.cancelled = cancelled;
         }

@@ -4,6 +4,7 @@
 
 mod check;
 mod extension;
+mod segmented;
 mod tasks;
 pub(crate) use check::check;
 pub(crate) use extension::Extension;
@@ -14,8 +15,10 @@ use crate::commands::instruction::WorkerIndex;
 use crate::data::{Address, Data};
 use crate::limits::Limits;
 use crate::program::{Program, ProgramHash};
+use crate::segments::{Output, SegmentCache};
 use crate::worker::RequestTracker;
-use crate::worker::{Branch, Identity, Phase, Worker};
+use crate::worker::{Branch, Identity, Phase, Shared, Worker};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 /// The first byte of a snapshot in the base format.
@@ -70,7 +73,7 @@ struct Stored<'a> {
     phase: Phase,
     config: Cow<'a, Data>,
     outbox: Cow<'a, Option<Address>>,
-    branches: Cow<'a, [Branch]>,
+    branches: Cow<'a, [Shared<Branch>]>,
     spawns: u64,
     timers: u64,
     calls: u64,
@@ -80,6 +83,20 @@ struct Stored<'a> {
 impl Worker {
     /// Encodes the run, together with the hash of its program.
     pub fn encode(&self, program: &Program) -> Vec<u8> {
+        let mut out = Output::plain(Vec::with_capacity(INITIAL_BYTES));
+        self.write(program, &mut out);
+        out.into_bytes()
+    }
+
+    /// Returns the bytes of [`Worker::encode`] in segments. For the large parts that have not changed since an earlier
+    /// call with the same cache, it returns clones of the earlier segments instead of encoding them again.
+    pub fn encode_segments(&self, program: &Program, cache: &mut SegmentCache) -> Vec<Bytes> {
+        let mut out = Output::segmented(cache);
+        self.write(program, &mut out);
+        out.into_segments()
+    }
+
+    fn write(&self, program: &Program, out: &mut Output<'_>) {
         let stored = Stored {
             program: program.hash(),
             definition: self.definition.0,
@@ -109,21 +126,20 @@ impl Worker {
             (true, true) => WITH_REQUESTS,
             (false, true) => SNAPSHOT_VERSION,
         };
-        let mut bytes = Vec::with_capacity(INITIAL_BYTES);
-        bytes.push(version);
-        let encoded = postcard::to_extend(&stored, bytes).and_then(|bytes| match version {
-            WITH_EXTENSION | WITH_TASKS => {
-                postcard::to_extend(&(&requests, &self.step_ids, &extension), bytes)
-            }
-            WITH_STEP_IDS => postcard::to_extend(&(&requests, &self.step_ids), bytes),
-            WITH_REQUESTS => postcard::to_extend(&requests, bytes),
-            _ => Ok(bytes),
-        });
-        let encoded = encoded.and_then(|bytes| match &self.tasks {
-            Some(own) => tasks::encode(own, program, bytes),
-            None => Ok(bytes),
-        });
-        encoded.expect("a run is always encodable")
+        out.push(version);
+        match out.is_segmented() {
+            true => segmented::write_stored(&stored, out),
+            false => out.serialize(&stored),
+        }
+        match version {
+            WITH_EXTENSION | WITH_TASKS => out.serialize(&(&requests, &self.step_ids, &extension)),
+            WITH_STEP_IDS => out.serialize(&(&requests, &self.step_ids)),
+            WITH_REQUESTS => out.serialize(&requests),
+            _ => {}
+        }
+        if let Some(own) = &self.tasks {
+            tasks::write(own, program, out);
+        }
     }
 
     /// Decodes a run and validates it against its program.

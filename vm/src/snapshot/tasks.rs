@@ -6,19 +6,20 @@ use super::SnapshotError;
 use crate::data::value::NodeId;
 use crate::image::Image;
 use crate::program::Program;
+use crate::segments::Output;
 use crate::worker::tasks::{Table, Tasks};
 use crate::worker::{CallId, Phase, Worker};
 
-pub(super) fn encode(
-    tasks: &Tasks,
-    program: &Program,
-    bytes: Vec<u8>,
-) -> postcard::Result<Vec<u8>> {
-    let mut bytes = postcard::to_extend(&(tasks.root, tasks.table.as_deref()), bytes)?;
-    tasks
-        .image
-        .encode(&tasks.base, program.code().image_context(), &mut bytes);
-    Ok(bytes)
+pub(super) fn write(tasks: &Tasks, program: &Program, out: &mut Output<'_>) {
+    match tasks.table.as_deref() {
+        Some(table) if out.is_segmented() => {
+            out.serialize(&(tasks.root, Some(())));
+            super::segmented::write_table(table, out);
+        }
+        table => out.serialize(&(tasks.root, table)),
+    }
+    let context = program.code().image_context();
+    tasks.image.write(&tasks.base, context, out);
 }
 
 pub(super) fn decode(

@@ -131,6 +131,16 @@ impl Text {
         Text(Stored::Wide(ThinArc::from_header_and_slice(hash, units)))
     }
 
+    /// Returns a word that two live strings share only if they are equal: the characters of an inline string, or else
+    /// the address, marked with a bit that no ASCII byte has.
+    pub(crate) fn identity(&self) -> u64 {
+        match &self.0 {
+            Stored::Short(short) => short.word(),
+            Stored::Ascii(ascii) => ascii.as_ptr().addr() as u64 | 1 << 63,
+            Stored::Wide(wide) => wide.as_ptr().addr() as u64 | 1 << 63,
+        }
+    }
+
     /// Returns the empty string.
     pub const fn empty() -> Text {
         Text(Stored::Short(Short([0; SHORT_MAX])))

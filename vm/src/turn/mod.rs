@@ -19,7 +19,7 @@ use crate::limits::Limits;
 use crate::program::{Program, WorkerDefinition};
 #[cfg(doc)]
 use crate::reactive::Part;
-use crate::worker::{Branch, CallId, Intent, KeptState, Phase, Target, Worker, awaited};
+use crate::worker::{Branch, CallId, Intent, KeptState, Phase, Shared, Target, Worker, awaited};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -426,7 +426,11 @@ fn run_commands(
 
 /// Removes the wait-related effects of a failed turn. A restarted run resumes at its previous waits, so their timers,
 /// subscriptions and children must survive, while children that the turn started are cancelled.
-fn keep_waits(effects: &mut Vec<Effect>, (worker, after): (&Worker, &[Branch]), restarts: bool) {
+fn keep_waits(
+    effects: &mut Vec<Effect>,
+    (worker, after): (&Worker, &[Shared<Branch>]),
+    restarts: bool,
+) {
     effects.retain(|effect| match effect.abandoned_child() {
         Some(child) => !(restarts && worker.calls_child(child)),
         None => !effect.affects_waits(),

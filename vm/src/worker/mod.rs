@@ -11,6 +11,8 @@ mod open_calls;
 mod open_waits;
 mod renewals;
 mod request_tracker;
+mod rows;
+mod shared;
 pub(crate) mod tasks;
 mod undos;
 mod unresolved;
@@ -42,6 +44,8 @@ pub(crate) use renewals::{Renewals, Scope};
 pub(crate) use request_tracker::{
     OpenCall, RequestTracker, explicit_key, renewed_key, scope_of, step_hash, step_id_of,
 };
+pub(crate) use rows::{Row, Rows};
+pub(crate) use shared::Shared;
 pub(crate) use undos::Undo;
 pub(crate) use unresolved::Site;
 pub use unresolved::{Unresolved, UnresolvedKind};
@@ -75,7 +79,7 @@ pub struct Worker {
     pub(crate) config: Data,
     pub(crate) outbox: Option<Address>,
     /// The root branch and its concurrent descendants, in depth-first source order.
-    pub(crate) branches: Vec<Branch>,
+    pub(crate) branches: Vec<Shared<Branch>>,
     /// The number of children spawned, from which child keys derive.
     pub(crate) spawns: u64,
     /// The number of timers set, which is the next timer's number.
@@ -302,7 +306,7 @@ pub(crate) enum Slot {
     /// The array of a concurrent loop. Items from `next` have not started, and each finished item is replaced by its
     /// result.
     Results {
-        items: Vec<Data>,
+        items: Rows<Data>,
         next: u32,
     },
     /// One item of a concurrent loop, and its index.
@@ -347,7 +351,7 @@ impl Slot {
     pub(crate) fn for_undo(&self) -> Slot {
         match self {
             Slot::Results { .. } => Slot::Results {
-                items: Vec::new(),
+                items: Rows::default(),
                 next: 0,
             },
             Slot::Called { child, .. } => Slot::Child(child.clone()),
@@ -361,10 +365,7 @@ impl Slot {
             Slot::State(value) | Slot::Items { items: value, .. } | Slot::Item { value, .. } => {
                 u64::from(value.shape().byte_count)
             }
-            Slot::Results { items, .. } => {
-                let sizes = items.iter().map(|item| u64::from(item.shape().byte_count));
-                sizes.sum()
-            }
+            Slot::Results { items, .. } => items.stored_bytes(),
             _ => 0,
         }
     }
@@ -383,7 +384,7 @@ impl Slot {
 }
 
 /// Returns the values of the open `withState` blocks of some branches, outermost first.
-pub(crate) fn open_states(branches: &[Branch]) -> Vec<Data> {
+pub(crate) fn open_states(branches: &[Shared<Branch>]) -> Vec<Data> {
     let slots = branches.iter().flat_map(|branch| &branch.stack);
     let states = slots.filter_map(|slot| match slot {
         Slot::State(value) => Some(value.clone()),
@@ -393,7 +394,7 @@ pub(crate) fn open_states(branches: &[Branch]) -> Vec<Data> {
 }
 
 /// Iterates over the children whose results have not arrived, with the numbers of their calls.
-pub(crate) fn awaited(branches: &[Branch]) -> impl Iterator<Item = (u64, &Address)> {
+pub(crate) fn awaited(branches: &[Shared<Branch>]) -> impl Iterator<Item = (u64, &Address)> {
     let slots = branches.iter().flat_map(|branch| &branch.stack);
     slots.filter_map(Slot::awaited)
 }
@@ -445,7 +446,7 @@ impl Worker {
             phase: Phase::New,
             config: Data::Undefined,
             outbox: None,
-            branches: vec![Branch::default()],
+            branches: vec![Shared::default()],
             spawns: 0,
             timers: 0,
             calls: 0,
@@ -491,7 +492,7 @@ impl Worker {
         if let Some(tasks) = &self.tasks {
             return self.phase == Phase::Waiting && tasks.accepts_messages();
         }
-        let waits = |branch: &Branch| matches!(branch.wait, Wait::Message { .. });
+        let waits = |branch: &Shared<Branch>| matches!(branch.wait, Wait::Message { .. });
         self.phase == Phase::Waiting && self.branches.iter().any(waits)
     }
 
@@ -681,7 +682,7 @@ impl Worker {
             );
         }
         let definition = program.definition(self.definition)?;
-        let waits = |branch: &&Branch| branch.wait.is_for_input();
+        let waits = |branch: &&Shared<Branch>| branch.wait.is_for_input();
         let branch = self.branches.iter().find(waits);
         let branch = branch.or_else(|| self.branches.first())?;
         let span = definition.code.spans.get(branch.instruction as usize)?;

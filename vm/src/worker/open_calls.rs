@@ -128,6 +128,17 @@ impl Worker {
         calls.chain(pending_effects).chain(children).collect()
     }
 
+    /// Returns false if [`Worker::requests`] lists only children. Unlike that list, it is cheap during a fan-out.
+    pub fn may_call_services(&self) -> bool {
+        if let Some(tasks) = &self.tasks {
+            return tasks.table().calls.has_flagged();
+        }
+        let mut branches = self.branches.iter();
+        branches.any(|branch| {
+            branch.requests.call().is_some() || matches!(branch.wait, Wait::Sources(_))
+        })
+    }
+
     /// Returns the `effect` requests of a reactive function, and whether each has a reply.
     pub fn effects(&self) -> Vec<(CallId, Read, bool)> {
         let run = self.identity.run;

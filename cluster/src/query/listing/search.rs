@@ -184,15 +184,24 @@ impl<'a> Searcher<'a> {
         self.found.work += READ_WORK;
         let key = keys::instance(address);
         match self.reader.get(&key)? {
-            Some(value) => Ok(filter.matches(&self.decode(&key, value)?)),
+            Some(value) => Ok(self
+                .decode(&key, value)?
+                .is_some_and(|view| filter.matches(&view))),
             None => Ok(false),
         }
     }
 
-    fn decode(&mut self, key: &[u8], value: bytes::Bytes) -> Result<InstanceView, QueryError> {
-        let (bytes, _) = large::assemble(self.reader, key, value)?;
+    /// Returns `None` if the instance has been deleted since its value was read.
+    fn decode(
+        &mut self,
+        key: &[u8],
+        value: bytes::Bytes,
+    ) -> Result<Option<InstanceView>, QueryError> {
+        let Some(bytes) = large::summary(self.reader, key, value)? else {
+            return Ok(None);
+        };
         self.found.work += 1 + (bytes.len() / BYTES_PER_WORK) as u64;
-        decode(key, &bytes).map(view)
+        decode(key, &bytes).map(view).map(Some)
     }
 
     fn next(
@@ -210,7 +219,9 @@ impl<'a> Searcher<'a> {
         };
         let (started_ms, address, matches) = match kind {
             Kind::Records => {
-                let view = self.decode(&key, value)?;
+                let Some(view) = self.decode(&key, value)? else {
+                    return self.next(kind, merged);
+                };
                 let matches = filter.matches(&view);
                 (view.started_ms, view.address, Some(matches))
             }

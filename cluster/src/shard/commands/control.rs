@@ -171,7 +171,7 @@ fn sweep_page(
         if records.slice.is_some_and(|budget| records.spent > budget) {
             return Ok(());
         }
-        let (bytes, _) = large::assemble(&*records.store, &key, bytes)?;
+        let bytes = large::assemble(&*records.store, &key, bytes)?;
         let stored: InstanceRecord = decode(&key, &bytes)?;
         result.instances += u64::from(act(workers, sweep, &stored)?);
         result.next = Some(stored.address);

@@ -17,6 +17,7 @@ mod history;
 mod incarnations;
 mod indexes;
 mod isolation;
+mod large_runs;
 mod legacy_queues;
 mod lifecycle;
 mod limiters;

@@ -17,22 +17,21 @@ const SMALL_BYTES: usize = 3 << 10;
 
 impl Records {
     /// Stores a snapshot of the run in history if one is due at this step.
-    pub(in crate::shard) fn store_frame(&mut self, instance: &Instance) {
+    pub(in crate::shard) fn store_frame(&mut self, instance: &mut Instance) {
         let record = &instance.record;
         let is_due = record.step.is_multiple_of(FRAME_EVERY) && self.carries_over();
-        let Some(run) = instance.run.as_ref().filter(|_| is_due) else {
+        if !is_due || record.status != InstanceStatus::Running {
+            return;
+        }
+        let Some(segments) = instance.run_segments() else {
             return;
         };
-        if record.status != InstanceStatus::Running {
-            return;
-        }
-        let snapshot = run.snapshot();
-        let rarer = snapshot.len().div_ceil(SMALL_BYTES).next_power_of_two();
+        let bytes: usize = segments.iter().map(Bytes::len).sum();
+        let rarer = bytes.div_ceil(SMALL_BYTES).next_power_of_two();
         let every = FRAME_EVERY.saturating_mul(rarer as u64);
-        if snapshot.len() > FRAME_BYTES_MAX || !record.step.is_multiple_of(every) {
-            return;
+        if bytes <= FRAME_BYTES_MAX && instance.record.step.is_multiple_of(every) {
+            self.put_frame(&instance.record, segments.concat().into());
         }
-        self.put_frame(record, snapshot);
     }
 
     /// Stores a snapshot of the run before a migration converts its state, so that the migration can be rolled back.

@@ -107,7 +107,7 @@ impl Workers {
         let mut budget = rows as u64 * PRUNED_STEPS_PER_ROW;
         let (count, last) = (page.len(), page.last().map(|(key, _)| key.clone()));
         for (key, bytes) in page {
-            let (bytes, _) = large::assemble(&*self.outbox.records.store, &key, bytes)?;
+            let bytes = large::assemble(&*self.outbox.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
             let Some((handle, mut instance)) = self.take(&stored.address)? else {
                 continue;

@@ -1,7 +1,8 @@
 //! The cache of decoded instances.
 //!
 //! A turn takes an instance out, changes it, and puts it back. Each changed instance is written once per entry. No
-//! result depends on the cache's contents, and between entries it stays within its memory budget.
+//! result depends on the cache's contents, and between entries it stays within its memory budget, except for
+//! one large instance that is in use.
 
 use std::ops::{Deref, DerefMut};
 
@@ -10,12 +11,12 @@ use transport::Address;
 
 use crate::engine::Run;
 use crate::hash;
-use crate::keys::{self, decode};
-use crate::large::{self, PIECE_BYTES};
+use crate::keys;
 use crate::record::InstanceRecord;
 use crate::shard::state::index::Facets;
 use crate::shard::state::instance_counts::{Counts, Tally};
 use crate::shard::state::slot_map::SlotMap;
+use crate::shard::state::stored::Stored;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
 
@@ -45,13 +46,11 @@ pub(crate) struct Instance {
     /// The stored record. While `run` is decoded, the snapshot is created only when the record is written.
     pub record: Tracked<InstanceRecord>,
     pub run: Tracked<Option<Box<dyn Run>>>,
-    stored_hash: Option<u128>,
+    stored: Stored,
     /// The instance's contribution to the instance counts when it was last read or written.
     tally: Option<Tally>,
     /// Its indexed properties when it was last read or written.
     facets: Option<Facets>,
-    /// The number of store values that the record is split into; 0 if it fits into one.
-    pieces: u32,
     /// Its approximate memory use when it was last read or written, in bytes.
     weight: usize,
     /// Whether the instance was used since eviction last visited it.
@@ -71,7 +70,16 @@ pub(crate) struct InstanceCache {
     out: usize,
     /// The estimated memory use of all cached instances, in bytes.
     bytes: usize,
+    /// The slot of the large instance that was written last, and the shard time of that write in milliseconds.
+    last_large: Option<(usize, u64)>,
 }
+
+/// The weight from which an instance may stay cached beyond the budget. Decoding it for each entry would take
+/// milliseconds.
+const LARGE_WEIGHT_MIN: usize = 4 << 20;
+
+/// How long after its last write a large instance stays cached beyond the budget.
+const LARGE_RETENTION_MS: u64 = 10_000;
 
 /// The fixed memory cost of an instance: its structures, its index entry, and allocator overhead.
 const FIXED_WEIGHT: usize = size_of::<Instance>() + 512;
@@ -96,10 +104,9 @@ impl Instance {
                 value: None,
                 is_changed: false,
             },
-            stored_hash: None,
+            stored: Stored::default(),
             tally: None,
             facets: None,
-            pieces: 0,
             weight: 0,
             used: true,
         })
@@ -109,6 +116,11 @@ impl Instance {
     pub(crate) fn set_decoded(&mut self, run: Box<dyn Run>) {
         self.record.value.snapshot = None;
         self.run.value = Some(run);
+    }
+
+    /// Encodes the decoded run, at a cost that depends on its changes if the instance is large.
+    pub(crate) fn run_segments(&mut self) -> Option<Vec<Bytes>> {
+        Some(self.stored.segments_of(self.run.as_deref()?))
     }
 
     /// Returns whether the instance can accept a message now.
@@ -136,17 +148,15 @@ impl InstanceCache {
             return Ok(Some((CacheHandle(at), instance)));
         }
         let key = keys::instance(address);
-        let Some((bytes, pieces)) = large::get(store, &key)? else {
+        let Some((record, stored)) = Stored::read(store, &key)? else {
             return Ok(None);
         };
-        let mut instance = Instance::new(decode(&key, &bytes)?);
+        let mut instance = Instance::new(record);
         instance.record.is_changed = false;
-        instance.stored_hash = Some(hash::record(&bytes));
         instance.tally = Some(Tally::of(&instance.record));
         instance.facets = Some(Facets::of(&instance.record));
-        instance.pieces = pieces;
-        let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
-        instance.weight = weight(bytes.len(), run_bytes);
+        instance.weight = weight(stored.record_bytes, stored.run_bytes);
+        instance.stored = stored;
         self.bytes += instance.weight;
         Ok(Some((self.reserve(address.clone()), instance)))
     }
@@ -178,16 +188,17 @@ impl InstanceCache {
         counts: &mut Counts,
     ) {
         let store = &mut *records.store;
-        records.meta.fold(instance.stored_hash, None);
+        records.meta.fold(instance.stored.hash, None);
         let address = &instance.record.address;
         let key = keys::instance(address);
         counts.update(store, (&key, address), instance.tally, None);
         records
             .index
             .update(store, (&key, address), instance.facets.as_ref(), None);
-        large::delete(store, &key, instance.pieces);
+        instance.stored.delete(store, &key);
         self.bytes -= instance.weight;
         self.out -= 1;
+        self.last_large.take_if(|(at, _)| *at == handle.0);
         self.slots.free(handle.0);
     }
 
@@ -205,22 +216,24 @@ impl InstanceCache {
             let Some(instance) = self.slots.content(at).as_mut() else {
                 continue;
             };
-            if let Some(run) = &*instance.run {
-                instance.record.value.snapshot = Some(run.snapshot());
-            }
-            let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
-            let bytes = keys::encode_record(&*instance.record);
+            let key = keys::instance(&instance.record.address);
+            let (stored, record) = (&mut instance.stored, &mut instance.record.value);
+            let hash = stored.hash;
+            stored.write(
+                store,
+                &key,
+                record,
+                instance.run.as_deref(),
+                records.semantics,
+            );
+            records.meta.fold(hash, stored.hash);
             self.bytes -= instance.weight;
-            instance.weight = weight(bytes.len(), run_bytes);
+            instance.weight = weight(stored.record_bytes, stored.run_bytes);
             self.bytes += instance.weight;
-            if instance.run.is_some() {
-                instance.record.value.snapshot = None;
+            if instance.weight >= LARGE_WEIGHT_MIN {
+                self.last_large = Some((at, records.now_ms));
             }
-            let hash = hash::record(&bytes);
-            records.meta.fold(instance.stored_hash, Some(hash));
-            instance.stored_hash = Some(hash);
             let address = &instance.record.address;
-            let key = keys::instance(address);
             let tally = Some(Tally::of(&instance.record));
             counts.update(store, (&key, address), instance.tally, tally);
             instance.tally = tally;
@@ -232,17 +245,28 @@ impl InstanceCache {
                 facets.as_ref(),
             );
             instance.facets = facets;
-            instance.pieces = large::put(store, &key, bytes, instance.pieces, PIECE_BYTES);
         }
     }
 
-    /// Evicts instances that were not used recently, until the rest take at most `bytes_max` bytes. Call it after
+    /// Evicts instances that were not used recently, until the rest take at most `bytes_max` bytes. The large instance
+    /// that was written last does not count if it would take over half of that, unless the budget is 0. Call it after
     /// [`InstanceCache::write`].
-    pub(crate) fn evict(&mut self, bytes_max: usize) {
+    pub(crate) fn evict(&mut self, bytes_max: usize, now_ms: u64) {
+        let is_over = |written_ms: u64| now_ms.saturating_sub(written_ms) > LARGE_RETENTION_MS;
+        self.last_large
+            .take_if(|(_, written_ms)| is_over(*written_ms));
+        let exempt = self.last_large.and_then(|(at, _)| {
+            let weight = self.slots.content(at).as_ref()?.weight;
+            (bytes_max > 0 && weight > bytes_max / 2).then_some((at, weight))
+        });
+        let bytes_max = bytes_max.saturating_add(exempt.map_or(0, |(_, weight)| weight));
         let mut looked_at = 0;
         while self.bytes > bytes_max && looked_at < 2 * self.slots.len() {
             looked_at += 1;
             self.hand = (self.hand + 1) % self.slots.len();
+            if exempt.is_some_and(|(at, _)| at == self.hand) {
+                continue;
+            }
             let Some(instance) = self.slots.content(self.hand).as_mut() else {
                 continue;
             };
@@ -250,6 +274,7 @@ impl InstanceCache {
                 continue;
             }
             self.bytes -= instance.weight;
+            self.last_large.take_if(|(at, _)| *at == self.hand);
             self.slots.free(self.hand);
         }
     }

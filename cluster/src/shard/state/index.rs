@@ -259,7 +259,7 @@ impl Workers {
             .saturating_mul(DELIVERIES_PER_INSTANCE);
         let mut read_bytes = 0;
         for (key, value) in page {
-            let (bytes, _) = large::assemble(&*records.store, &key, value)?;
+            let bytes = large::assemble(&*records.store, &key, value)?;
             let record: InstanceRecord = decode(&key, &bytes)?;
             records
                 .index

@@ -212,7 +212,7 @@ impl Workers {
             .store
             .scan(&from, Some(&until), COUNTED_PER_JOB)?;
         for (key, bytes) in &page {
-            let (record, _) = large::assemble(&*self.outbox.records.store, key, bytes.clone())?;
+            let record = large::assemble(&*self.outbox.records.store, key, bytes.clone())?;
             let record: InstanceRecord = decode(key, &record)?;
             let tally = Some(Tally::of(&record));
             self.counts.count(

@@ -10,7 +10,7 @@ use transport::{HopKind, MessageId, RunOrigin, Stamp};
 use vm::{CallId, Intent};
 
 use crate::codes;
-use crate::engine::{Context, End, Input, Program, TurnResult};
+use crate::engine::{Context, End, Input, Program, Run, TurnResult};
 use crate::entries::action::{Action, TurnEvent};
 use crate::keys::QueryError;
 use crate::message::Message;
@@ -155,13 +155,11 @@ impl Workers {
         instance.record.step += 1;
         let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
         let seed = self.outbox.records.seed(instance.record.step);
-        let before = match &*instance.run {
-            Some(run) if facts.restarts => Some(run.copy()),
-            _ => None,
-        };
-        let held_calls = self.outbox.records.held_calls(&instance);
-        let calls = self.outbox.records.service_calls(instance.run.as_deref());
         let run = instance.run.as_deref();
+        // If the turn fails, the copy tells which calls it has abandoned, and a worker that restarts returns to it.
+        let copy = run.filter(|run| facts.restarts || run.may_call_services());
+        let copy = copy.map(Run::copy);
+        let held_calls = self.outbox.records.held_calls(&instance);
         let was_in_handler = run.is_some_and(|run| run.has_running_handler());
         let mut ran = self.outbox.records.execute(&mut instance, trigger, seed);
         self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
@@ -176,9 +174,11 @@ impl Workers {
         self.outbox.records.emit_notes(&instance, trigger, &ran);
         let records = &self.outbox.records;
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
-        let survivor = before.as_deref().or(instance.run.as_deref());
+        let survivor = copy.as_deref().filter(|_| facts.restarts);
+        let survivor = survivor.or(instance.run.as_deref());
         let survivor = survivor.filter(|_| !facts.restarts_from_start);
-        let abandoned = records.abandoned_calls(calls, &ran, survivor);
+        let abandoned = records.abandoned_calls(copy.as_deref(), &ran, survivor);
+        let before = copy.filter(|_| facts.restarts);
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts);
         self.record_turn(&mut instance, trigger, seed, &mut ran)?;
         self.outbox.send_withdrawals(&instance.record, abandoned)?;

@@ -53,9 +53,9 @@ pub(super) fn without_handlers(tasks: &Tasks) -> Tasks {
     table
         .waits
         .retain(|open| is_outside(scope_of(open.promise)));
-    table
-        .calls
-        .retain(|call| is_outside(scope_of(call.promise)));
+    let calls = table.calls.iter();
+    let calls = calls.filter(|call| is_outside(scope_of(call.promise)));
+    table.calls = calls.cloned().collect();
     table
         .timers
         .retain(|timer| is_outside(field(timer.terms, wait::SCOPE)));

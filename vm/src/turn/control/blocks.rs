@@ -122,7 +122,7 @@ impl Run<'_> {
         let kept_values = base.saturating_sub(self.offset_of(owner)?);
         self.cancel_children(owner, kept_values);
         self.remember_state(owner, kept_values);
-        let branch = &mut self.next.branches.to_mut()[owner];
+        let branch = &mut *self.next.branches.to_mut()[owner];
         branch.frames.truncate(depth + kept);
         branch.stack.truncate(kept_values);
         branch.requests.prune_attempts(&branch.frames);

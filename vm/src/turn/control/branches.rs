@@ -38,7 +38,12 @@ impl Run<'_> {
         if is_ready(self.branch()) {
             return Ok(true);
         }
-        let Some(ready) = self.next.branches.iter().position(is_ready) else {
+        let Some(ready) = self
+            .next
+            .branches
+            .iter()
+            .position(|branch| is_ready(branch))
+        else {
             return Ok(false);
         };
         self.switch(ready)?;

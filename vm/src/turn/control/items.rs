@@ -24,7 +24,8 @@ impl Run<'_> {
         items: OperandIndex,
     ) -> Result<Flow, ScriptError> {
         let items = self.items_of(items)?;
-        let items = items.as_array().unwrap_or_default().to_vec();
+        let items = items.as_array().unwrap_or_default();
+        let items = items.iter().cloned().collect();
         self.enter(block, Some(Slot::Results { items, next: 0 }))
     }
 
@@ -45,10 +46,8 @@ impl Run<'_> {
         let Some(Slot::Results { items, next }) = self.slot_mut(definition.base as usize)? else {
             return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
-        if running < at_most as usize
-            && let Some(value) = items.get_mut(*next as usize)
-        {
-            let (value, at) = (mem::take(value), *next);
+        if running < at_most as usize && (*next as usize) < items.len() {
+            let (value, at) = (mem::take(&mut items[*next as usize]), *next);
             *next += 1;
             self.begin_item(item, value, at)?;
             return Ok(Flow::Next);
@@ -56,7 +55,7 @@ impl Run<'_> {
         if running > 0 {
             return Ok(self.wait(Wait::Branches));
         }
-        let values = mem::take(items);
+        let values = mem::take(items).iter().cloned().collect();
         self.leave(block)?;
         let Some(results) = results else {
             return Ok(Flow::Next);

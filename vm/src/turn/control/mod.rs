@@ -44,7 +44,9 @@ use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::functions::{Functions, RunHost};
 use crate::turn::{Effect, Input, Note, Notes, TurnContext, Used};
-use crate::worker::{Branch, Identity, KeptState, Phase, SagaRecords, StepKey, Unresolved, Worker};
+use crate::worker::{
+    Branch, Identity, KeptState, Phase, SagaRecords, Shared, StepKey, Unresolved, Worker,
+};
 pub(crate) use cancelled::{INCOMPLETE, child_not_undone};
 pub(crate) use child::cancelled;
 pub(crate) use migrated::PendingBlock;
@@ -110,7 +112,7 @@ pub(crate) struct Run<'a> {
 
 /// The mutable parts of a run, copied on first write.
 pub(crate) struct NextWorker<'a> {
-    pub(crate) branches: Cow<'a, [Branch]>,
+    pub(crate) branches: Cow<'a, [Shared<Branch>]>,
     pub(crate) config: Cow<'a, Data>,
     pub(crate) outbox: Cow<'a, Option<Address>>,
     pub(crate) sagas: Cow<'a, Option<Box<SagaRecords>>>,
@@ -121,7 +123,7 @@ pub(crate) struct NextWorker<'a> {
 
 /// The changes that a turn has made, which are stored only if it succeeds.
 pub(crate) struct Changes {
-    branches: Option<Vec<Branch>>,
+    branches: Option<Vec<Shared<Branch>>>,
     config: Option<Data>,
     outbox: Option<Option<Address>>,
     sagas: Option<Option<Box<SagaRecords>>>,
@@ -154,7 +156,7 @@ fn changed<T: ToOwned<Owned: Default> + ?Sized>(part: &mut Cow<'_, T>) -> Option
 
 impl Changes {
     /// Returns the branches as they are after the turn.
-    pub(crate) fn branches<'a>(&'a self, worker: &'a Worker) -> &'a [Branch] {
+    pub(crate) fn branches<'a>(&'a self, worker: &'a Worker) -> &'a [Shared<Branch>] {
         self.branches.as_deref().unwrap_or(&worker.branches)
     }
 

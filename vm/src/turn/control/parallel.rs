@@ -10,7 +10,7 @@ use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
-use crate::worker::{Branch, PendingExit, Wait};
+use crate::worker::{Branch, PendingExit, Shared, Wait};
 
 impl Run<'_> {
     /// Opens a branch for each block, and waits for them.
@@ -40,13 +40,11 @@ impl Run<'_> {
     pub(super) fn open_branches(&mut self, at: usize, opened: Vec<Branch>) {
         let branches = self.next.branches.to_mut();
         for later in &mut branches[at..] {
-            if let Some(parent) = &mut later.parent
-                && *parent as usize >= at
-            {
-                *parent += opened.len() as u32;
+            if let Some(parent) = later.parent.filter(|parent| *parent as usize >= at) {
+                later.parent = Some(parent + opened.len() as u32);
             }
         }
-        branches.splice(at..at, opened);
+        branches.splice(at..at, opened.into_iter().map(Shared::from));
     }
 
     /// Ends the current branch. Its parent resumes if it was the last one or the block is a race.
@@ -98,7 +96,8 @@ impl Run<'_> {
 
     /// Returns the index after the last descendant of a branch. Descendants are contiguous and follow it.
     pub(super) fn end_of(&self, branch: usize) -> usize {
-        let inside = |inner: &&Branch| inner.parent.is_some_and(|parent| parent as usize >= branch);
+        let inside =
+            |inner: &&Shared<Branch>| inner.parent.is_some_and(|parent| parent as usize >= branch);
         let following = self.next.branches[branch + 1..].iter();
         branch + 1 + following.take_while(inside).count()
     }
@@ -106,7 +105,7 @@ impl Run<'_> {
     /// Returns the number of running children of a branch.
     pub(super) fn branches_of(&self, branch: usize) -> usize {
         let inside = &self.next.branches[branch + 1..self.end_of(branch)];
-        let opened = |inner: &&Branch| inner.parent == Some(branch as u32);
+        let opened = |inner: &&Shared<Branch>| inner.parent == Some(branch as u32);
         inside.iter().filter(opened).count()
     }
 
@@ -133,10 +132,8 @@ impl Run<'_> {
         }
         branches.drain(from..until);
         for later in &mut self.next.branches.to_mut()[from..] {
-            if let Some(parent) = &mut later.parent
-                && *parent as usize >= until
-            {
-                *parent -= (until - from) as u32;
+            if let Some(parent) = later.parent.filter(|parent| *parent as usize >= until) {
+                later.parent = Some(parent - (until - from) as u32);
             }
         }
     }

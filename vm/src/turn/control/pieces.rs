@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use super::{End, Run};
 use crate::error::ScriptError;
 use crate::snapshot::Extension;
-use crate::worker::Branch;
 use crate::worker::RequestTracker;
+use crate::worker::{Branch, Shared};
 
 impl Run<'_> {
     /// Like `run`, but round-trips the branches through their encoding before each instruction.
@@ -19,7 +19,7 @@ impl Run<'_> {
             let requests: Vec<_> = self.next.branches.iter().map(|one| &one.requests).collect();
             let bytes =
                 postcard::to_allocvec(&(&self.next.branches, requests)).expect(CAN_BE_STORED);
-            let (mut branches, requests): (Vec<Branch>, Vec<RequestTracker>) =
+            let (mut branches, requests): (Vec<Shared<Branch>>, Vec<RequestTracker>) =
                 postcard::from_bytes(&bytes).expect(CAN_BE_STORED);
             for (branch, requests) in branches.iter_mut().zip(requests) {
                 branch.requests = requests;

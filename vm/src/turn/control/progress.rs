@@ -21,7 +21,7 @@ impl Run<'_> {
         sender: Option<Address>,
     ) -> Result<Option<End>, ScriptError> {
         let waits = |branch: &Branch| matches!(&branch.wait, Wait::Reply { call, .. } if call.number == id.number);
-        let found = self.next.branches.iter().position(waits);
+        let found = self.next.branches.iter().position(|branch| waits(branch));
         let Some(at) = found.filter(|_| id.run == self.identity.run) else {
             self.notes.push(Note::Late);
             return Ok(None);

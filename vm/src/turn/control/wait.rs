@@ -18,7 +18,7 @@ use crate::error::ScriptError;
 use crate::legacy_messages::Corruption;
 use crate::machine::is_truthy;
 use crate::turn::Note;
-use crate::worker::{Branch, CallId, Slot, Wait};
+use crate::worker::{Branch, CallId, Shared, Slot, Wait};
 
 /// Returns whether a branch is waiting for a message.
 fn listens(branch: &Branch) -> bool {
@@ -41,9 +41,13 @@ fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
 /// Returns whether the messages left in the mailbox must be offered to the run again after a turn. They must if a
 /// branch has reached a new wait, if a wait's predicate depends on values that may have changed, or if no branch can
 /// ever accept them, in which case they are dropped.
-pub(crate) fn retries_deferred(code: &ControlCode, before: &[Branch], after: &[Branch]) -> bool {
+pub(crate) fn retries_deferred(
+    code: &ControlCode,
+    before: &[Shared<Branch>],
+    after: &[Shared<Branch>],
+) -> bool {
     let any_later =
-        |branches: &[Branch]| branches.iter().any(|branch| may_listen_later(code, branch));
+        |branches: &[Shared<Branch>]| branches.iter().any(|branch| may_listen_later(code, branch));
     if any_later(before) && !any_later(after) {
         return true;
     }

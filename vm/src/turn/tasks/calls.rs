@@ -188,11 +188,9 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the position of an open call in the table.
     pub(super) fn find_call(&self, number: u64) -> Option<usize> {
         let calls = &self.changes.table.calls;
-        calls
-            .binary_search_by_key(&CallId::sequence(number), |call| {
-                CallId::sequence(call.number)
-            })
-            .ok()
+        calls.find_sorted(&CallId::sequence(number), |call| {
+            CallId::sequence(call.number)
+        })
     }
 
     /// Returns the position of the open call that a promise stands for.

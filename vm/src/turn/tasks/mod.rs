@@ -391,13 +391,19 @@ fn commit(
     let bytes_max = (context.limits.state_bytes).saturating_sub(changes.table.stored_bytes());
     let mut root = changes.root;
     let nodes = mem::take(&mut machine.heap.nodes);
-    let mut image = match changes.table.is_empty() {
-        true => nodes.commit(&mut [&mut root], bytes_max),
-        false => nodes.commit(&mut roots(&mut changes.table, &mut root), bytes_max),
+    let first = nodes.first_created();
+    let (mut image, is_due) = match changes.table.is_empty() {
+        true => nodes.commit_uncollected(&mut [&mut root], bytes_max),
+        false => {
+            let mut roots = changes.table.roots_from(first);
+            roots.push(&mut root);
+            nodes.commit_uncollected(&mut roots, bytes_max)
+        }
     };
-    if end != End::Waiting {
-        let base = host.setting.program.code().shared_base();
-        image.collect(base, &mut roots(&mut changes.table, &mut root));
+    if is_due || end != End::Waiting {
+        let mut roots = changes.table.roots();
+        roots.push(&mut root);
+        image.collect(host.setting.program.code().shared_base(), &mut roots);
     }
     if image.stored_bytes() > bytes_max {
         return Err(
@@ -405,12 +411,6 @@ fn commit(
         );
     }
     Ok(Committed { end, image, root })
-}
-
-fn roots<'t>(table: &'t mut Table, root: &'t mut NodeId) -> Vec<&'t mut NodeId> {
-    let mut roots = table.roots();
-    roots.push(root);
-    roots
 }
 
 fn store(

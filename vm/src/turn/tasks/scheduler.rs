@@ -225,22 +225,39 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         if !self.changes.rejected.is_empty() || !self.changes.table.rejected.is_empty() {
             self.note_rejections();
         }
-        let mut suspended = mem::take(&mut self.changes.table.suspended);
-        suspended.retain(|call| {
-            let is_suspended = self.is_suspended(*call);
-            if !is_suspended && self.machine.node(*call).class == Class::AsyncGenerator {
-                self.machine.node_mut(*call).set_flag(Flags::TRACKED, false);
-            }
-            is_suspended
-        });
-        suspended.sort_unstable_by_key(|call| call.index());
-        self.changes.table.suspended = suspended;
+        if !self.changes.table.suspended.is_empty() {
+            self.prune_suspended();
+        }
         if self.setting.class.is_some() && !self.changes.table.doubts.is_empty() {
             self.prune_doubts();
         }
         if *end != End::Waiting {
             self.finish_run(end);
         }
+    }
+
+    /// Removes the calls that are no longer suspended, and sorts the others. Of the calls that the previous turn left
+    /// sorted, only those whose nodes this turn has modified can have resumed.
+    fn prune_suspended(&mut self) {
+        let earlier = self.setting.worker.tasks.as_ref();
+        let earlier = earlier.map_or(0, |tasks| tasks.table().suspended.len());
+        let mut suspended = mem::take(&mut self.changes.table.suspended);
+        let mut candidates = suspended.split_off(earlier.min(suspended.len()));
+        suspended.sort_unstable_by_key(|call| call.index());
+        for index in self.machine.heap.nodes.written_indices() {
+            if let Ok(at) = suspended.binary_search_by_key(&index, |call| call.index()) {
+                candidates.push(suspended.remove(at));
+            }
+        }
+        for call in candidates {
+            if self.is_suspended(call) {
+                let at = suspended.partition_point(|known| known.index() < call.index());
+                suspended.insert(at, call);
+            } else if self.machine.node(call).class == Class::AsyncGenerator {
+                self.machine.node_mut(call).set_flag(Flags::TRACKED, false);
+            }
+        }
+        self.changes.table.suspended = suspended;
     }
 
     /// The host withdraws the calls that remain, and notifies the callers that have no reply.

@@ -80,11 +80,7 @@ impl<'p> Scheduler<'_, 'p> {
             .position(|open| open.timer == Some(timer))
         {
             self.wait_timed_out(at)?;
-        } else if let Some(at) = table
-            .calls
-            .iter()
-            .position(|call| call.timer == Some(timer))
-        {
+        } else if let Some(at) = table.calls.position(|call| call.timer == Some(timer)) {
             self.call_timed_out(at)?;
         } else if let Some(at) = table.timers.iter().position(|set| set.timer == timer) {
             return self.fire_callback(at);

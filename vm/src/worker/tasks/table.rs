@@ -10,7 +10,7 @@ use crate::commands::instruction::Retry;
 use crate::data::value::NodeId;
 use crate::data::{Address, Data};
 use crate::program::Program;
-use crate::worker::{CallId, PendingExit, RequestOptions, StepKey, Target};
+use crate::worker::{CallId, PendingExit, RequestOptions, Row, Rows, StepKey, Target};
 
 /// The size at which a record counts towards the state size limit.
 const RECORD_BYTES: u64 = 48;
@@ -23,7 +23,7 @@ pub(crate) struct Table {
     /// The `receive`, `sleep`, `until` and `waitForValue` promises that have a listener, oldest first.
     pub(crate) waits: Vec<OpenWait>,
     /// The calls and children that have not replied, oldest first.
-    pub(crate) calls: Vec<Call>,
+    pub(crate) calls: Rows<Call>,
     pub(crate) timers: Vec<Timer>,
     /// The async calls that are suspended at an `await`. A cancellation reaches them even if nothing else does.
     pub(crate) suspended: Vec<NodeId>,
@@ -111,6 +111,18 @@ impl Call {
 
     pub(crate) fn key(&self) -> Option<StepKey> {
         self.request.as_ref().map(|request| request.options.key)
+    }
+}
+
+/// The calls to services are flagged.
+impl Row for Call {
+    fn stored_bytes(&self) -> u64 {
+        let retries = self.retries.as_ref();
+        retries.map_or(0, |retries| retries.message.stored_bytes())
+    }
+
+    fn is_flagged(&self) -> bool {
+        self.request.is_some()
     }
 }
 
@@ -314,19 +326,32 @@ impl Table {
     pub(crate) fn stored_bytes(&self) -> u64 {
         let keys: usize = self.key_logs.iter().map(|log| log.keys.len()).sum();
         let undos: usize = self.sagas.iter().map(|saga| saga.undos.len()).sum();
-        let retries = self.calls.iter().filter_map(|call| call.retries.as_ref());
-        let messages = retries.map(|retries| u64::from(retries.message.shape().byte_count));
-        (keys + undos + self.states.len()) as u64 * RECORD_BYTES + messages.sum::<u64>()
+        (keys + undos + self.states.len()) as u64 * RECORD_BYTES + self.calls.stored_bytes()
     }
 
     /// Returns every node that the table names.
     pub(crate) fn roots(&mut self) -> Vec<&mut NodeId> {
+        self.roots_from(0)
+    }
+
+    /// Like `roots`, but may omit the nodes before `first`. Unless `first` is 0, it must be the first node of the turn
+    /// that cloned the table, and `suspended` must be sorted.
+    pub(crate) fn roots_from(&mut self, first: u32) -> Vec<&mut NodeId> {
         let mut roots = Vec::new();
         roots.extend(self.waits.iter_mut().map(|wait| &mut wait.promise));
-        let calls = self.calls.iter_mut().chain(&mut self.cancelled_children);
-        roots.extend(calls.map(|call| &mut call.promise));
+        match first {
+            0 => roots.extend(self.calls.iter_mut().map(|call| &mut call.promise)),
+            _ => roots.extend(self.calls.unshared_mut().map(|call| &mut call.promise)),
+        }
+        let cancelled = self.cancelled_children.iter_mut();
+        roots.extend(cancelled.map(|call| &mut call.promise));
         roots.extend(self.timers.iter_mut().map(|timer| &mut timer.terms));
-        roots.extend(self.suspended.iter_mut().chain(&mut self.rejected));
+        let earlier = self.suspended.partition_point(|call| call.index() < first);
+        roots.extend(
+            self.suspended[earlier..]
+                .iter_mut()
+                .chain(&mut self.rejected),
+        );
         roots.extend(self.states.iter_mut().map(|state| &mut state.object));
         for handler in &mut self.handlers {
             roots.extend([&mut handler.promise, &mut handler.scope]);

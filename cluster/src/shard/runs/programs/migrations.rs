@@ -75,7 +75,7 @@ impl Workers {
             if instructions > instructions_max {
                 return Ok(Ok(Migrated { moved, next: last }));
             }
-            let (bytes, _) = large::assemble(&*self.outbox.records.store, &key, bytes)?;
+            let bytes = large::assemble(&*self.outbox.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
             let migration = migrations.iter().find(|(from, _)| *from == stored.program);
             if let Some((_, migration)) = migration

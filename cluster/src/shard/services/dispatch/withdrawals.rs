@@ -125,11 +125,11 @@ impl Records {
     }
 
     /// Returns the service calls that no run waits for after a failed turn. Such a turn does not withdraw them itself,
-    /// because it may be rolled back. `open` lists the calls from before the turn, and `survivor` is the run that
-    /// remains afterwards.
+    /// because it may be rolled back. `before` is the run before the turn if it may have had such calls, and
+    /// `survivor` is the run that remains afterwards.
     pub(crate) fn abandoned_calls(
         &self,
-        mut open: ServiceCalls,
+        before: Option<&dyn Run>,
         ran: &TurnResult,
         survivor: Option<&dyn Run>,
     ) -> ServiceCalls {
@@ -140,6 +140,7 @@ impl Records {
         if !has_failed || !self.tracks_calls() {
             return Vec::new();
         }
+        let mut open = self.service_calls(before);
         open.extend(ran.effects.iter().filter_map(|effect| match effect {
             Effect::Send {
                 to: Some(service),

@@ -1,0 +1,96 @@
+//! Writes the parts of a snapshot that may be large in [segments](crate::segments).
+//!
+//! Each function appends the same bytes as the `Serialize` implementation of its argument, so it lists the fields in
+//! their order, and variants by their number.
+
+use super::Stored;
+use crate::segments::Output;
+use crate::worker::tasks::Table;
+use crate::worker::{Branch, Slot};
+
+pub(super) fn write_stored(stored: &Stored<'_>, out: &mut Output<'_>) {
+    let Stored {
+        program,
+        definition,
+        identity,
+        phase,
+        config,
+        outbox,
+        branches,
+        spawns,
+        timers,
+        calls,
+        step,
+    } = stored;
+    out.serialize(&(program, definition, identity, phase));
+    config.serialize_segments(out);
+    out.serialize(&(outbox, branches.len()));
+    branches.iter().for_each(|branch| write_branch(branch, out));
+    out.serialize(&(spawns, timers, calls, step));
+}
+
+fn write_branch(branch: &Branch, out: &mut Output<'_>) {
+    let Branch {
+        instruction,
+        frames,
+        stack,
+        wait,
+        undos,
+        parent,
+        requests: _,
+        cancelled: _,
+    } = branch;
+    out.serialize(&(instruction, frames, stack.len()));
+    stack.iter().for_each(|slot| write_slot(slot, out));
+    out.serialize(&(wait, undos, parent));
+}
+
+fn write_slot(slot: &Slot, out: &mut Output<'_>) {
+    match slot {
+        Slot::State(value) => {
+            out.push(0);
+            value.serialize_segments(out);
+        }
+        Slot::Message { body, sender, call } => {
+            out.push(1);
+            body.serialize_segments(out);
+            out.serialize(&(sender, call));
+        }
+        Slot::Items { items, at } => {
+            out.push(5);
+            items.serialize_segments(out);
+            out.serialize(at);
+        }
+        Slot::Results { items, next } => {
+            out.push(7);
+            items.serialize_segments(out);
+            out.serialize(next);
+        }
+        other => out.serialize(other),
+    }
+}
+
+pub(super) fn write_table(table: &Table, out: &mut Output<'_>) {
+    let Table {
+        waits,
+        calls,
+        timers,
+        suspended,
+        states,
+        handlers,
+        questions,
+        doubts,
+        key_logs,
+        attempts,
+        sagas,
+        cancellations,
+        cancelled_children,
+        rejected,
+        ending,
+    } = table;
+    out.serialize(waits);
+    calls.serialize_segments(out);
+    out.serialize(&(timers, suspended, states, handlers, questions, doubts));
+    out.serialize(&(key_logs, attempts, sagas, cancellations));
+    out.serialize(&(cancelled_children, rejected, ending));
+}
