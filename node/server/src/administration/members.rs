@@ -79,14 +79,23 @@ impl Administration {
     /// # Errors
     /// If the node holds no replica of the shard (`E-move-impossible`), or the system group has no leader in time.
     pub async fn transfer(&self, shard: ShardId, to: NodeId) -> Result<(), GatewayError> {
-        let group = ShardId(group_range(&self.gateway.system(), shard)?.first);
+        let group = group_range(&self.gateway.system(), shard)?;
         let placement = Placement {
             leader: Some(to),
             replicas: Vec::new(),
             reason: PlacementReason::Transfer,
         };
-        self.change(SystemCommand::SetPlacements(vec![(group, Some(placement))]))
-            .await
+        let placements = vec![(ShardId(group.first), Some(placement))];
+        let mut result = self.change(SystemCommand::SetPlacements(placements)).await;
+        // The system group names only the first shard, which need not be the requested one.
+        if let Err(GatewayError::Refused(refusal)) = &mut result
+            && refusal.code == codes::MOVE_IMPOSSIBLE
+        {
+            let shards = group.label();
+            refusal.message =
+                format!("node {to} holds no replica of {shards}, so it cannot be the leader");
+        }
+        result
     }
 
     /// Raises the cluster's semantics version.
