@@ -71,6 +71,7 @@ pub(crate) struct Output<'c> {
 }
 
 /// A part that is being encoded.
+#[derive(Clone, Copy)]
 #[must_use]
 pub(crate) struct OpenPart {
     key: PartKey,

@@ -222,7 +222,10 @@ fn a_record_that_changes_without_a_turn_has_one_hash_whether_or_not_its_run_is_d
 fn the_reply_of_one_child_rewrites_little_of_a_parent_with_many() {
     // Five children end one by one and out of order, and then all others together.
     let script = "
-const Child = act(async (self, { config }) => { await sleep(config % 200 ? 100 : 1 + config * 3 / 200 % 5); return config; });
+const Child = act(async (self, { config }) => {
+  await sleep(config % 200 ? 100 : 1 + config * 3 / 200 % 5);
+  return config;
+});
 export const Big = act(async () => {
   const results = Array.from({ length: 1000 }, async (_, i) => await spawn(Child, i, { result: true }));
   return (await Promise.all(results)).every((result, i) => result === i);
